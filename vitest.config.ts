@@ -1,6 +1,7 @@
 import { cloudflareTest } from "@cloudflare/vitest-plugin"
 import { defineConfig } from "vitest/config"
 import type { VitestPluginContext } from "vitest/node"
+import { isLongRun } from "./test/support/long-run.ts"
 import { MixedOrder } from "./test/support/mixed-order.ts"
 import { mayCreateNamespaces } from "./test/support/needs.ts"
 import { ownMachine, patientMachine } from "./test/support/own-machine.ts"
@@ -12,6 +13,10 @@ const workerSecretsForTests: Record<string, string> = {}
 
 /** Answers every request of the Worker under test that a test did not replace, so that none leaves this machine. */
 const noNetwork = () => new Response("tests of the Worker reach no network", { status: 503 })
+
+/** Slow cases are left to `.ci/long`, unless the command names their file. */
+const isNamed = process.argv.some((word) => word.endsWith(".long.test.ts"))
+const exclude = isLongRun || isNamed ? [] : ["**/*.long.test.ts"]
 
 const hasOwnMachines = mayCreateNamespaces()
 // Without machines of their own, tests that start processes run one after the other.
@@ -42,6 +47,7 @@ export default defineConfig({
         test: {
           name: "unit",
           include: ["test/unit/**/*.test.ts"],
+          exclude,
           // Exhaustive tests take seconds on an idle machine.
           testTimeout: 60_000,
           // Some build the program first.
@@ -53,6 +59,7 @@ export default defineConfig({
         test: {
           name: "simulation",
           include: ["test/{simulation,scenarios}/**/*.test.ts"],
+          exclude,
           // Minutes of virtual time, on machines that may be busy with something else.
           testTimeout: 300_000,
           // The simulator runs a tenth faster with Node's own code in large pages, where the kernel has them.
@@ -73,6 +80,7 @@ export default defineConfig({
           isolate: false,
           setupFiles: "test/worker/leave-nothing.ts",
           include: ["test/worker/**/*.test.ts"],
+          exclude,
           // On a busy machine, the first request of a test waits for the runtime.
           testTimeout: 60_000,
           maxWorkers,
@@ -82,6 +90,7 @@ export default defineConfig({
         test: {
           name: "e2e",
           include: ["test/e2e/**/*.test.ts"],
+          exclude,
           globalSetup: ["test/support/run-folder.ts", "test/support/prepare-e2e.ts"],
           ...native,
           runner: "test/support/needs-runner.ts",

@@ -10,7 +10,7 @@ import { missingFor, treatmentOf } from "./needs.ts"
 // biome-ignore lint/style/noDefaultExport: Vitest takes the runner from there.
 export default class NeedsRunner extends NativeRunner {
   override importFile(path: string): unknown {
-    const missing = missingFor(basename(path, ".test.ts"))
+    const missing = missingFor(basename(path).replace(/(\.long)?\.test\.ts$/, ""))
     const needs = `needs ${missing.join(", ")}`
     switch (treatmentOf(missing, process.env.CI === "true")) {
       case "run":

@@ -14,7 +14,7 @@ export interface Need {
   readonly isThere: () => boolean
   /** The Debian package that provides it. Undefined if none does. */
   readonly package: string | undefined
-  /** Names of files in `test/e2e`, without `.test.ts`. */
+  /** Names of files in `test/e2e`, without `.test.ts` or `.long.test.ts`. */
   readonly tests: readonly string[]
 }
 
