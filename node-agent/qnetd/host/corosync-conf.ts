@@ -56,7 +56,8 @@ export function withDevice(text: string, { algorithm }: DeviceSection): Result<s
   // With lms, one node and the device have a majority, so the device has one vote less than the nodes.
   const votes = algorithm === "ffsplit" ? "    votes: 1\n" : ""
   const net = `    net {\n      host: 127.0.0.1\n      algorithm: ${algorithm}\n      tls: off\n    }\n`
-  const device = `  device {\n    model: net\n${votes}${net}  }\n`
+  const lineEnd = text.includes("\r\n") ? "\r\n" : "\n"
+  const device = `  device {\n    model: net\n${votes}${net}  }\n`.replaceAll("\n", lineEnd)
   const body = text.slice(quorum.from, quorum.to).replace(/^([ \t]*)(?=two_node:)/gm, "$1# ")
   return ok(raisedVersion(`${text.slice(0, quorum.from)}${body}${device}${text.slice(quorum.to)}`))
 }
@@ -76,7 +77,7 @@ interface Range {
 
 /** The lines between the braces of a section of the top level. */
 function sectionIn(text: string, name: string): Range | undefined {
-  const opening = new RegExp(`^${name}\\s*\\{.*\\n`, "m").exec(text)
+  const opening = new RegExp(`^${name}\\s*\\{.*\\r?\\n`, "m").exec(text)
   if (opening === null) return undefined
   const from = opening.index + opening[0].length
   const to = endOfSection(text, from)
@@ -87,7 +88,7 @@ function sectionIn(text: string, name: string): Range | undefined {
 function deviceIn(text: string): Range | undefined {
   const quorum = sectionIn(text, "quorum")
   if (quorum === undefined) return undefined
-  const opening = /^[ \t]*device\s*\{.*\n/m.exec(text.slice(quorum.from, quorum.to))
+  const opening = /^[ \t]*device\s*\{.*\r?\n/m.exec(text.slice(quorum.from, quorum.to))
   if (opening === null) return undefined
   const from = quorum.from + opening.index
   const closing = endOfSection(text, from + opening[0].length)

@@ -85,6 +85,14 @@ describe("corosync.conf", () => {
     }
   })
 
+  it("with CR LF is read and edited alike, and keeps its line ends", () => {
+    const crlf = (text: string): string => text.replaceAll("\n", "\r\n")
+    const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit" }))
+    expect(readCorosyncConf(crlf(proxmox))).toEqual(readCorosyncConf(proxmox))
+    expect(textOf(withDevice(crlf(proxmox), { algorithm: "ffsplit" }))).toBe(crlf(changed))
+    expect(textOf(withoutDevice(crlf(changed)))).toBe(crlf(textOf(withoutDevice(changed))))
+  })
+
   it("has one device at most", () => {
     const changed = textOf(withDevice(proxmox, { algorithm: "lms" }))
     expect(withDevice(changed, { algorithm: "lms" }).kind).toBe("error")
