@@ -13,6 +13,7 @@ import type { NodeId, ServiceName, SiteId } from "../units.ts"
 import { formatUdpAddress } from "./address.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "./cluster.ts"
 import { figuresOf } from "./differences.ts"
+import { hazardRefusals } from "./hazards.ts"
 import { losesLinks, losesPaths, severedPairs } from "./paths.ts"
 import { needsAllSites, siteLines, sitesGone, ticketLines, ticketRefusals } from "./sites-change.ts"
 import { formatLink, linksOf } from "./spare-links.ts"
@@ -84,6 +85,7 @@ export function configChange(
       ...versionRefusals(from, to),
       ...fixedRefusals(from, to, destroyed),
       ...nodeRefusals(from, to),
+      ...hazardRefusals(from, to),
       ...(added.length + removed.length + goneAlive.length > 1
         ? [
             `${added.length} nodes are added, and ${removed.length} nodes and ${goneAlive.length} sites are removed: only one of these can change at a time [LC1]`,

@@ -1,6 +1,7 @@
 /** Reads the cluster configuration for a command, and finds this node in it. */
 import { hostname } from "node:os"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { hazardRefusals } from "../../../protocol/configuration/hazards.ts"
 import { loadConfigFile } from "../../host/files/toml-file.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 
@@ -10,7 +11,12 @@ export function readConfiguration(path: string): ClusterConfig {
   throw new CommandFailure(exitStatus.usage, config.error.join("\n"))
 }
 
-/** By `--node`, or by the name of the host. */
+/** A new cluster may have none of the hazards that an existing one is only warned of (SPEC C20). */
+export function refuseHazards(config: ClusterConfig): void {
+  const refusals = hazardRefusals(undefined, config)
+  if (refusals.length > 0) throw new CommandFailure(exitStatus.usage, refusals.join("\n"))
+}
+
 /** Host names may be fully qualified, and upper and lower case are the same in them. */
 export function nodeOfHost(config: ClusterConfig, host: string): NodeConfig | undefined {
   const [short = ""] = host.split(".")
@@ -29,6 +35,7 @@ function nodeNamed(config: ClusterConfig, name: string): NodeConfig | undefined 
   return config.nodes.find((node) => node.name === name)
 }
 
+/** By `--node`, or by the name of the host. */
 export function findSelf(config: ClusterConfig, name: string | undefined): NodeConfig {
   const node = name === undefined ? nodeOfHost(config, hostname()) : nodeNamed(config, name)
   if (node !== undefined) return node

@@ -9,13 +9,15 @@ import {
   replicatedDisk,
   type ServiceConfig,
 } from "../../../protocol/configuration/cluster.ts"
+import { hazardWarnings } from "../../../protocol/configuration/hazards.ts"
 
-export function warningsOf({ services }: ClusterConfig): readonly string[] {
-  return services.flatMap((service) =>
+export function warningsOf(config: ClusterConfig): readonly string[] {
+  const ofServices = config.services.flatMap((service) =>
     [...unfencedData(service), ...overwrittenVariables(service)].map(
       (text) => `service ${service.name}: ${text}`,
     ),
   )
+  return [...hazardWarnings(config), ...ofServices]
 }
 
 /** The gate ends the traffic of a lost node's address, but not its writes to a disk. */

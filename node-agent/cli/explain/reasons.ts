@@ -138,6 +138,10 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     means: "The right to start the service ended before the start began.",
     advice: "It is tried again by itself; if it happens often, the machine is too slow for the profile.",
   },
+  disabled: {
+    means: "The service would do damage as it is configured, so no node starts it.",
+    advice: "`quorumbeat config check` names the cause; correct cluster.toml and apply it.",
+  },
   "found-active": {
     means: "The service ran on a node whose agent had not started it, and is stopped there.",
     advice: "Make sure that nothing but Quorumbeat starts it, for example an enabled systemd unit.",

@@ -1,6 +1,7 @@
 /** How a node is added to a cluster that runs, and to one that is only being made. */
 import { existsSync } from "node:fs"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { hazardRefusals } from "../../../protocol/configuration/hazards.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { type NewNode, withNode, withPublicKey } from "../../host/files/cluster-text.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
@@ -119,6 +120,8 @@ export class NewCluster {
     const next = withNode(readInput(configFile), config, node, config.version + 1)
     const read = readConfigText(next, sha256Hex)
     if (read.kind === "error") return err(formatConfigErrors(configFile, read.error).join("\n"))
+    const refusals = hazardRefusals(config, read.value)
+    if (refusals.length > 0) return err(refusals.join("\n"))
     await changed(read.value)
     replaceFileNow(configFile, next, { mode: 0o644, survives: "replacement" })
     return ok({ configuration: next, ringKey: readSecretInput(ringKeyFile), isNew: true })

@@ -8,6 +8,7 @@ import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
+import { refuseHazards } from "../config/this-node.ts"
 import { readSecretInput } from "../input.ts"
 import { trustAuthority } from "../witness-authority.ts"
 import type { Answers } from "./questions.ts"
@@ -37,7 +38,9 @@ export async function createCluster(
       publicKey: needed(await fetchWitnessKeys(witness.url)).newest,
     },
   })
-  await register(checked(text, configFile))
+  const config = checked(text, configFile)
+  refuseHazards(config)
+  await register(config)
   mkdirSync(dirname(configFile), { recursive: true })
   writeFileSync(configFile, text, { flag: "wx", mode: 0o644 })
   print(`${configFile}: written`)

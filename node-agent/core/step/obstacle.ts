@@ -19,6 +19,8 @@ export const inabilities = [
   "cannot-write",
   /** The right to start the service ended before the start began. */
   "right-ended",
+  /** A hazard in the configuration disables the service on all nodes (SPEC C20). */
+  "disabled",
 ] as const
 
 export type Inability = (typeof inabilities)[number]
