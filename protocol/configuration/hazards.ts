@@ -6,8 +6,9 @@
  * To add a rule, write a function from the configuration to its hazards and list it in `rules`. The rules run
  * in the real-time process, once for each configuration.
  */
-import type { ClusterConfig } from "./cluster.ts"
+import type { ClusterConfig, FenceDevice } from "./cluster.ts"
 import { reservedAddressHazards } from "./reserved-addresses.ts"
+import { unfencingHazards } from "./unfencing.ts"
 
 export interface Hazard {
   /**
@@ -27,7 +28,10 @@ export interface Disabled {
   readonly reason: string
 }
 
-const rules: readonly ((config: ClusterConfig) => readonly Hazard[])[] = [reservedAddressHazards]
+const rules: readonly ((config: ClusterConfig) => readonly Hazard[])[] = [
+  reservedAddressHazards,
+  unfencingHazards,
+]
 
 const known = new WeakMap<ClusterConfig, readonly Hazard[]>()
 
@@ -54,4 +58,8 @@ export function hazardRefusals(from: ClusterConfig | undefined, to: ClusterConfi
 export function whyDisabled(config: ClusterConfig, kind: Disabled["kind"], name: string): string | undefined {
   const hazard = hazardsOf(config).find(({ disables }) => disables?.kind === kind && disables.name === name)
   return hazard?.disables?.reason
+}
+
+export function enabledFences(config: ClusterConfig): readonly FenceDevice[] {
+  return (config.fences ?? []).filter(({ name }) => whyDisabled(config, "fence device", name) === undefined)
 }

@@ -7,8 +7,10 @@
  * a service needs to start comes on top. Tests compare the bounds with simulated clusters of the same
  * configuration.
  */
+
 import { never } from "../assert.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig, SiteConfig } from "../configuration/cluster.ts"
+import { enabledFences } from "../configuration/hazards.ts"
 import { mandateVoters, viewStanding } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
@@ -155,7 +157,8 @@ function marginOf({ nodes, timings }: ClusterConfig, service: ServiceConfig): nu
  * Only the first level, because a failure of that level would be a second fault. Each agent runs `off`, then
  * `status`.
  */
-function fenceOf({ fences = [] }: ClusterConfig, service: ServiceConfig, order: number): number | undefined {
+function fenceOf(config: ClusterConfig, service: ServiceConfig, order: number): number | undefined {
+  const fences = enabledFences(config)
   const times = service.nodes.map((id) => {
     const devices = fences.filter((device) => device.nodes.some(({ node }) => node === id))
     const first = Math.min(...devices.map(({ level }) => level))

@@ -3,8 +3,10 @@
  * takeover then takes. Computed from the configuration; `core/service/grade.ts` adds what a node knows of
  * devices.
  */
+
 import { never } from "../assert.ts"
 import type { ClusterConfig, ServiceConfig } from "../configuration/cluster.ts"
+import { enabledFences } from "../configuration/hazards.ts"
 import type { NodeId } from "../units.ts"
 import { type TakeoverBounds, takeoverBounds } from "./failover.ts"
 
@@ -60,7 +62,8 @@ function computedGrade(config: ClusterConfig, service: ServiceConfig): Grade {
 
 const remedy = "give it a fence device, or another proof (gate, watchdog, self-lease)"
 
-function nodesWithoutDevice({ fences = [] }: ClusterConfig, { nodes }: ServiceConfig): readonly NodeId[] {
+function nodesWithoutDevice(config: ClusterConfig, { nodes }: ServiceConfig): readonly NodeId[] {
+  const fences = enabledFences(config)
   return nodes.filter((id) => !fences.some((device) => device.nodes.some(({ node }) => node === id)))
 }
 

@@ -1,5 +1,5 @@
 // Fence devices: Debian's fence_ipmilan against a simulated management controller, alone and for a whole cluster.
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -9,6 +9,7 @@ import { fenceProblemsHere } from "../../node-agent/host/control/fence/installed
 import type { StatusAnswer } from "../../node-agent/host/control/local-api.ts"
 import type { ControlEvent } from "../../node-agent/host/control/messages.ts"
 import type { FenceDevice } from "../../protocol/configuration/cluster.ts"
+import { unfencingAgents } from "../../protocol/configuration/unfencing.ts"
 import { millis, nodeId } from "../../protocol/units.ts"
 import type { ClusterLayout } from "../support/cluster/layout.ts"
 import { Ipmi, ipmiPassword, ipmiUser } from "../support/ipmi.ts"
@@ -48,6 +49,23 @@ describe.concurrent("[S15] a fence device", () => {
     ])
   })
 
+  it.for(unfencingAgents)("whose agent %s needs unfencing is refused", async (agent) => {
+    const problems = await fenceProblemsHere({ agent, parameters: {}, secretsFile: undefined } as FenceDevice)
+    expect(problems).toContainEqual(expect.stringContaining(`${agent} needs unfencing`))
+  })
+
+  it("whose agent needs unfencing never confirms, also under another name", async () => {
+    const { device, devices, events } = await rack()
+    const directory = mkdtempSync(join(tmpdir(), "quorumbeat-fence-"))
+    undone.push(() => rmSync(directory, { recursive: true }))
+    copyFileSync("/usr/sbin/fence_scsi", join(directory, "fence_own"))
+    for (const agent of ["fence_scsi", `../..${directory}/fence_own`]) {
+      await devices([{ ...device(), agent }]).fence(1)
+      const reason = expect.stringContaining(`${agent} needs unfencing`)
+      expect(events.at(-1)).toEqual({ kind: "fence-failed", operation: 1, reason })
+    }
+  })
+
   it("with `reboot` is on again afterwards", async () => {
     const { ipmi, device, devices, events } = await rack()
     await devices([device({ action: "reboot" })]).fence(1)
@@ -79,6 +97,7 @@ describe.concurrent("[S15] a fence device", () => {
     chmodSync(open.secretsFile ?? "", 0o640)
     await devices([open]).fence(1)
     expect(events).toEqual([
+      { kind: "fence-device-checked", device: "ipmi", problem: expect.stringContaining("chmod 0400") },
       { kind: "fence-failed", operation: 1, reason: expect.stringContaining("chmod 0400") },
     ])
     expect(ipmi.isOn).toBe(true)

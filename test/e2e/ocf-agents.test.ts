@@ -3,11 +3,18 @@
 import { execFileSync } from "node:child_process"
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
-import { describe, expect, test } from "vitest"
+import { describe, expect, onTestFinished, test } from "vitest"
+import { Clones } from "../../node-agent/host/control/clones.ts"
 import { ocfRoot, readOcfMetadata } from "../../node-agent/host/control/resources/ocf/metadata.ts"
 import type { OcfResource } from "../../protocol/configuration/cluster.ts"
-import { millis } from "../../protocol/units.ts"
-import { eventually, inMilliseconds, serviceOf, temporaryDirectory } from "../unit/host/fixtures.ts"
+import { millis, serviceName } from "../../protocol/units.ts"
+import {
+  clusterConfig,
+  eventually,
+  inMilliseconds,
+  serviceOf,
+  temporaryDirectory,
+} from "../unit/host/fixtures.ts"
 
 const heartbeat = `${ocfRoot}/resource.d/heartbeat`
 
@@ -144,6 +151,46 @@ describe("[H7] an OCF agent", () => {
     }
     expect(refused).toEqual([])
     expect(names.length).toBeGreaterThan(50)
+  })
+})
+
+describe("[S29] an OCF agent in a clone", () => {
+  /** Returns what the control process reports once it has tried to start the clone. */
+  async function started(type: string, parameters: Readonly<Record<string, string>>): Promise<string> {
+    const resource = { kind: "ocf", name: "it", agent: `ocf:heartbeat:${type}`, parameters }
+    const config = clusterConfig({ service: [{ name: "files", clone: true, resource: [resource] }] })
+    const [node] = config.nodes
+    if (node === undefined) throw new Error("the cluster has nodes")
+    const reports: string[] = []
+    const clones = new Clones({
+      ...{ config, node, runtimeDirectory: temporaryDirectory() },
+      replicationPasswords: () => [],
+      log: () => undefined,
+      emit: (event) => {
+        if (event.kind === "clone-told") reports.push(event.runs ? "runs" : event.reason)
+      },
+    })
+    onTestFinished(() => clones.shutDown())
+    clones.start([])
+    clones.keep(serviceName("files"), "run")
+    return eventually(() => reports.find((report) => /^runs|start of it/.test(report)), 60_000)
+  }
+
+  test("does not mount an ext4 disk, which every other node would mount too", async () => {
+    const [image, directory] = [join(temporaryDirectory(), "disk"), temporaryDirectory()]
+    execFileSync("mkfs.ext4", ["-q", image, "8M"])
+    const report = await started("Filesystem", { device: image, directory, fstype: "ext4", options: "loop" })
+    expect(report).toMatch(/ext4 on .* is NOT cluster-aware/)
+    expect(outputOf("cat", "/proc/mounts")).not.toContain(directory)
+  })
+
+  test("mounts a file system that is safe on several nodes", async () => {
+    const directory = temporaryDirectory()
+    expect(await started("Filesystem", { device: "tmpfs", directory, fstype: "tmpfs" })).toBe("runs")
+  })
+
+  test("adds an address on each node, without load sharing", async () => {
+    expect(await started("IPaddr2", { ip: "127.77.93.6", nic: "lo", cidr_netmask: "32" })).toBe("runs")
   })
 })
 

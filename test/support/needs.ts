@@ -47,6 +47,7 @@ export const needs: readonly Need[] = [
   },
   // The OCF agent for file systems calls it.
   program("modprobe", "kmod", ["ocf-agents"]),
+  program("mkfs.ext4", "e2fsprogs", ["ocf-agents"]),
   {
     what: "libfaketime",
     isThere: () => fakeTimeLibrary() !== undefined,

@@ -4,7 +4,9 @@
  */
 import { basename } from "node:path"
 import {
+  type CloneConfig,
   type ClusterConfig,
+  type FenceDevice,
   type ResourceConfig,
   replicatedDisk,
   type ServiceConfig,
@@ -12,12 +14,40 @@ import {
 import { hazardWarnings } from "../../../protocol/configuration/hazards.ts"
 
 export function warningsOf(config: ClusterConfig): readonly string[] {
-  const ofServices = config.services.flatMap((service) =>
-    [...unfencedData(service), ...overwrittenVariables(service)].map(
-      (text) => `service ${service.name}: ${text}`,
+  const { services, clones = [], fences = [] } = config
+  return [
+    ...hazardWarnings(config),
+    ...services.flatMap((service) =>
+      [...unfencedData(service), ...overwrittenVariables(service)].map(
+        (text) => `service ${service.name}: ${text}`,
+      ),
     ),
-  )
-  return [...hazardWarnings(config), ...ofServices]
+    ...clones.flatMap((clone) => clonedDisks(clone).map((text) => `service ${clone.name}: ${text}`)),
+    ...fences.flatMap((device) =>
+      falseConfirmations(device).map((text) => `fence device ${device.name}: ${text}`),
+    ),
+  ]
+}
+
+function clonedDisks({ resources }: CloneConfig): readonly string[] {
+  const names = resources.filter(usesDiskAlone).map(({ name }) => name)
+  if (names.length === 0) return []
+  return [
+    `clone = true starts ${names.join(", ")} on all nodes at once, without fencing. This destroys the data of a disk that they share, unless it has a cluster file system`,
+  ]
+}
+
+/** File systems that several nodes may mount at once. */
+const sharedFileSystems = /^(nfs4?|efs|cifs|smbfs|gfs2|ocfs2|glusterfs|ceph|lustre|tmpfs|overlay(fs)?|none)$/
+
+function usesDiskAlone(resource: ResourceConfig): boolean {
+  if (resource.kind === "ocf" && sharedFileSystems.test(resource.parameters.fstype ?? "")) return false
+  return isNamed(resource, diskNames)
+}
+
+function falseConfirmations({ parameters }: FenceDevice): readonly string[] {
+  if (!/^(1|yes|on|true)$/i.test(parameters.missing_as_off ?? "")) return []
+  return ["with missing_as_off, a misspelt or renamed plug confirms that a node is off while it runs"]
 }
 
 /** The gate ends the traffic of a lost node's address, but not its writes to a disk. */
@@ -26,24 +56,30 @@ function unfencedData({ proof, replicas, resources }: ServiceConfig): readonly s
   const [first] = resources
   const isDisk = first?.kind === "ocf" && first.agent === replicatedDisk
   const shared = replicas !== true ? resources : isDisk ? [] : resources.slice(1)
-  const names = shared.filter(hasData).map(({ name }) => name)
+  const names = shared.filter((resource) => isNamed(resource, dataNames)).map(({ name }) => name)
   if (proof.kind !== "gate" || names.length === 0) return []
   return [
     `proof = "gate" only blocks the floating address of a lost node. That node may still write the data of ${names.join(", ")} while another node uses them. If nodes share these data, set proof = "watchdog", or "operator" with a fence device`,
   ]
 }
 
-/** Beginnings of OCF agents, units and programs that mount or export a disk, or run a database. */
-const dataNames = [
+/** Beginnings of OCF agents, units and programs that take a disk for themselves. */
+const diskNames = [
   ...["filesystem", "mount", "lvm", "zfs", "zpool", "raid1", "mdraid", "drbd", "crypt", "vdo-vol"],
-  ...["exportfs", "nfs-server", "nfs-kernel-server", "nfsserver", "iscsi", "nvmet", "smb-share"],
-  ...["postgres", "pgsql", "pg_", "mysql", "mariadb", "galera", "mongo", "redis", "valkey", "influx"],
-  ...["oracle", "db2", "sybase", "sapdatabase", "slapd", "etcd", "virtualdomain", "minio"],
+  "virtualdomain",
 ]
 
-function hasData(resource: ResourceConfig): boolean {
+/** The same, and those that export a disk or run a database. */
+const dataNames = [
+  ...diskNames,
+  ...["exportfs", "nfs-server", "nfs-kernel-server", "nfsserver", "iscsi", "nvmet", "smb-share"],
+  ...["postgres", "pgsql", "pg_", "mysql", "mariadb", "galera", "mongo", "redis", "valkey", "influx"],
+  ...["oracle", "db2", "sybase", "sapdatabase", "slapd", "etcd", "minio"],
+]
+
+function isNamed(resource: ResourceConfig, names: readonly string[]): boolean {
   const started = startedName(resource).toLowerCase()
-  return started.endsWith(".mount") || dataNames.some((name) => started.startsWith(name))
+  return started.endsWith(".mount") || names.some((name) => started.startsWith(name))
 }
 
 /** Name of the agent, unit or program that starts the resource. */

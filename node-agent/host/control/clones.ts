@@ -89,6 +89,7 @@ class CloneKeeper {
     this.#emit = emit
     this.#runner = new ServiceRunner({
       service: clone,
+      clone: { index: clone.nodes.indexOf(node.id), count: clone.nodes.length },
       nodes: () => [],
       site: node.site,
       runtimeDirectory,

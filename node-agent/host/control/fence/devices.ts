@@ -2,6 +2,9 @@
  * The fence devices that this node may use. They turn nodes off when the core asks. Each device is checked
  * regularly, so wrong credentials are found early and not during a takeover.
  *
+ * A device is used only if its last check succeeded. Otherwise it is checked once more when it is needed,
+ * because a device that does not work properly may also report a running node as off.
+ *
  * Levels are tried in order. All devices of a level must confirm, for example two power supplies. They must
  * be off at the same time, because another coordinator may turn the first one on again meanwhile.
  *
@@ -17,6 +20,7 @@ import type { NodeId } from "../../../../protocol/units.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
 import { runFenceAgent } from "./agent.ts"
+import { refusalOfAgent } from "./installed.ts"
 
 export interface FenceDevicesOptions {
   readonly devices: readonly FenceDevice[]
@@ -24,6 +28,7 @@ export interface FenceDevicesOptions {
   readonly log: Log
   readonly emit: (event: ControlEvent) => void
   readonly run?: typeof runFenceAgent
+  readonly refusalOf?: typeof refusalOfAgent
 }
 
 /** The power may go off a moment after the agent has reported success. `confirmPause` is in ms. */
@@ -36,6 +41,8 @@ export class FenceDevices {
   #devices: readonly FenceDevice[]
   readonly #timers = new Set<NodeJS.Timeout>()
   readonly #problems = new Map<string, string>()
+  /** Devices whose last check succeeded. */
+  readonly #usable = new WeakSet<FenceDevice>()
 
   constructor(options: FenceDevicesOptions) {
     this.#options = options
@@ -46,7 +53,7 @@ export class FenceDevices {
   /** Starts the regular checks. A device that only turns off this node is checked by the other nodes. */
   start(): void {
     for (const device of this.#devices) {
-      if (device.nodes.some(({ node }) => node !== this.#options.self)) void this.#check(device)
+      if (device.nodes.some(({ node }) => node !== this.#options.self)) void this.#watch(device)
     }
   }
 
@@ -83,7 +90,10 @@ export class FenceDevices {
     const failures: string[] = []
     for (const level of levels) {
       const together = devices.filter((device) => device.level === level)
-      const failed = await failuresOf(together, (device) => this.#turnOneOff(device, node))
+      const doubtful = together.filter((device) => !this.#usable.has(device))
+      const failed = await failuresOf(doubtful, (device) => this.#check(device))
+      if (failed.length === 0)
+        failed.push(...(await failuresOf(together, (device) => this.#turnOneOff(device, node))))
       if (failed.length === 0 && together.length > 1)
         failed.push(...(await failuresOf(together, (device) => this.#status(device, node))))
       if (failed.length === 0) return ok(together)
@@ -117,15 +127,25 @@ export class FenceDevices {
     }
   }
 
-  async #check(device: FenceDevice): Promise<void> {
-    const outcome = await this.#run(device, "monitor", undefined)
+  async #watch(device: FenceDevice): Promise<void> {
+    await this.#check(device)
     if (!this.#devices.includes(device)) return
-    this.#note(device.name, outcome.kind === "ok" ? undefined : outcome.error)
     const timer = setTimeout(() => {
       this.#timers.delete(timer)
-      void this.#check(device)
+      void this.#watch(device)
     }, device.monitorInterval)
     this.#timers.add(timer)
+  }
+
+  async #check(device: FenceDevice): Promise<Result<undefined, string>> {
+    const { refusalOf = refusalOfAgent } = this.#options
+    const refusal = this.#usable.has(device) ? undefined : await refusalOf(device.agent)
+    const outcome = refusal === undefined ? await this.#run(device, "monitor", undefined) : err(refusal)
+    if (outcome.kind === "ok") this.#usable.add(device)
+    else this.#usable.delete(device)
+    if (this.#devices.includes(device))
+      this.#note(device.name, outcome.kind === "ok" ? undefined : outcome.error)
+    return outcome
   }
 
   /** Emits changes only. */

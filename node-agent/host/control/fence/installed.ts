@@ -5,6 +5,7 @@
 import { execFile } from "node:child_process"
 import { accessSync, constants } from "node:fs"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
+import { unfencingAgents, unfencingRefusal } from "../../../../protocol/configuration/unfencing.ts"
 import { interpreterProblem } from "../resources/interpreter.ts"
 import { parseOcfMetadata } from "../resources/ocf/metadata.ts"
 import { fenceProgram, readSecrets } from "./agent.ts"
@@ -29,9 +30,10 @@ export async function fenceProblemsHere(device: FenceDevice): Promise<readonly s
 export function problemsOfAgent(agent: string, given: readonly string[], xml: string): readonly string[] {
   const described = parseOcfMetadata(xml)
   if (described.kind === "failed") return [`${agent}: ${described.reason}`]
-  const { parameters, timeouts } = described.metadata
+  const { parameters, timeouts, needsUnfencing } = described.metadata
   const unknown = given.filter((name) => !parameters.has(name))
   return [
+    ...(needsUnfencing ? [unfencingRefusal(agent)] : []),
     ...(timeouts.has("status")
       ? []
       : [`${agent} has no action status, so it can never confirm that a node is off; use another agent`]),
@@ -39,11 +41,20 @@ export function problemsOfAgent(agent: string, given: readonly string[], xml: st
   ]
 }
 
+/** Why this agent must never be used. An agent without metadata is judged by its answers alone. */
+export async function refusalOfAgent(agent: string): Promise<string | undefined> {
+  if (unfencingAgents.includes(agent)) return unfencingRefusal(agent)
+  const described = parseOcfMetadata(await metadataOf(fenceProgram(agent)))
+  return described.kind === "read" && described.metadata.needsUnfencing ? unfencingRefusal(agent) : undefined
+}
+
 /** The agent's description in XML, in the format of OCF agents. Empty if the agent does not print it. */
 function metadataOf(program: string): Promise<string> {
   return new Promise((resolve) => {
-    execFile(program, ["-o", "metadata"], { timeout: 20_000, maxBuffer: 1 << 20 }, (_cause, printed) => {
+    const { stdin } = execFile(program, { timeout: 20_000, maxBuffer: 1 << 20 }, (_cause, printed) => {
       resolve(printed)
     })
+    // An agent that ends before it has read the action has printed no description.
+    stdin?.on("error", () => undefined).end("action=metadata\n")
   })
 }

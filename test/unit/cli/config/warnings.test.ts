@@ -44,6 +44,24 @@ it("[H7] an environment that sets variables of the agent gets a warning", () => 
   ])
 })
 
+it("[S29] a clone that takes a disk gets a warning, unless its file system is made for that", () => {
+  const warningsFor = (resource: object) =>
+    warningsOf(clusterConfig({ service: [{ name: "files", clone: true, resource: [resource] }] }))
+  const mount = { kind: "ocf", name: "disk", agent: "ocf:heartbeat:Filesystem" }
+  const warning = [expect.stringContaining("service files: clone = true starts disk on all nodes at once")]
+  expect(warningsFor({ ...mount, parameters: { fstype: "ext4" } })).toEqual(warning)
+  expect(warningsFor({ kind: "systemd", name: "disk", unit: "srv.mount" })).toEqual(warning)
+  expect(warningsFor({ ...mount, parameters: { fstype: "nfs" } })).toEqual([])
+  expect(warningsFor({ kind: "systemd", name: "proxy", unit: "haproxy.service" })).toEqual([])
+})
+
+it("[S15] a fence device that takes an unknown plug for off gets a warning", () => {
+  const device = { name: "vms", agent: "fence_virsh", nodes: ["a1"], parameters: { missing_as_off: "1" } }
+  expect(warningsOf(clusterConfig({ fence: [device] }))).toEqual([
+    expect.stringContaining("fence device vms: with missing_as_off"),
+  ])
+})
+
 function warningsWith(proof: string, resource: object): readonly string[] {
   return warningsOf(clusterConfig({ service: [{ name: "db", proof, resource: [address, resource] }] }))
 }

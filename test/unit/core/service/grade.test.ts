@@ -135,12 +135,12 @@ describe("[S21] the grade", () => {
     const alone = graded({ ...guarded, fence: [ipmi] }, silent)
     expect(alone).toMatchObject({ grade: "operator-only", takeover_ms: undefined })
     expect(problemsOf(alone.verdict)).toEqual([
-      "service ledger: fence device ipmi does not answer: exit status 1",
+      "service ledger: fence device ipmi is not used, because its check failed: exit status 1",
     ])
     const more = device("pdu", ["n1", "n2", "n3"], { level: 2 })
     expect(graded({ ...guarded, fence: [ipmi, more] }, silent)).toMatchObject({
       grade: "fence-device",
-      problems: ["fence device ipmi does not answer: exit status 1"],
+      problems: ["fence device ipmi is not used, because its check failed: exit status 1"],
     })
   })
 

@@ -38,6 +38,7 @@ it("[S15] two devices of one level confirm only if both are off at the same time
     self: nodeId(1),
     log: () => undefined,
     emit: (event) => events.push(event),
+    refusalOf: async () => undefined,
     // Two power supplies. Another coordinator turns the first one on again in between.
     run: async ({ name }, action: FenceAction) => {
       if (action === "off") on.delete(name)
@@ -65,6 +66,7 @@ it("[S15] a later level is tried when one of an earlier level fails; all of one 
     self: nodeId(1),
     log: () => undefined,
     emit: (event) => events.push(event),
+    refusalOf: async () => undefined,
     run: async ({ name }, action) => {
       if (name === "dead") return err("no answer")
       if (action === "off") turnedOff.push(name)
@@ -80,7 +82,7 @@ it("[S15] a later level is tried when one of an earlier level fails; all of one 
     { kind: "fence-failed", operation: 1, reason: "dead: no answer" },
     { kind: "fence-confirmed", operation: 2 },
   ])
-  expect(turnedOff).toEqual(["first", "first", "left", "right"])
+  expect(turnedOff).toEqual(["left", "right"])
 })
 
 it("[LC10] other devices are checked at once, and a problem ends with its device", async () => {
@@ -91,6 +93,7 @@ it("[LC10] other devices are checked at once, and a problem ends with its device
     self: nodeId(1),
     log: () => undefined,
     emit: (event) => events.push(event),
+    refusalOf: async () => undefined,
     run: async ({ name }) => {
       checked.push(name)
       return name === "left" ? err("no answer") : ok(undefined)
@@ -102,6 +105,7 @@ it("[LC10] other devices are checked at once, and a problem ends with its device
   devices.configure([deviceOf("left"), deviceOf("right")])
   expect(checked).toEqual(["left", "right"])
   devices.configure([deviceOf("right"), deviceOf("new")])
+  await eventually(() => checked.length === 4)
   expect(checked).toEqual(["left", "right", "right", "new"])
   expect(events).toEqual([
     { kind: "fence-device-checked", device: "left", problem: "no answer" },
@@ -109,6 +113,38 @@ it("[LC10] other devices are checked at once, and a problem ends with its device
   ])
   await devices.fence(1, nodeId(2))
   expect(events.at(-1)).toEqual({ kind: "fence-confirmed", operation: 1 })
+})
+
+it("[S15] a device whose check fails is not used, although it would confirm, until a check succeeds", async () => {
+  const events: ControlEvent[] = []
+  const actions: FenceAction[] = []
+  let isWorking = false
+  const devices = new FenceDevices({
+    devices: [deviceOf("pdu")],
+    self: nodeId(1),
+    log: () => undefined,
+    emit: (event) => events.push(event),
+    refusalOf: async () => undefined,
+    run: async (_device, action) => {
+      actions.push(action)
+      return action === "monitor" && !isWorking ? err("no outlets") : ok(undefined)
+    },
+  })
+  onTestFinished(() => devices.close())
+  devices.start()
+  await eventually(() => events.length === 1)
+  await devices.fence(1, nodeId(2))
+  isWorking = true
+  await devices.fence(2, nodeId(2))
+  await devices.fence(3, nodeId(2))
+  expect(events).toEqual([
+    { kind: "fence-device-checked", device: "pdu", problem: "no outlets" },
+    { kind: "fence-failed", operation: 1, reason: "pdu: no outlets" },
+    { kind: "fence-device-checked", device: "pdu", problem: undefined },
+    { kind: "fence-confirmed", operation: 2 },
+    { kind: "fence-confirmed", operation: 3 },
+  ])
+  expect(actions).toEqual(["monitor", "monitor", "monitor", "off", "status", "off", "status"])
 })
 
 function deviceOf(name: string): FenceDevice {

@@ -5,6 +5,7 @@ import { obstacleHere } from "../../../../node-agent/core/service/ability.ts"
 import { gatedServices } from "../../../../node-agent/host/gated-services.ts"
 import { configChange } from "../../../../protocol/configuration/change.ts"
 import { whyDisabled } from "../../../../protocol/configuration/hazards.ts"
+import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import { nodeId, serviceName } from "../../../../protocol/units.ts"
 import {
   accepted,
@@ -99,4 +100,18 @@ describe("a hazard", () => {
   test.each([1, 3])("[C21] does not make the gate of node %i close a node's address", (id) => {
     expect([...gatedServices(hazardous, nodeId(id)).addresses.values()]).toEqual([["10.0.0.50"]])
   })
+})
+
+test("[S15] a fence agent that needs unfencing is refused in a change, and promises no takeover in an old file", () => {
+  const fencedBy = (agent: string, version: number) => {
+    const fence = ["n1", "n2", "n3"].map((node) => ({ name: `of-${node}`, agent, nodes: [node] }))
+    return accepted(parse({ ...oneSite(), version, fence, service: [service("db", { proof: "operator" })] }))
+  }
+  const [power, disk] = [fencedBy("fence_ipmilan", 1), fencedBy("fence_scsi", 2)]
+  const grades = [power, disk].flatMap((config) => config.services.map((each) => gradeOf(config, each).word))
+  expect(grades).toEqual(["fence-device", "operator-only"])
+  expect(warningsOf(disk)).toContainEqual(
+    expect.stringMatching(/^fence device of-n1: fence_scsi needs unfencing/),
+  )
+  expect(JSON.stringify(configChange(power, disk))).toContain("fence_scsi needs unfencing")
 })

@@ -12,6 +12,7 @@ import { type ProgramAction, ProgramResource } from "../program.ts"
 import {
   type Action,
   type Check,
+  type CloneInstance,
   type Finding,
   failed,
   type Resource,
@@ -46,8 +47,10 @@ export function createOcf(config: OcfResource, context: ResourceContext, root = 
   const timeouts = { start: config.startTimeout, stop: config.stopTimeout, monitor: config.monitorTimeout }
   const programs = {
     line: (action: ProgramAction) => [ocfProgram(config.agent, root), action],
-    environment: (action: ProgramAction, interval: Millis) =>
-      ocfVariables(config, context.service, { action, timeout: timeouts[action], interval }),
+    environment: (action: ProgramAction, interval: Millis) => ({
+      ...ocfVariables(config, context.service, { action, timeout: timeouts[action], interval }),
+      ...cloneVariables(config, context.clone),
+    }),
     finding,
     unavailable: unavailableStatuses,
     failure: (action: ProgramAction, status: number) => reasons.added(failure(action, status)),
@@ -75,6 +78,24 @@ export function ocfVariables(
     OCF_RESKEY_CRM_meta_name: run.action,
     OCF_RESKEY_CRM_meta_interval: String(run.interval),
     ...Object.fromEntries(Object.entries(parameters).map(([name, value]) => [`OCF_RESKEY_${name}`, value])),
+  }
+}
+
+/**
+ * Pacemaker's variables for an anonymous clone (SPEC S29.4). By these, agents such as Filesystem and Raid1
+ * refuse to use one disk on several nodes. IPaddr2 does not get them, because it would switch to load sharing
+ * by CLUSTERIP, which the kernel no longer has.
+ */
+function cloneVariables(
+  { agent }: OcfResource,
+  clone: CloneInstance | undefined,
+): Readonly<Record<string, string>> {
+  if (clone === undefined || agent === "ocf:heartbeat:IPaddr2") return {}
+  return {
+    OCF_RESKEY_CRM_meta_clone: String(clone.index),
+    OCF_RESKEY_CRM_meta_clone_max: String(clone.count),
+    OCF_RESKEY_CRM_meta_clone_node_max: "1",
+    OCF_RESKEY_CRM_meta_globally_unique: "false",
   }
 }
 

@@ -20,6 +20,8 @@ export interface OcfMetadata {
   readonly parameters: ReadonlyMap<string, OcfParameter>
   /** The shortest time limit that the agent recommends, by action. */
   readonly timeouts: ReadonlyMap<string, Millis>
+  /** Set by a fence agent whose action `on` must run before a node may use the device (FenceAgentAPI). */
+  readonly needsUnfencing: boolean
 }
 
 export interface OcfParameter {
@@ -69,6 +71,7 @@ export function parseOcfMetadata(xml: string): OcfMetadataResult {
   const timeouts = new Map<string, Millis>()
   let failure: string | undefined
   let parameter: SaxesTagPlain | undefined
+  let needsUnfencing = false
   const parser = new SaxesParser()
   parser.on("error", (cause) => {
     failure ??= cause.message
@@ -83,11 +86,13 @@ export function parseOcfMetadata(xml: string): OcfMetadataResult {
       })
     if (tag.name === "action" && name !== undefined && !timeouts.has(name))
       timeouts.set(name, durationOf(tag.attributes.timeout ?? ""))
+    if (tag.name === "action" && name === "on")
+      needsUnfencing = ["automatic", "required", "on_target"].some((key) => tag.attributes[key] === "1")
   })
   parser.write(xml).close()
   if (failure !== undefined) return { kind: "failed", reason: `meta-data: ${failure}` }
   if (timeouts.size === 0) return { kind: "failed", reason: "meta-data: names no actions" }
-  return { kind: "read", metadata: { parameters, timeouts } }
+  return { kind: "read", metadata: { parameters, timeouts, needsUnfencing } }
 }
 
 /** Unknown parameters, missing required ones, and values of the wrong form. */
