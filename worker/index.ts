@@ -25,13 +25,8 @@ import * as v from "valibot"
 import { expositionType } from "../protocol/exposition.ts"
 import { err, ok, type Result } from "../protocol/result.ts"
 import { wallTime } from "../protocol/units.ts"
-import {
-  documentsPerPostMax,
-  encodePostReplies,
-  parsePost,
-  postBytesMax,
-} from "../protocol/witness/summaries.ts"
-import { configurationBytesMax, parseConfiguration } from "./arbiter/configuration.ts"
+import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
+import { parseConfiguration } from "./arbiter/configuration.ts"
 import { ClusterWitness } from "./cluster/cluster.ts"
 import type { OverdueCluster } from "./cluster/registry.ts"
 import { readClock } from "./common/clock.ts"
@@ -41,8 +36,8 @@ import { describePlace } from "./common/place.ts"
 import { reaches, type Scope } from "./common/scopes.ts"
 import { json, refusal } from "./http/answers.ts"
 import { apiRoutes, pageOf } from "./http/api.ts"
-import { readJsonBody, readTextBody } from "./http/body.ts"
-import { askCluster, objectAt, placeOf, registryOf, remember } from "./http/clusters.ts"
+import { limitBody, readJsonBody, readTextBody } from "./http/body.ts"
+import { askCluster, clusterNamePattern, objectAt, placeOf, registryOf, remember } from "./http/clusters.ts"
 import { carryOut } from "./http/commands.ts"
 import { bearerOf, isClusterCredential, isOperator } from "./http/credential.ts"
 import { assetOf } from "./http/dashboard/assets.ts"
@@ -68,7 +63,8 @@ const app = new Hono<Variables>()
 const requests = new RateLimiter()
 const posts = new RateLimiter()
 
-app.use(allowOrigins)
+app.use(async (context, next) => (URL.canParse(context.req.url) ? next() : refusal("url-malformed")))
+app.use(allowOrigins, limitBody)
 
 app.get("/v1/health", (context) => context.json({ status: "ok" }))
 
@@ -97,7 +93,7 @@ app.post("/v1/clusters/:cluster/summaries", async (context) => {
   const cluster = context.req.param("cluster")
   const limit = limitOf(context.env.POSTS_PER_SECOND, postLimit)
   if (!posts.allows(cluster, limit, readClock())) return refusal("rate-limited")
-  const body = await readJsonBody(context.req.raw, postBytesMax)
+  const body = await readJsonBody(context.req.raw)
   if (body.kind === "error") return refusal(body.error)
   const post = parsePost(body.value)
   if (post.kind === "error") {
@@ -150,7 +146,7 @@ app.put("/v1/clusters/:cluster", async (context) => {
   if (!reaches(context.get("scope"), "admin")) return refusal("scope-too-small", "it needs scope admin")
   const keys = await readWitnessKeys(context.env)
   if (keys.kind === "error") return refusal(keys.error)
-  const body = await readJsonBody(context.req.raw, configurationBytesMax)
+  const body = await readJsonBody(context.req.raw)
   if (body.kind === "error") return refusal(body.error)
   const parsed = parseConfiguration(body.value)
   if (parsed.kind === "error") return refusal("configuration-malformed", parsed.error.detail)
@@ -248,7 +244,7 @@ async function authorize(
   cluster: string,
   credential: string | undefined,
 ): Promise<Result<Granted, RequestReason>> {
-  if (credential === undefined) return err("credential-missing")
+  if (credential === undefined || credential === "") return err("credential-missing")
   if (!requests.allows(cluster, requestLimit, readClock())) return err("rate-limited")
   const operator = await isOperator(credential, environment.OPERATOR_CREDENTIAL_SHA256)
   if (operator.kind === "error") return operator
@@ -269,7 +265,7 @@ async function readApiBody(
 ): Promise<Result<unknown, BodyFault>> {
   if (expected === undefined) return ok(undefined)
   const type = expected.kind === "json" ? "application/json" : "application/toml"
-  const text = await readTextBody(request, apiBodyBytesMax, type)
+  const text = await readTextBody(request, type)
   if (text.kind === "error") return err({ reason: text.error })
   if (expected.kind === "toml") return ok(text.value)
   try {
@@ -287,9 +283,6 @@ async function readApiBody(
 const eventsPerPageMax = 1_000
 /** Each cluster takes two requests, and the free plan allows fifty. */
 const clustersPerPageMax = 20
-
-/** The largest body is a document with alert rules. */
-const apiBodyBytesMax = 65_536
 
 /** The free plan allows fifty requests in one run of the cron trigger. */
 const calledAtOnce = 40
@@ -319,8 +312,6 @@ async function pokeClusters(environment: Environment<ClusterWitness>): Promise<v
     isMore = overdue.length === calledAtOnce
   }
 }
-
-const clusterNamePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/
 
 /** The data centre that got the request, by its airport. */
 function nearOf(context: Context<Variables>): string | undefined {

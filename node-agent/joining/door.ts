@@ -3,13 +3,13 @@
  * sides prove with TLS that they know the secret of the invitation (PSK), so neither needs a certificate, and
  * nobody else can read the ring key on its way. The first node that joins uses the invitation up.
  */
-import type { IncomingMessage, Server, ServerResponse } from "node:http"
+import type { Server, ServerResponse } from "node:http"
 import type { Socket } from "node:net"
 import * as v from "valibot"
 import type { Result } from "../../protocol/result.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import { protocolVersions, type VersionRange } from "../../protocol/version.ts"
-import { https } from "../host/control/node-http.ts"
+import { createHttpServer, type HttpService, type ReceivedRequest } from "../host/control/http-server.ts"
 import type { NewNode } from "../host/files/cluster-text.ts"
 import { wallNow } from "../host/kernel/clock.ts"
 import { type Place, sendProbe } from "./reach.ts"
@@ -79,12 +79,18 @@ export class Door {
       const secret = this.#secrets.get(name)
       return secret === undefined ? null : Buffer.from(secret)
     }
-    this.#server = https.createServer({ ...sealed, pskCallback }, (request, response) => {
-      void this.#serve(request).then(
-        (answer) => respond(response, 200, answer),
-        (cause) => respond(response, 409, { error: reasonOf(cause) }),
-      )
-    })
+    const service: HttpService = {
+      bodyBytesMax,
+      serve: (request, response) =>
+        this.#serve(request).then(
+          (answer) => respond(response, 200, answer),
+          (cause) => respond(response, 409, { error: reasonOf(cause) }),
+        ),
+      refuse: (response, status, error) => respond(response, status, { error }),
+      // The joining node shows the error.
+      failed: () => undefined,
+    }
+    this.#server = createHttpServer(service, { ...sealed, pskCallback })
   }
 
   /** Opens to a machine that has this secret, and calls itself `name`. */
@@ -104,15 +110,14 @@ export class Door {
     this.#server.closeAllConnections()
   }
 
-  async #serve(request: IncomingMessage): Promise<object> {
-    const body = await readBody(request)
-    switch (`${request.method} ${request.url}`) {
+  async #serve({ method, path, body, remoteAddress }: ReceivedRequest): Promise<object> {
+    switch (`${method} ${path}`) {
       case "GET /welcome":
         return { ...this.#host.welcome(), now: wallNow(), versions: protocolVersions }
       case "GET /arrived":
         return { arrived: await this.#host.arrived() }
       case "POST /probe":
-        await sendProbe({ host: request.socket.remoteAddress ?? "", port: portOf(body) })
+        await sendProbe({ host: remoteAddress ?? "", port: portOf(body) })
         return {}
       case "POST /node":
         return this.#admit(v.parse(newNode, JSON.parse(body)))
@@ -142,15 +147,6 @@ function portOf(body: string): number {
     v.object({ port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)) }),
     JSON.parse(body),
   ).port
-}
-
-async function readBody(request: IncomingMessage): Promise<string> {
-  let text = ""
-  for await (const chunk of request) {
-    text += String(chunk)
-    if (text.length > bodyBytesMax) throw new Error("the request is too long")
-  }
-  return text
 }
 
 function respond(response: ServerResponse, status: number, value: object): void {

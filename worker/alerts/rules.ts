@@ -29,7 +29,7 @@ import { type Receiver, receiverSchema, receiverTargets } from "./receivers/rece
 import { type TargetPolicy, webhookTarget } from "./target.ts"
 
 /** Enough, because 32 receivers and 64 routes with their matchers have about 20 KB. */
-const rulesBytesMax = 65_536
+export const rulesBytesMax = 65_536
 /**
  * Reading twice as many takes longer than the 10 ms of processor time that the free plan has for a request.
  */

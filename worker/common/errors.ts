@@ -34,6 +34,7 @@ const requestErrors = {
   ...documentErrors,
   "not-found": { status: 404, message: "no such resource" },
   "method-not-allowed": { status: 405, message: "the resource does not have this method" },
+  "url-malformed": { status: 400, message: "the host and the path do not form a URL" },
   "query-malformed": { status: 400, message: "a query parameter is not valid" },
   "body-too-slow": { status: 408, message: "the body did not arrive in time" },
   "cluster-name-malformed": {

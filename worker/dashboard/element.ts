@@ -1,4 +1,5 @@
 /** Pages as data. The server writes them as HTML (`html.ts`), the browser draws them with Preact. */
+import { printable } from "../../protocol/printable.ts"
 
 export interface Element {
   readonly tag: string
@@ -6,7 +7,7 @@ export interface Element {
   readonly children: readonly Child[]
 }
 
-/** Text is shown as text, whatever characters it has. */
+/** Text is shown as text, without control characters and changes of its direction. */
 export type Child = Element | string | undefined
 
 /** `true` writes the attribute without a value, `undefined` and `false` leave it out. */
@@ -14,5 +15,10 @@ export type Attributes = Readonly<Record<string, string | number | boolean | und
 
 /** `key` says which element of a list is meant when the list changes. It is no attribute of the HTML. */
 export function h(tag: string, attributes: Attributes | null, ...children: readonly Child[]): Element {
-  return { tag, attributes: attributes ?? {}, children }
+  const entries = Object.entries(attributes ?? {}).map(([name, value]) => [name, shown(value)])
+  return { tag, attributes: Object.fromEntries(entries), children: children.map(shown) }
+}
+
+function shown<Value>(value: Value): Value | string {
+  return typeof value === "string" ? printable(value) : value
 }

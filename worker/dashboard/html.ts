@@ -1,4 +1,5 @@
 /** Writes elements as HTML. */
+import { printableJson } from "../../protocol/printable.ts"
 import type { Child, Element } from "./element.ts"
 
 /** Elements that have no end tag. */
@@ -32,5 +33,5 @@ function escaped(text: string): string {
 
 /** JSON that cannot end the `script` element it is in. */
 export function inScript(value: object): string {
-  return JSON.stringify(value).replaceAll("<", "\\u003c")
+  return printableJson(value).replaceAll("<", "\\u003c")
 }

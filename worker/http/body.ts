@@ -1,28 +1,46 @@
 /**
- * Reads the body of a request as text. Checks its content type, never reads more than the allowed size, and
- * never waits long, because a client that sends a byte now and then would hold its connection and memory for
- * ever.
+ * Bodies of requests. `limitBody` runs before every route and replaces the client's stream with what it has
+ * read, so no route can read too much or wait too long. A client that sends a byte now and then would
+ * otherwise hold its connection and memory for ever.
  */
+import type { MiddlewareHandler } from "hono"
 import { err, ok, type Result } from "../../protocol/result.ts"
+import { postBytesMax } from "../../protocol/witness/summaries.ts"
+import { rulesBytesMax } from "../alerts/rules.ts"
+import { configurationBytesMax } from "../arbiter/configuration.ts"
 import type { RequestReason } from "../common/errors.ts"
+import { refusal } from "./answers.ts"
 
-export function readJsonBody(request: Request, bytesMax: number): Promise<Result<string, RequestReason>> {
-  return readTextBody(request, bytesMax, "application/json")
+const bodyBytesMax = Math.max(postBytesMax, configurationBytesMax, rulesBytesMax)
+
+export const limitBody: MiddlewareHandler = async (context, next) => {
+  const { url, method, headers, cf, body: stream } = context.req.raw
+  if (stream === null) return next()
+  const isTooLarge = Number(headers.get("content-length") ?? 0) > bodyBytesMax
+  const read = isTooLarge ? err("body-too-large" as const) : await readAtMost(stream, bodyBytesMax)
+  if (read.kind === "error") {
+    const limit = read.error === "body-too-large" ? `expected at most ${bodyBytesMax} bytes` : undefined
+    return refusal(read.error, limit)
+  }
+  const body = method === "GET" || method === "HEAD" ? null : read.value
+  context.req.raw = new Request(url, { method, headers, body, ...(cf && { cf }) })
+  return next()
+}
+
+export function readJsonBody(request: Request): Promise<Result<string, RequestReason>> {
+  return readTextBody(request, "application/json")
 }
 
 export async function readTextBody(
   request: Request,
-  bytesMax: number,
   expected: "application/json" | "application/toml",
 ): Promise<Result<string, RequestReason>> {
   const type = request.headers.get("content-type")?.split(";")[0]?.trim().toLowerCase()
   if (type !== expected)
     return err(expected === "application/json" ? "content-type-not-json" : "content-type-not-toml")
-  if (Number(request.headers.get("content-length") ?? 0) > bytesMax) return err("body-too-large")
-  const body = await readAtMost(request.body, bytesMax)
-  if (body.kind === "error") return body
+  const bytes = await request.arrayBuffer()
   try {
-    return ok(new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(body.value))
+    return ok(new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes))
   } catch {
     // A text that is not UTF-8 is neither JSON nor TOML.
     return err(expected === "application/json" ? "body-not-json" : "rules-malformed")
@@ -34,11 +52,10 @@ const patienceMs = 15_000
 
 /** The whole stream, unless it is longer than `bytesMax`, even if its Content-Length claims less. */
 async function readAtMost(
-  stream: ReadableStream<Uint8Array> | null,
+  stream: ReadableStream<Uint8Array>,
   bytesMax: number,
 ): Promise<Result<Uint8Array, RequestReason>> {
-  const reader = stream?.getReader()
-  if (reader === undefined) return ok(new Uint8Array())
+  const reader = stream.getReader()
   const chunks: Uint8Array[] = []
   let length = 0
   let isLate = false
@@ -56,9 +73,9 @@ async function readAtMost(
       if (length > bytesMax) return err("body-too-large")
       chunks.push(read.value)
     }
-  } catch (error) {
-    if (isLate) return err("body-too-slow")
-    throw error
+  } catch {
+    // The client has left, or its chunks are malformed.
+    return err(isLate ? "body-too-slow" : "body-malformed")
   } finally {
     clearTimeout(timer)
     // What has not arrived yet is not waited for.

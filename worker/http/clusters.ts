@@ -60,3 +60,5 @@ async function lookUp(deployment: Deployment, cluster: string): Promise<KnownPla
   else remember(cluster, place)
   return place
 }
+
+export const clusterNamePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/

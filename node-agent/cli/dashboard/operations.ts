@@ -1,5 +1,6 @@
 /** Carries out what people ask for on the pages, and says what became of it. */
 import { execFile } from "node:child_process"
+import { oneLine } from "../../../protocol/printable.ts"
 import type { Answered } from "../../../worker/dashboard/view.ts"
 import { parseCommand } from "../../host/control/local-api.ts"
 import { ownProgram } from "../../host/control/start.ts"
@@ -54,5 +55,8 @@ export class Operations {
 /** `NODE=ADDRESS` for each field of the form. The command refuses what is no node or no address. */
 function addressesIn(body: unknown): readonly string[] {
   if (typeof body !== "object" || body === null) return []
-  return Object.entries(body).map(([node, address]) => `${node.replace(/^-+/, "")}=${String(address).trim()}`)
+  return Object.entries(body).map(([node, address]) => {
+    const text = typeof address === "string" ? address : JSON.stringify(address)
+    return `${oneLine(node).replace(/^-+/, "")}=${oneLine(text)}`
+  })
 }

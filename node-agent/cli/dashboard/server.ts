@@ -1,12 +1,12 @@
 /** Serves the dashboard of this node to browsers that were invited. */
 import { readFile } from "node:fs/promises"
-import type { IncomingMessage, Server, ServerResponse } from "node:http"
+import type { Server, ServerResponse } from "node:http"
 import { join } from "node:path"
 import { plainDocument, securityHeaders, viewDocument } from "../../../worker/dashboard/document.ts"
 import { h } from "../../../worker/dashboard/element.ts"
 import type { Answered, View } from "../../../worker/dashboard/view.ts"
-import { http } from "../../host/control/node-http.ts"
-import { CommandFailure } from "../command.ts"
+import { createHttpServer, type HttpService, type ReceivedRequest } from "../../host/control/http-server.ts"
+import { CommandFailure, complain, exitStatus } from "../command.ts"
 import type { Operations } from "./operations.ts"
 import type { Sessions } from "./sessions.ts"
 import type { PageName, Views } from "./views.ts"
@@ -41,27 +41,32 @@ const types: Readonly<Record<string, string>> = {
 }
 
 export function createDashboard(options: DashboardOptions): Server {
-  const { tls } = options
-  const serve = (request: IncomingMessage, response: ServerResponse): void => {
-    answerTo(options, request, response).catch((cause: unknown) => {
-      if (!(cause instanceof CommandFailure)) throw cause
-      if (response.headersSent) response.end()
-      else sendPage(response, 503, "The agent does not answer", cause.message)
-    })
+  const service: HttpService = {
+    bodyBytesMax,
+    serve: (request, response) =>
+      answerTo(options, request, response).catch((cause: unknown) => {
+        if (!(cause instanceof CommandFailure)) throw cause
+        if (response.headersSent) response.end()
+        else if (cause.status === exitStatus.usage) sendPage(response, 400, "Bad request", cause.message)
+        else sendPage(response, 503, "The agent does not answer", cause.message)
+      }),
+    refuse: (response, status, message) => {
+      if (response.req.method === "GET") sendPage(response, status, "The request failed", message)
+      else sendJson(response, status, { message, isDone: false })
+    },
+    failed: (reason) => complain(exitStatus.failed, reason),
   }
-  return tls === undefined
-    ? http.createServer(serve)
-    : process.getBuiltinModule("node:https").createServer(tls, serve)
+  return createHttpServer(service, options.tls)
 }
 
 async function answerTo(
   { sessions, views, operations, assets }: DashboardOptions,
-  request: IncomingMessage,
+  request: ReceivedRequest,
   response: ServerResponse,
 ): Promise<void> {
-  const url = new URL(request.url ?? "/", "http://dashboard")
-  const path = url.pathname.slice(1)
-  const token = url.searchParams.get("token")
+  const { query } = request
+  const path = request.path.slice(1)
+  const token = query.get("token")
   if (path.startsWith("assets/")) return sendAsset(response, assets, path.slice("assets/".length))
   if (request.method === "GET" && token !== null) return signIn(response, sessions.open(token))
   const user = sessions.userOf(request.headers.cookie)
@@ -72,13 +77,13 @@ async function answerTo(
   if (request.method !== "GET") {
     if (!isOwnPage(request))
       return sendJson(response, 403, { message: "sent by another site", isDone: false })
-    const body = await readBody(request)
+    const body = parseJson(request.body)
     return sendJson(response, 200, await operations.carryOut(user, `${request.method} ${path}`, body))
   }
-  if (path === "live") return stream(response, views, url.searchParams.get("page") ?? "")
+  if (path === "live") return stream(response, views, query.get("page") ?? "")
   const page = pages.find(({ href }) => href === (path === "" ? "./" : path))
   if (page === undefined) return sendPage(response, 404, "No such page", "")
-  const view = await views.view(page.name, url.searchParams)
+  const view = await views.view(page.name, query)
   const navigation = pages.map(({ href, label, name }) => ({ href, label, isHere: name === page.name }))
   const { cluster } = views
   response.writeHead(200, { ...securityHeaders, "content-type": "text/html; charset=utf-8" })
@@ -100,7 +105,7 @@ function signIn(response: ServerResponse, cookie: string | undefined): void {
 }
 
 /** Browsers name the origin of each request that is no GET, and no other site can change it. */
-function isOwnPage({ headers }: IncomingMessage): boolean {
+function isOwnPage({ headers }: ReceivedRequest): boolean {
   const { origin = "", host } = headers
   return URL.canParse(origin) && new URL(origin).host === host
 }
@@ -109,15 +114,12 @@ async function stream(response: ServerResponse, views: Views, name: string): Pro
   if (name !== "overview" && name !== "heartbeats") return sendPage(response, 404, "No such page", "")
   response.writeHead(200, { ...securityHeaders, "content-type": "text/event-stream" })
   let last: View | undefined
-  let isOpen = true
-  response.on("close", () => {
-    isOpen = false
-  })
-  while (isOpen) {
+  while (!response.destroyed) {
     // The page grows old and says so while the agent does not answer.
     const view = await views.live(name).catch(() => undefined)
-    if (view !== undefined && view.now - view.age !== (last && last.now - last.age))
-      response.write(`data: ${JSON.stringify(view)}\n\n`)
+    const isNew = view !== undefined && view.now - view.age !== (last && last.now - last.age)
+    // A browser that does not read misses views, which would otherwise pile up here.
+    if (isNew && !response.writableNeedDrain) response.write(`data: ${JSON.stringify(view)}\n\n`)
     last = view ?? last
     await new Promise((resolve) => setTimeout(resolve, lookEvery))
   }
@@ -141,13 +143,8 @@ function sendJson(response: ServerResponse, status: number, answer: Answered): v
   response.end(JSON.stringify(answer))
 }
 
-/** Undefined if it is not JSON, or too long. */
-async function readBody(request: IncomingMessage): Promise<unknown> {
-  let text = ""
-  for await (const chunk of request) {
-    text += String(chunk)
-    if (text.length > bodyBytesMax) return undefined
-  }
+/** Undefined if the text is not JSON. */
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {

@@ -8,7 +8,7 @@ const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_
 /** So long ago (`30m`, `12h`, `7d`), or a time as `timeText` or ISO 8601 writes it. */
 export function instantOf(text: string, option = "--since"): WallTime {
   const [, count, unit = ""] = /^(\d+)([smhd])$/.exec(text) ?? []
-  if (count !== undefined) return wallTime(wallNow() - Number(count) * (units[unit] ?? 0))
+  if (count !== undefined) return wallTime(Math.max(wallNow() - Number(count) * (units[unit] ?? 0), 0))
   const at = Date.parse(text)
   if (Number.isNaN(at))
     throw usageFailure(`${option} ${text}: expected for example 30m, 12h, 7d or 2026-12-01T08:00:00Z`)

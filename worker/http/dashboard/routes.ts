@@ -3,13 +3,14 @@
  * something must come from a page of this Worker, which browsers prove by their `Origin` header.
  */
 import { type Context, Hono } from "hono"
+import * as v from "valibot"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
 import type { Environment } from "../../common/environment.ts"
 import { reaches, type Scope } from "../../common/scopes.ts"
 import { plainDocument, securityHeaders, viewDocument } from "../../dashboard/document.ts"
 import { type Element, h } from "../../dashboard/element.ts"
 import type { Answered } from "../../dashboard/view.ts"
-import { registryOf } from "../clusters.ts"
+import { clusterNamePattern, registryOf } from "../clusters.ts"
 import { carryOut } from "../commands.ts"
 import { commandFor } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, sessionOf } from "./session.ts"
@@ -34,6 +35,19 @@ interface User {
 
 const assets = "/assets/"
 
+const signInField = v.optional(v.pipe(v.string(), v.trim()), "")
+const signInSchema = v.object({
+  name: signInField,
+  cluster: v.pipe(
+    signInField,
+    v.check((name) => name === "" || clusterNamePattern.test(name)),
+  ),
+  credential: signInField,
+})
+
+/** A body that is not a form has no fields, and the operation says which one it misses. */
+const fieldsSchema = v.fallback(v.record(v.string(), v.union([v.string(), v.number()])), {})
+
 /** Addresses of pages end with a slash, to which the links on them are relative. */
 export function createDashboard(authorize: Authorize) {
   const app = new Hono<Variables>({ strict: false }).basePath("/dashboard")
@@ -55,10 +69,10 @@ export function createDashboard(authorize: Authorize) {
 
   app.post("/sign-in", async (context) => {
     if (!isOwnPage(context)) return page(context, 403, "Sent by another site")
-    const { name = "", cluster = "", credential = "" } = await context.req.parseBody<Record<string, string>>()
-    const wanted = { name: name.trim(), cluster: cluster.trim(), credential: credential.trim() }
-    const granted = await authorize(context.env, wanted.cluster, wanted.credential)
-    if (granted === undefined)
+    const form = v.safeParse(signInSchema, await context.req.parseBody().catch(() => undefined))
+    const wanted = form.success ? form.output : undefined
+    const granted = wanted && (await authorize(context.env, wanted.cluster, wanted.credential))
+    if (wanted === undefined || granted === undefined)
       return page(
         context,
         403,
@@ -115,12 +129,17 @@ export function createDashboard(authorize: Authorize) {
     if (!isOwnPage(context)) return answered(403, "sent by another site")
     if (!reaches(user.scope, "operate")) return answered(403, "your credential may only read")
     const path = context.req.path.split("/").slice(3).join("/")
-    const fields = context.req.method === "POST" ? await context.req.json().catch(() => ({})) : {}
+    const fields = v.parse(fieldsSchema, await context.req.json().catch(() => undefined))
     const command = commandFor(`${context.req.method} ${path}`, fields, user.name)
     if (typeof command === "string") return answered(400, command)
     const answer = await carryOut(context.env, context.req.param("cluster"), command, user.name)
     if (answer === undefined) return answered(404, "there is no such cluster")
     return answer.kind === "ok" ? answered(200, "", true) : answered(409, answer.detail || answer.reason)
+  })
+
+  // The Worker's own handler logs and answers.
+  app.onError((error) => {
+    throw error
   })
 
   return app

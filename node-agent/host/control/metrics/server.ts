@@ -1,9 +1,9 @@
 /** Serves `GET /metrics` on the address that the operator chose. The metrics contain no secrets. */
-import type { Server } from "node:http"
+import type { Server, ServerResponse } from "node:http"
 import type { ClusterConfig, UdpAddress } from "../../../../protocol/configuration/cluster.ts"
 import { exposition, expositionType } from "../../../../protocol/exposition.ts"
+import { createHttpServer } from "../http-server.ts"
 import type { StatusReport } from "../messages.ts"
-import { http } from "../node-http.ts"
 import { corosyncMetrics } from "./corosync-metrics.ts"
 import { Counters } from "./counters.ts"
 import { nodeMetrics } from "./node-metrics.ts"
@@ -17,20 +17,28 @@ export class MetricsServer {
   #report: StatusReport | undefined
   #faults: ReadonlySet<string> = new Set()
   #again: NodeJS.Timeout | undefined
+  /** Reports a request that failed by a fault of this program. */
+  failed: (reason: string) => void = () => undefined
   configuration: ClusterConfig
 
   /** `unusable` gets the reason if the address cannot be used, and hears of the same reason once. */
   constructor(address: UdpAddress, configuration: ClusterConfig, unusable: (reason: string) => void) {
     this.configuration = configuration
-    this.#server = http.createServer((request, response) => {
-      const isRight = request.method === "GET" && request.url?.split("?")[0] === "/metrics"
-      if (!isRight) response.writeHead(404).end("GET /metrics\n")
-      else if (this.#report === undefined) response.writeHead(503).end("the agent is starting\n")
-      else response.writeHead(200, { "content-type": expositionType }).end(this.#text(this.#report))
+    this.#server = createHttpServer({
+      bodyBytesMax: 0,
+      serve: ({ method, path }, response) => {
+        if (method !== "GET" || path !== "/metrics") return refuse(response, 404, "GET /metrics")
+        if (this.#report === undefined) return refuse(response, 503, "the agent is starting")
+        const text = this.#text(this.#report)
+        response.writeHead(200, { "content-type": expositionType }).end(text)
+      },
+      refuse,
+      failed: (reason) => this.failed(reason),
     })
     let known = ""
     const listen = (): void => void this.#server.listen(address.port, address.host)
     this.#server.on("error", ({ message }) => {
+      if (this.#server.listening) return
       if (message !== known) unusable(message)
       known = message
       this.#again = setTimeout(listen, retry)
@@ -55,4 +63,8 @@ export class MetricsServer {
     const known = { status, host, config: this.configuration, counters: this.#counters, faults: this.#faults }
     return exposition([...nodeMetrics(known), ...corosyncMetrics(known)])
   }
+}
+
+function refuse(response: ServerResponse, status: number, message: string): void {
+  response.writeHead(status).end(`${message}\n`)
 }
