@@ -110,6 +110,14 @@ export function addressBytes(text: string): Uint8Array {
   return Uint8Array.from(text.split(".").map(Number))
 }
 
+/** The one spelling of an address of 4 or 16 bytes. */
+export function addressText(bytes: Uint8Array): string {
+  if (bytes.length === 4) return bytes.join(".")
+  return formatGroups(
+    Array.from({ length: 8 }, (_, at) => ((bytes[2 * at] ?? 0) << 8) | (bytes[2 * at + 1] ?? 0)),
+  )
+}
+
 function formatGroups(groups: readonly number[]): string {
   const run = longestZeroRun(groups)
   const text = (from: number, to: number) =>

@@ -23,6 +23,8 @@ interface Case {
   readonly announced?: string
   /** What monitoring finds after them. */
   readonly found?: string
+  /** A command of `ip` that prints the same before the start and after the stop. */
+  readonly routes?: string
   /** All addresses of `near` after the stop. */
   readonly left: readonly string[]
 }
@@ -77,17 +79,57 @@ const cases: readonly Case[] = [
     left: ["lo fd77:3::50/128", ...own],
   },
   {
-    title: "[G8] the address is there twice, with two prefix lengths",
+    title: "[G8] another program adds the address too, with another prefix length",
     floating: ipv4,
     meanwhile: ["addr add 10.77.3.50/32 dev eth0"],
+    left: ["eth0 10.77.3.50/32", ...own],
+  },
+  {
+    title: "[G8] another program replaces the IPv6 address by one with another prefix length",
+    floating: ipv6,
+    meanwhile: ["addr del fd77:3::50/64 dev eth0", "addr add fd77:3::50/128 dev eth0 nodad"],
+    found: "stopped",
+    left: ["eth0 fd77:3::50/128", ...own],
+  },
+  {
+    title: "[G8] the route to the IPv6 network stays, although no address of the node is in that network",
+    floating: { address: "fd77:4::50", prefix: 64, device: "eth0" },
+    before: ["route add fd77:4::/64 dev eth0 metric 100"],
+    routes: "-6 route",
     left: own,
   },
   {
-    title: "[G8] the IPv6 address is there with another prefix length",
+    title: "[G8] two IPv6 networks keep their routes",
     floating: ipv6,
-    meanwhile: ["addr del fd77:3::50/64 dev eth0", "addr add fd77:3::50/128 dev eth0 nodad"],
+    before: ["route add fd77:5::/64 via fd77:3::2"],
+    routes: "-6 route",
     left: own,
   },
+  {
+    title: "[G8] the default route stays",
+    floating: ipv4,
+    before: ["route add default via 10.77.3.2 src 10.77.3.1"],
+    routes: "-4 route",
+    left: own,
+  },
+  ...[
+    { ...ipv4, prefix: 32 },
+    { ...ipv6, prefix: 128 },
+  ].map((floating) => ({
+    title: `[G7] a /${floating.prefix} without a device goes to the interface whose network contains it`,
+    floating,
+    shows: ["-o addr show dev eth0", `${floating.address}/${floating.prefix}`] as const,
+    left: own,
+  })),
+  ...[
+    { ...ipv4, added: "10.77.3.50/32" },
+    { ...ipv6, added: "fd77:3::50/128" },
+  ].map(({ added, ...floating }) => ({
+    title: `[G7] the device of ${floating.address} is the loopback interface`,
+    floating: { ...floating, device: "lo" },
+    shows: ["-o addr show dev lo", added] as const,
+    left: own,
+  })),
   {
     title: "[G8] the device is an alternative name",
     floating: { ...ipv4, device: "uplink" },
@@ -125,6 +167,7 @@ it.each(cases)(
     shownLater,
     announced,
     found = "running",
+    routes,
     left,
   }) => {
     const network = new Namespaces("adr")
@@ -139,6 +182,7 @@ it.each(cases)(
     const elsewhere = ["lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "stale"]
     network.run("far", "ip", ["neigh", "replace", floating.address, ...elsewhere])
     const { says } = await driveAddress(network, "near", floating)
+    const routesBefore = routes && ip(routes)
     expect(await says("monitor")).toBe("stopped")
     expect(await says("start")).toMatch(/^started/)
     expect(await says("monitor")).toBe("running")
@@ -153,10 +197,31 @@ it.each(cases)(
     expect(await says("stop")).toBe("stopped")
     expect(await says("monitor")).toBe("stopped")
     expect(addressesOf(network)).toEqual([...left].sort())
+    expect(routes && ip(routes)).toBe(routesBefore)
     // The setting of the interface, under whatever name, is as before.
     expect(network.run("near", "sysctl", ["-ar", "promote_secondaries"])).not.toContain("= 1")
   },
 )
+
+it.each([
+  { floating: ipv4, added: "10.77.3.50/24 dev eth0" },
+  { floating: ipv4, added: "10.77.3.50/16 dev eth0 valid_lft 600 preferred_lft 600" },
+  { floating: ipv6, added: "fd77:3::50/64 dev eth0 nodad" },
+  { floating: { ...ipv4, prefix: 32, device: "lo" }, added: "10.77.3.50/32 dev lo" },
+])("[G8] the machine's own address $added is not running, not started and not removed", async (each) => {
+  const network = new Namespaces("adr")
+  onTestFinished(() => network.remove())
+  network.add("near", ["10.77.3.1/24", "fd77:3::1/64"])
+  const [address, , device] = each.added.split(" ")
+  network.run("near", "ip", ["addr", "add", ...each.added.split(" ")])
+  const { says } = await driveAddress(network, "near", each.floating)
+  expect(await says("monitor")).toBe("stopped")
+  expect(await says("start")).toBe(
+    `failed ${each.floating.address} is the machine's own address on ${device}`,
+  )
+  expect(await says("stop")).toBe("stopped")
+  expect(addressesOf(network)).toEqual([`${device} ${address}`, ...own].sort())
+})
 
 /** Without 127.0.0.1, ::1 and link-local addresses. */
 function addressesOf(network: Namespaces): readonly string[] {

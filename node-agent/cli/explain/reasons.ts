@@ -126,6 +126,11 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     means: "Another machine answers at the floating address.",
     advice: "Find that machine with `arping` and remove the address there.",
   },
+  "own-address": {
+    means:
+      "The node has the virtual IP as an address of its own, which the agent did not add and leaves alone.",
+    advice: "Correct the address in cluster.toml, or remove it from the node's network configuration.",
+  },
   "no-program": {
     means: "A program, agent or unit of the service is missing, or cannot be run.",
     advice: "Install it on the node, or correct its path in cluster.toml.",

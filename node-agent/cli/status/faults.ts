@@ -89,7 +89,10 @@ function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
   return instances
     .filter(({ state, expected }) => expected && state !== "running")
     .map(({ node, reason }) =>
-      problem(`${name} does not run on ${node}: ${reason}`, `Read its log on ${node}.`),
+      problem(
+        `${name} does not run on ${node}: ${reason || "it has not started yet"}`,
+        `Read its log on ${node}.`,
+      ),
     )
 }
 

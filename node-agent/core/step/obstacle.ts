@@ -13,6 +13,8 @@ export const inabilities = [
   "no-carrier",
   /** Another machine has the floating address. */
   "address-in-use",
+  /** The machine has the floating address as an address of its own. */
+  "own-address",
   /** A program, an agent or a unit is missing, or cannot be run. */
   "no-program",
   /** The agent cannot write a file without which it starts nothing. */

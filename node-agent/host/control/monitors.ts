@@ -114,7 +114,9 @@ export class Monitors {
       isExpected || expected() === "stopped" || !this.#checks.has(check)
         ? undefined
         : await this.#failureOf(resource, finding)
+    const standing = expected() === "stopped" ? await resource.standingObstacle?.() : undefined
     if (!this.#checks.delete(check)) return
+    if (standing !== undefined) emit({ kind: "service-looked-at", service, obstacle: standing })
     if (isExpected) this.#doubts.delete(resource)
     // The result is reported again until the service is stopped, because an earlier report may have had no
     // effect.

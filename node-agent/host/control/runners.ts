@@ -1,7 +1,6 @@
 /** The services that may run on this node, each with its runner, also while their configuration changes. */
 import { isSameService } from "../../../protocol/configuration/change.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { isAddressOf } from "../../../protocol/configuration/reserved-addresses.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import type { FoundService } from "../../core/step/events.ts"
 import { leaseFilePath } from "../files/lease.ts"
@@ -89,11 +88,6 @@ export class ServiceRunners {
       service,
       site: node.site,
       nodes: () => this.#config.nodes,
-      isNodeAddress: (address) =>
-        isAddressOf(
-          this.#config.nodes.filter(({ id }) => id === node.id),
-          address,
-        ),
       runtimeDirectory,
       replicationPasswords,
       environment: {

@@ -44,8 +44,9 @@ export class InterfaceWatch {
       const changed = addressEntryIn(message)
       const others = this.#entries.filter((entry) => !isSame(entry, changed))
       if (!changed.isAdded) this.#entries = others
-      // An address that is announced again keeps its place.
       else if (others.length === this.#entries.length) this.#entries = [...others, changed]
+      // An address that is announced again keeps its place.
+      else this.#entries = this.#entries.map((entry) => (isSame(entry, changed) ? changed : entry))
     }
     return notifications === undefined || notifications.length > 0
   }
@@ -65,6 +66,14 @@ export class InterfaceWatch {
       if (name !== undefined) return { index, name }
     }
     return undefined
+  }
+
+  /** As `interfaceOwning` finds, but not while an agent has added the address as well. */
+  isOwn({ address, device }: { readonly address: string; readonly device: string | undefined }): boolean {
+    const wanted = addressBytes(address)
+    const entries = this.#entries.filter(({ bytes }) => Buffer.compare(bytes, wanted) === 0)
+    if (entries.some(({ origin }) => origin === "agent")) return false
+    return entries.some(({ index }) => index !== loopback || device === "lo")
   }
 
   close(): void {

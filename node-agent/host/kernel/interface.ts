@@ -1,5 +1,9 @@
 /**
  * Network interfaces and their addresses, by rtnetlink. No program is started and nothing blocks.
+ *
+ * Each address that the agent adds carries a mark, and only such an address is a virtual IP (SPEC G8.4). The
+ * mark is a metric. The kernel has kept it with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs
+ * 5.18 and labels exist only for IPv4. Unlike a file, it appears and disappears together with the address.
  */
 import { addressBytes } from "../../../protocol/configuration/address.ts"
 import { type Native, NativeFailure } from "./native.ts"
@@ -15,7 +19,6 @@ import {
   nested,
   netlinkMessage,
   netlinkRoute,
-  replaceFlag,
   requestFlag,
   textAttribute,
 } from "./netlink.ts"
@@ -38,9 +41,8 @@ export interface PrefixedAddress {
 }
 
 /** An interface that has an address, and the prefix length with which it has the address. */
-export interface Holder {
+export interface Holder extends Pick<AddressEntry, "prefix" | "origin"> {
   readonly on: NetworkInterface
-  readonly prefix: number
 }
 
 const inet = 2
@@ -128,20 +130,27 @@ function requestRoute(native: Native, command: Uint8Array): void {
 }
 
 /**
- * The interface that has another address of the same network, if possible one with a carrier. `undefined` if
- * there is none. A loopback interface is not in the network, even if people gave it such addresses.
+ * The interface that has another address of the same network, if possible one with a carrier. For a /32 or
+ * /128 it is the interface with the smallest network that contains the address. `undefined` if there is none.
+ * A loopback interface is not in the network, even if people gave it such addresses.
  */
 export function interfaceOfNetwork(
   native: Native,
   { address, prefix }: PrefixedAddress,
 ): NetworkInterface | undefined {
   const wanted = addressBytes(address)
+  const isHost = prefix === hostPrefix(address)
   const found = addressEntries(native)
-    .filter(({ bytes }) => bytes.length === wanted.length && samePrefix(bytes, wanted, prefix))
-    .filter(({ bytes }) => Buffer.compare(bytes, wanted) !== 0)
+    .filter(({ bytes }) => bytes.length === wanted.length && Buffer.compare(bytes, wanted) !== 0)
+    .filter((entry) => samePrefix(entry.bytes, wanted, isHost ? entry.prefix : prefix))
+    .sort((a, b) => (isHost ? b.prefix - a.prefix : 0))
     .flatMap(({ index }) => interfaceAt(native, index) ?? [])
     .filter(({ isLoopback }) => !isLoopback)
   return found.find(({ isRunning }) => isRunning) ?? found[0]
+}
+
+function hostPrefix(address: string): number {
+  return address.includes(":") ? 128 : 32
 }
 
 /**
@@ -150,11 +159,30 @@ export function interfaceOfNetwork(
  */
 export function holdersOf(native: Native, address: string): readonly Holder[] {
   const wanted = addressBytes(address)
-  return addressEntries(native).flatMap(({ bytes, index, prefix }) => {
+  return addressEntries(native).flatMap(({ bytes, index, prefix, origin }) => {
     if (Buffer.compare(bytes, wanted) !== 0) return []
     const on = interfaceAt(native, index)
-    return on === undefined ? [] : [{ on, prefix }]
+    return on === undefined ? [] : [{ on, prefix, origin }]
   })
+}
+
+/** Where an agent has added the address. Only these may be removed. Throws `NativeFailure`. */
+export function markedHoldersOf(native: Native, address: string): readonly Holder[] {
+  return holdersOf(native, address).filter(({ origin }) => origin === "agent")
+}
+
+/**
+ * The interface on which the machine has a virtual IP as an address of its own, or `undefined`. An address on
+ * a loopback interface counts only if `device` is `lo`, because people add a virtual IP there so
+ * that programs can bind to it on every node. Throws `NativeFailure`.
+ */
+export function interfaceOwning(
+  native: Native,
+  { address, device }: { readonly address: string; readonly device?: string | undefined },
+): NetworkInterface | undefined {
+  return holdersOf(native, address).find(
+    ({ on, origin }) => origin !== "agent" && (!on.isLoopback || device === "lo"),
+  )?.on
 }
 
 /** An address of an interface in the kernel's form, as an answer or as a notification. */
@@ -165,6 +193,11 @@ export interface AddressEntry {
   readonly index: number
   /** `false` if the address was removed. */
   readonly isAdded: boolean
+  /**
+   * `agent`: it has the mark. `plain`: it has nothing that releases before 0.3.0 did not set, so one of them
+   * may have added it. `other`: it has a lifetime, a broadcast address, a metric or the like.
+   */
+  readonly origin: "agent" | "plain" | "other"
 }
 
 /** All addresses of all interfaces. Throws `NativeFailure`. */
@@ -181,7 +214,27 @@ export function addressEntryIn(message: Uint8Array): AddressEntry {
     prefix: view.readUInt8(headerLength + prefixOffset),
     index: view.readUInt32LE(headerLength + indexOffset),
     isAdded: view.readUInt16LE(messageTypeOffset) === newAddress,
+    origin: originIn(view, attributes),
   }
+}
+
+function originIn(message: Buffer, attributes: ReadonlyMap<number, Uint8Array>): AddressEntry["origin"] {
+  const metric = numberIn(attributes.get(metricAttribute))
+  if (metric === markMetric) return "agent"
+  const expected = permanentFlag | (message.readUInt8(headerLength) === inet6 ? noDuplicateCheck : 0)
+  const flags = numberIn(attributes.get(flagsAttribute)) & (expected | noPrefixRoute)
+  const isLabelled = attributes.get(labelAttribute)?.includes(":".charCodeAt(0)) === true
+  const hasMore = metric !== 0 || isLabelled || attributes.has(broadcastAttribute)
+  return flags === expected && !hasMore ? "plain" : "other"
+}
+
+/** 0 for a missing attribute. */
+function numberIn(value: Uint8Array | undefined): number {
+  return value === undefined ? 0 : Buffer.from(value).readUInt32LE(0)
+}
+
+function numberAttribute(type: number, value: number): Uint8Array {
+  return attribute(type, new Uint8Array(Uint32Array.of(value).buffer))
 }
 
 /** Takes a name, an alternative name or an index as text. Returns 0 if there is no such interface. */
@@ -215,7 +268,14 @@ const prefixOffset = 1
 const indexOffset = 4
 const localAttribute = 2
 const addressAttribute = 1
+const labelAttribute = 3
+const broadcastAttribute = 4
 const flagsAttribute = 8
+const metricAttribute = 9
+/** "Qb". Above the metrics of network managers, so the route of a virtual IP displaces none of theirs. */
+const markMetric = 0x5162
+const permanentFlag = 0x80
+const noPrefixRoute = 0x200
 /**
  * Turns off the kernel's check for duplicates, which blocks an IPv6 address for a second. The agent does its
  * own check.
@@ -230,14 +290,67 @@ const noDuplicateCheck = 0x02
 const lifetimesAttribute = 6
 const notPreferred = Buffer.from("00000000ffffffff0000000000000000", "hex")
 
-/** Succeeds if the address is already there. Throws `NativeFailure`. */
-export function addAddress(native: Native, on: NetworkInterface, address: PrefixedAddress): void {
-  const flags = requestFlag | acknowledgeFlag | createFlag | replaceFlag
-  const isIpv6 = address.address.includes(":")
-  ask(native, newAddress, flags, on, address, [
-    attribute(flagsAttribute, Uint8Array.of(noDuplicateCheck, 0, 0, 0)),
+/**
+ * Adds the address with the mark. Throws `NativeFailure`, with EEXIST if the interface has the address,
+ * because replacing it would put the mark on an address of the machine.
+ */
+export function addAddress(native: Native, on: NetworkInterface, { address, prefix }: PrefixedAddress): void {
+  // On a loopback interface, a shorter prefix would make all addresses of the network local.
+  const added = { address, prefix: on.isLoopback ? hostPrefix(address) : prefix }
+  const isIpv6 = address.includes(":")
+  const flags = noDuplicateCheck | (isIpv6 && hasOwnRoute(native, on, added) ? noPrefixRoute : 0)
+  ask(native, newAddress, requestFlag | acknowledgeFlag | createFlag, on, added, [
+    numberAttribute(flagsAttribute, flags),
+    numberAttribute(metricAttribute, markMetric),
     ...(isIpv6 ? [attribute(lifetimesAttribute, notPreferred)] : []),
   ])
+}
+
+/**
+ * Whether the machine has a route of its own to the network. The virtual IP then brings none, because with an
+ * IPv6 address the kernel removes the first route to its network, whoever added that route.
+ */
+function hasOwnRoute(native: Native, on: NetworkInterface, { address, prefix }: PrefixedAddress): boolean {
+  // The address itself may be local, on a loopback interface.
+  const neighbour = addressBytes(address).map((byte, index) => (index === 15 ? byte ^ 1 : byte))
+  const route = routeTo(native, on, neighbour)
+  return route?.prefix === prefix && route.gateway === undefined && route.metric !== markMetric
+}
+
+interface Route {
+  readonly prefix: number
+  readonly metric: number
+  readonly gateway: Uint8Array | undefined
+}
+
+const getRoute = 26
+/** `struct rtmsg`: family, prefix of the destination, six more bytes, flags. */
+const routeHeader = 12
+const routeFlagsOffset = 8
+/** Asks for the entry of the routing table instead of the result of the lookup. */
+const tableEntryFlag = 0x2000
+const outputAttribute = 4
+const gatewayAttribute = 5
+const priorityAttribute = 6
+
+/** The route through this interface. A dump could have a million routes. Throws `NativeFailure`. */
+function routeTo(native: Native, on: NetworkInterface, destination: Uint8Array): Route | undefined {
+  const header = Buffer.alloc(routeHeader)
+  header.set([destination.length === 4 ? inet : inet6, 8 * destination.length])
+  header.writeUInt32LE(tableEntryFlag, routeFlagsOffset)
+  const parts = [attribute(destinationAttribute, destination), numberAttribute(outputAttribute, on.index)]
+  let route: Uint8Array | undefined
+  // The last two are the answers for routes of the types `prohibit` and `blackhole`.
+  unlessGone(["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL"], () => {
+    route = askRoute(native, netlinkMessage(getRoute, requestFlag, [header, ...parts]))[0]
+  })
+  if (route === undefined) return undefined
+  const attributes = attributesOf(route, routeHeader)
+  return {
+    prefix: Buffer.from(route).readUInt8(headerLength + prefixOffset),
+    metric: numberIn(attributes.get(priorityAttribute)),
+    gateway: attributes.get(gatewayAttribute),
+  }
 }
 
 /** Removes this address and no other. Succeeds if the address is not there. Throws `NativeFailure`. */
@@ -343,9 +456,7 @@ function ask(
   const bytes = addressBytes(address)
   const header = Buffer.from([bytes.length === 4 ? inet : inet6, prefix, 0, 0, 0, 0, 0, 0])
   header.writeUInt32LE(on.index, indexOffset)
-  // When an IPv4 address is removed, a second attribute would limit the request to this prefix length.
-  const isAnyPrefix = type === deleteAddress && bytes.length === 4
-  const peer = isAnyPrefix ? [] : [attribute(addressAttribute, bytes)]
-  const attributes = [attribute(localAttribute, bytes), ...peer, ...more]
+  // Without the second attribute, the kernel would remove the IPv4 address with whatever prefix length.
+  const attributes = [attribute(localAttribute, bytes), attribute(addressAttribute, bytes), ...more]
   requestRoute(native, netlinkMessage(type, flags, [header, ...attributes]))
 }

@@ -3,7 +3,6 @@ import { assert } from "../../../../protocol/assert.ts"
 import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { createCommand } from "./command.ts"
 import { IpResource } from "./ip.ts"
-import { unlessNodeAddress } from "./node-address.ts"
 import { createOcf } from "./ocf/agent.ts"
 import type { Resource, ResourceContext } from "./resource.ts"
 import { SystemdResource } from "./systemd.ts"
@@ -18,9 +17,6 @@ export function createResource(config: ResourceConfig, context: ResourceContext)
     case "systemd":
       return new SystemdResource(config, context)
     case "ip":
-      return unlessNodeAddress(
-        new IpResource(config, context),
-        () => context.isNodeAddress?.(config.address) === true,
-      )
+      return new IpResource(config, context)
   }
 }

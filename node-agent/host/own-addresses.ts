@@ -1,0 +1,62 @@
+/**
+ * Keeps the gate from closing a virtual IP that this machine has as an address of its own (SPEC G8.4). Such
+ * addresses come and go while the agent runs, for example when a DHCP client starts after the agent.
+ */
+import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { virtualIpsOf } from "../../protocol/configuration/reserved-addresses.ts"
+import { writeLogLine } from "./control/log-writer.ts"
+import { gatedServices } from "./gated-services.ts"
+import { wallNow } from "./kernel/clock.ts"
+import type { Gate, GatedServices } from "./kernel/gate/gate.ts"
+import { InterfaceWatch } from "./kernel/interface-watch.ts"
+import { attempt, type Native } from "./kernel/native.ts"
+import { removeUnmarkedAddresses, type UnmarkedOptions } from "./unmarked-addresses.ts"
+
+export class OwnAddresses {
+  readonly #self: UnmarkedOptions["self"]
+  /** `undefined` if the kernel cannot be asked. The gate then closes all virtual IPs. */
+  #watch: InterfaceWatch | undefined
+  #config: ClusterConfig
+  #own: readonly string[] = []
+
+  /** Must come before the gate, because it reads the gate that an older release has left. */
+  constructor(options: UnmarkedOptions & { readonly native: Native | undefined }) {
+    const { native, self, config } = options
+    this.#self = self
+    this.#config = config
+    if (native === undefined) return
+    const reason = attempt(() => {
+      removeUnmarkedAddresses(native, options)
+      this.#watch = new InterfaceWatch(native)
+    })
+    if (reason !== undefined)
+      writeLogLine(self, { at: wallNow(), level: "error", event: "addresses-unknown", fields: { reason } })
+  }
+
+  /** What the gate closes with this configuration, which `check` uses from now on. */
+  gated(config: ClusterConfig): GatedServices {
+    this.#config = config
+    attempt(() => this.#watch?.update())
+    const ips = config.services.flatMap(virtualIpsOf)
+    this.#own = ips.filter((ip) => this.#watch?.isOwn(ip) === true).map(({ address }) => address)
+    return gatedServices(config, this.#self, this.#own)
+  }
+
+  /** To be called about once a second. Takes the kernel's notifications without waiting. */
+  check(gate: Gate): void {
+    let hasChanged = false
+    attempt(() => {
+      hasChanged = this.#watch?.update() === true
+    })
+    if (hasChanged) gate.configure(this.gated(this.#config))
+  }
+
+  /** An address that the machine gives up may be started as a virtual IP at once, and then needs the gate. */
+  afterStep(gate: Gate): void {
+    if (this.#own.length > 0) this.check(gate)
+  }
+
+  close(): void {
+    this.#watch?.close()
+  }
+}
