@@ -53,6 +53,7 @@ const table: readonly Row[] = [
   serviceDue.looks,
   serviceDue.commands,
   configurationDue.changes,
+  configurationDue.relay,
   configurationDue.file,
   configurationDue.agreedFile,
   configurationDue.siteFiles,

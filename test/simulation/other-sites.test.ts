@@ -71,9 +71,9 @@ function parted(engine?: Worlds): readonly string[] {
 }
 
 const takenAtOnce: Patch = {
-  file: "node-agent/core/configuration/spread.ts",
-  find: "if (sameSite || !needsOwnRing(node, config))",
-  replace: "if (sameSite || config !== undefined)",
+  file: "node-agent/core/configuration/received.ts",
+  find: "if (!needsOwnRing(node, config))",
+  replace: "if (config !== undefined)",
 }
 
 test("[LC6] without that rule, two parts of a site act by different votes", async () => {

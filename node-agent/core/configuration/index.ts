@@ -3,12 +3,14 @@ import { type Due, noWakeUp } from "../step/due.ts"
 import { spreadFile } from "./agreed-file.ts"
 import { driveConfiguration, nextConfigurationWork } from "./change.ts"
 import { tellDifferences } from "./own-file.ts"
+import { relayOn } from "./received.ts"
 import { spreadToSites } from "./site-files.ts"
 import { nextLeaseSettling, settleLease } from "./spread.ts"
 import type { ChangeStep } from "./state.ts"
 
 export const configurationDue = {
   changes: { run: driveConfiguration, next: nextConfigurationWork },
+  relay: { run: relayOn, next: ({ configuration }) => configuration.relaying?.nextAt },
   file: { run: tellDifferences, next: noWakeUp },
   agreedFile: { run: spreadFile, next: noWakeUp },
   siteFiles: { run: spreadToSites, next: noWakeUp },

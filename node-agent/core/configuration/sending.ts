@@ -18,7 +18,7 @@ export interface SentPiece {
 }
 
 /** Time between two portions. */
-const portionPause = millis(20)
+export const portionPause = millis(20)
 
 /**
  * Sends the next portion, if it is time. `pause` is the time until the peer gets the document again, because

@@ -1,9 +1,6 @@
 import { expect, test } from "vitest"
-import {
-  learnLongest,
-  onConfigurationPiece,
-  takeUp,
-} from "../../../../node-agent/core/configuration/spread.ts"
+import { onConfigurationPiece } from "../../../../node-agent/core/configuration/received.ts"
+import { learnLongest, takeUp } from "../../../../node-agent/core/configuration/spread.ts"
 import { longestLease } from "../../../../node-agent/core/quorum/pin.ts"
 import { adoptStored } from "../../../../node-agent/core/reconfigure.ts"
 import { reportedPrepared } from "../../../../node-agent/core/recovery/report.ts"

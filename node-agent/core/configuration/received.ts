@@ -1,0 +1,112 @@
+/**
+ * Configurations that come from outside the ring: from a peer, or from the witness (SPEC LC6, LC22).
+ *
+ * Another site and the witness send one to a single member. That member relays it to the others before it
+ * takes it up, so that all leave the ring together. Otherwise it would form a ring without them, because
+ * nodes of different versions share none.
+ */
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { ConfigurationMark } from "../../../protocol/frames/frame.ts"
+import { after, type NodeId } from "../../../protocol/units.ts"
+import { type SiteMessage, sendSiteMessage } from "../link/site-messages.ts"
+import { hasVoice } from "../quorum/rights.ts"
+import { piecesMax, piecesOf } from "../replicated/messages.ts"
+import { enterGather } from "../ring/membership.ts"
+import { log } from "../step/step.ts"
+import { needsOwnRing, orderHere } from "./other-sites.ts"
+import { portionPause } from "./sending.ts"
+import { collectSent, takeUp } from "./spread.ts"
+import type { ChangeStep } from "./state.ts"
+
+/** A piece of a newer configuration from a peer that knows it to be active. */
+export function onConfigurationPiece(
+  step: ChangeStep,
+  from: NodeId,
+  piece: SiteMessage & { readonly kind: "configuration" },
+): void {
+  const { node } = step
+  const whole = collectSent(step, from, piece)
+  if (whole !== undefined) takeUpReceived(step, whole, node.peers.get(from)?.sameSite ?? false)
+}
+
+function takeUpReceived(step: ChangeStep, document: string, sameSite: boolean): void {
+  const { node } = step
+  const config = node.readConfiguration(document)
+  if (config === undefined) return log(step, "error", "configuration-unreadable", { chars: document.length })
+  if (sameSite) return takeUp(step, config, document)
+  if (!needsOwnRing(node, config)) return relayAndTakeUp(step, config, document)
+  if (config.version > node.config.version) return orderHere(step, config, document)
+  log(step, "error", "configuration-conflict", { version: config.version })
+}
+
+/** What the witness has registered is active for certain as well. */
+export function onRegistered(
+  step: ChangeStep,
+  registered: { readonly version: number; readonly checksum: string; readonly document?: string | undefined },
+): void {
+  const { node } = step
+  const { version, checksum } = registered
+  node.configuration = { ...node.configuration, registered: { version, checksum } }
+  const document = registered.document ?? proposalWithoutQuorum(step, registered)
+  const config =
+    version > node.config.version && document !== undefined ? node.readConfiguration(document) : undefined
+  if (config?.version !== version || config.checksum !== checksum || document === undefined) return
+  // The other members have the proposal too.
+  if (registered.document === undefined) takeUp(step, config, document)
+  else relayAndTakeUp(step, config, document)
+}
+
+/**
+ * Returns the proposal that the witness has registered, because the witness sends no document to a node
+ * that has it. A view with quorum orders `activate` instead. A removed node may miss that order, and its
+ * former members do not answer it.
+ */
+function proposalWithoutQuorum(
+  { node, now }: ChangeStep,
+  { version, checksum }: { readonly version: number; readonly checksum: string },
+): string | undefined {
+  const { prepared } = node.configuration
+  const isSame = prepared?.config.version === version && prepared.config.checksum === checksum
+  return isSame && !hasVoice(node, now) ? prepared.document : undefined
+}
+
+function relayAndTakeUp(step: ChangeStep, config: ClusterConfig, document: string): void {
+  const { node, now } = step
+  const { adopting, relaying } = node.configuration
+  if (config.version <= (adopting?.config ?? node.config).version) return takeUp(step, config, document)
+  if (relaying !== undefined && config.version <= relaying.config.version) return
+  node.configuration = { ...node.configuration, relaying: { config, document, sent: 0, nextAt: now } }
+  relayOn(step)
+}
+
+/** Sends the next pieces, of all members together at most one portion (SPEC LC1). */
+export function relayOn(step: ChangeStep): void {
+  const { node, now } = step
+  const { relaying } = node.configuration
+  if (relaying === undefined || relaying.nextAt > now) return
+  const { config, document } = relaying
+  // Outside a ring nobody waits, and peers get the configuration when they ask to join.
+  const isWanted = config.version > node.config.version
+  const members = isWanted ? (node.ring?.members ?? []).filter((id) => id !== node.self.id) : []
+  const pieces = piecesOf("configure", document)
+  const sent = members.length === 0 ? pieces.length : relaying.sent + Math.ceil(piecesMax / members.length)
+  const of = config.checksum.slice(0, 8)
+  for (const { part, parts, text } of pieces.slice(relaying.sent, sent))
+    for (const member of members)
+      sendSiteMessage(step, member, { kind: "configuration", part, parts, text, of })
+  const isDone = sent >= pieces.length
+  const rest = isDone ? undefined : { ...relaying, sent, nextAt: after(now, portionPause) }
+  node.configuration = { ...node.configuration, relaying: rest }
+  if (isDone) takeUp(step, config, document)
+}
+
+/**
+ * A member has left the ring for a configuration whose copy did not arrive here. This node gathers at once,
+ * because the member answers a join with the configuration, and does not wait for long.
+ */
+export function askMemberAhead(step: ChangeStep, from: NodeId, mark: ConfigurationMark | undefined): void {
+  const { config, configuration, ring } = step.node
+  const isAhead = mark?.confirmed === true && mark.version > config.version
+  if (isAhead && configuration.adopting === undefined && ring?.members.includes(from) === true)
+    enterGather(step, "member-left", undefined)
+}
