@@ -12,6 +12,7 @@ import type { ControlEvent } from "./messages.ts"
 import { neverStarted } from "./resources/resource.ts"
 import type { RunnersOptions } from "./runners.ts"
 import { ServiceRunner } from "./service.ts"
+import { removeServiceFiles } from "./service-files.ts"
 
 /** Time in ms until a start that failed is repeated. It doubles up to the longest one. */
 const waitMin = 1_000
@@ -56,12 +57,16 @@ export class Clones {
     const texts = new Map(here.map((clone) => [clone.name, canonicalJson(clone.resources)]))
     const former = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
     for (const [name] of former) this.#keepers.delete(name)
-    this.#changes = Promise.all([this.#changes, ...former.map(([, { keeper }]) => keeper.shutDown())])
+    this.#changes = Promise.all([this.#changes, ...former.map(([, { keeper }]) => keeper.remove())])
     for (const clone of here.filter(({ name }) => !this.#keepers.has(name))) {
       const keeper = new CloneKeeper(clone, this.#options)
       this.#keepers.set(clone.name, { keeper, text: texts.get(clone.name) ?? "" })
       const isInterrupted = leftovers.some(({ service }) => service === clone.name)
       void this.#changes.then(() => keeper.begin(isInterrupted))
+    }
+    for (const { name, nodes } of here) {
+      const place = { index: nodes.indexOf(this.#options.node.id), count: nodes.length }
+      Object.assign(this.#keepers.get(name)?.keeper.place ?? {}, place)
     }
   }
 }
@@ -70,7 +75,13 @@ type State = "unknown" | "stopped" | "starting" | "running" | "failed" | "stoppi
 
 class CloneKeeper {
   readonly #name: ServiceName
-  readonly #runner: ServiceRunner
+  readonly #runtimeDirectory: string
+  readonly #createRunner: () => ServiceRunner
+  /** Created at the beginning, because the former clone of this name has the same files until then. */
+  #runner: ServiceRunner | undefined
+  #isEnded = false
+  /** Of this node among the nodes of the clone. It changes in place, because the clone keeps running. */
+  readonly place = { index: 0, count: 0 }
   readonly #emit: (event: ControlEvent) => void
   #order: CloneOrder | undefined
   #state: State = "unknown"
@@ -87,27 +98,32 @@ class CloneKeeper {
   constructor(clone: CloneConfig, { runtimeDirectory, config, node, log, emit }: RunnersOptions) {
     this.#name = clone.name
     this.#emit = emit
-    this.#runner = new ServiceRunner({
-      service: clone,
-      clone: { index: clone.nodes.indexOf(node.id), count: clone.nodes.length },
-      nodes: () => [],
-      site: node.site,
-      runtimeDirectory,
-      replicationPasswords: () => [],
-      environment: {
-        QUORUMBEAT_CLUSTER: config.name,
-        QUORUMBEAT_NODE: node.name,
-        QUORUMBEAT_SITE: node.site,
-        QUORUMBEAT_SERVICE: clone.name,
-      },
-      printed: (name, resource, text) => log("info", "resource-output", { service: name, resource, text }),
-      emit: (event) => this.#noted(event),
-    })
+    this.#runtimeDirectory = runtimeDirectory
+    this.#createRunner = () =>
+      new ServiceRunner({
+        service: clone,
+        clone: this.place,
+        nodes: () => [],
+        site: node.site,
+        runtimeDirectory,
+        replicationPasswords: () => [],
+        environment: {
+          QUORUMBEAT_CLUSTER: config.name,
+          QUORUMBEAT_NODE: node.name,
+          QUORUMBEAT_SITE: node.site,
+          QUORUMBEAT_SERVICE: clone.name,
+        },
+        printed: (name, resource, text) => log("info", "resource-output", { service: name, resource, text }),
+        emit: (event) => this.#noted(event),
+      })
   }
 
   /** What ran before this process keeps running. */
   async begin(isInterrupted: boolean): Promise<void> {
+    if (this.#isEnded) return
+    this.#runner = this.#createRunner()
     const { state, reason = "not running" } = await this.#runner.discover(isInterrupted)
+    if (this.#isEnded) return
     if (state === "running") this.#enter("running")
     else if (state === "stopped") this.#enter("stopped", reason)
     else this.#stop(reason)
@@ -122,7 +138,13 @@ class CloneKeeper {
     clearTimeout(this.#timer)
     this.#order = "leave"
     this.#state = "unknown"
-    await this.#runner.shutDown()
+    this.#isEnded = true
+    await this.#runner?.shutDown()
+  }
+
+  async remove(): Promise<void> {
+    await this.shutDown()
+    if (this.#runner !== undefined) removeServiceFiles(this.#runtimeDirectory, this.#name)
   }
 
   #noted(event: ControlEvent): void {
@@ -181,7 +203,7 @@ class CloneKeeper {
     this.#state = "starting"
     this.#startedAt = monotonicNow()
     this.#operation += 1
-    this.#runner.start(this.#operation, neverStarted, after(monotonicNow(), startWithin), from)
+    this.#runner?.start(this.#operation, neverStarted, after(monotonicNow(), startWithin), from)
   }
 
   #stop(reason: string): void {
@@ -190,6 +212,6 @@ class CloneKeeper {
     this.#why = reason
     this.#tell(false, reason)
     this.#operation += 1
-    this.#runner.stop(this.#operation)
+    this.#runner?.stop(this.#operation)
   }
 }

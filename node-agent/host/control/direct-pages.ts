@@ -65,6 +65,7 @@ type Due = ReturnType<typeof takeDue>["due"][number]
 export class DirectPages {
   readonly #options: DirectPagesOptions
   readonly #http = new HttpClient({ lookup: checkedLookup })
+  #config: ClusterConfig
   #file: AlertFile | undefined
   #fileSeen = ""
   #pager: Pager = idlePager
@@ -79,13 +80,21 @@ export class DirectPages {
 
   constructor(options: DirectPagesOptions) {
     this.#options = options
+    this.#config = options.config
+    this.#readFile()
+  }
+
+  /** The rules are read again, because they name nodes and sites. */
+  configure(config: ClusterConfig): void {
+    this.#config = config
+    this.#fileSeen = ""
     this.#readFile()
   }
 
   /** To be called with each new status of the node, about once a second. */
   see(status: NodeStatus): void {
     this.#readFile()
-    this.#observation = observationOf(status, this.#options.config)
+    this.#observation = observationOf(status, this.#config)
     this.#update()
   }
 
@@ -162,12 +171,12 @@ export class DirectPages {
    * Reads the file at the start and after each change, so secrets can be changed without restarting the node.
    */
   #readFile(): void {
-    const { file, log, config, unusable } = this.#options
+    const { file, log, unusable } = this.#options
     const seen = versionOf(file)
     if (seen === this.#fileSeen) return
     this.#fileSeen = seen
     const text = readSecret(file)
-    const read = text.kind === "ok" ? readAlertFile(text.value, config) : text
+    const read = text.kind === "ok" ? readAlertFile(text.value, this.#config) : text
     if (read.kind === "ok") {
       this.#take(read.value)
       for (const warning of read.value.warnings) log("warn", "alerts-file-doubtful", { file, warning })

@@ -8,10 +8,11 @@ import type { Leftover } from "./leftovers.ts"
 import type { Log } from "./log-writer.ts"
 import type { ControlEvent } from "./messages.ts"
 import { ServiceRunner } from "./service.ts"
+import { removeServiceFiles } from "./service-files.ts"
 
 export interface RunnersOptions {
   readonly config: ClusterConfig
-  readonly node: NodeConfig
+  readonly node: Pick<NodeConfig, "id" | "name" | "site">
   readonly runtimeDirectory: string
   /** They change with the ring keys. */
   readonly replicationPasswords: () => readonly string[]
@@ -59,8 +60,11 @@ export class ServiceRunners {
     if (former.length === 0 && fresh.length === 0) return
     this.#changes = this.#changes.then(async () => {
       await Promise.all(former.map((runner) => runner.shutDown()))
-      for (const service of fresh) this.#create(service)
-      const found = await Promise.all(fresh.map(({ name }) => this.#discover(name, [])))
+      for (const { name } of former) removeServiceFiles(this.#options.runtimeDirectory, name)
+      // A later change may have removed or replaced a service meanwhile. That change then reports it.
+      const wanted = fresh.filter(({ name }) => isSameService(config, this.#config, name))
+      for (const service of wanted) if (!this.#runners.has(service.name)) this.#create(service)
+      const found = await Promise.all(wanted.map(({ name }) => this.#discover(name, [])))
       this.#options.emit({ kind: "control-connected", found })
     })
   }

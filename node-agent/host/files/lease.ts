@@ -16,9 +16,11 @@
  * A file that cannot be written ends the right of a service although its node has it (SPEC H20). `LeaseFiles`
  * therefore tells when that begins and ends, also while no service runs.
  */
-import { mkdirSync, readFileSync, rmSync, statfsSync } from "node:fs"
+import { mkdirSync, readdirSync, readFileSync, rmSync, statfsSync } from "node:fs"
+import { rm } from "node:fs/promises"
 import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
 import {
   type AdjustedInstant,
@@ -27,6 +29,7 @@ import {
   latest,
   type Millis,
   millis,
+  type NodeId,
   type ServiceName,
 } from "../../../protocol/units.ts"
 import { monotonicNow, nanosecondsOf } from "../kernel/clock.ts"
@@ -68,8 +71,15 @@ export async function isRenewed(until: () => AdjustedInstant, isCancelled: () =>
   return false
 }
 
+/** The services that have a lease file on this node: those that may run here. */
+export function leasedServices({ services }: ClusterConfig, self: NodeId): readonly ServiceName[] {
+  return services.filter(({ nodes }) => nodes.includes(self)).map(({ name }) => name)
+}
+
+const suffix = ".lease"
+
 export function leaseFilePath(directory: string, service: ServiceName): string {
-  return join(directory, `${service}.lease`)
+  return join(directory, `${service}${suffix}`)
 }
 
 /**
@@ -91,9 +101,12 @@ export function createPrivateDirectory(directory: string): void {
 
 /**
  * Closes the lease files that a previous agent, or a previous boot with another monotonic clock, may have
- * left. Blocks, and runs before anything else.
+ * left, and removes those of other services. Blocks, and runs before anything else.
  */
 export function closeLeases(directory: string, services: readonly ServiceName[]): void {
+  for (const name of readdirSync(directory))
+    if (name.endsWith(suffix) && !services.some((service) => name === `${service}${suffix}`))
+      removeQuietly(join(directory, name))
   for (const service of services) {
     const path = leaseFilePath(directory, service)
     try {
@@ -146,19 +159,42 @@ export interface LeaseFilesOptions {
 
 export class LeaseFiles {
   readonly #options: LeaseFilesOptions
-  readonly #files: ReadonlyMap<ServiceName, LeaseFile>
+  readonly #isInMemory: boolean
+  readonly #files = new Map<ServiceName, LeaseFile>()
+  /** Files that are being removed. A service that comes back gets the same one, so writes stay in order. */
+  readonly #removed = new Map<ServiceName, LeaseFile>()
   #isUnwritten = false
   #lastObstacle: AdjustedInstant | undefined
 
   constructor(options: LeaseFilesOptions) {
-    const { directory, services } = options
-    const memory = isInMemory(directory)
     this.#options = options
-    this.#files = new Map(
-      services.map((service) => [service, new LeaseFile(leaseFilePath(directory, service), memory)]),
-    )
+    this.#isInMemory = isInMemory(options.directory)
+    for (const service of options.services) this.#files.set(service, this.#fileOf(service))
   }
 
+  /** New services get a closed file, and those that are gone lose theirs. The others are not touched. */
+  configure(services: readonly ServiceName[]): void {
+    for (const [service, file] of this.#files) {
+      if (services.includes(service)) continue
+      this.#files.delete(service)
+      this.#removed.set(service, file)
+      file.order(removed)
+    }
+    for (const service of services) {
+      if (this.#files.has(service)) continue
+      const file = this.#removed.get(service) ?? this.#fileOf(service)
+      this.#removed.delete(service)
+      this.#files.set(service, file)
+      file.order(closed)
+    }
+    this.#judge()
+  }
+
+  #fileOf(service: ServiceName): LeaseFile {
+    return new LeaseFile(leaseFilePath(this.#options.directory, service), this.#isInMemory)
+  }
+
+  /** A service that may not run on this node has no file, which means that it may not act. */
   write(service: ServiceName, lease: Lease): void {
     this.#files.get(service)?.order(lease)
     this.#judge()
@@ -167,6 +203,10 @@ export class LeaseFiles {
   /** To be called about once a second. Repeats what failed, and tries the files of stopped services. */
   check(): void {
     for (const file of this.#files.values()) file.check()
+    for (const [service, file] of this.#removed) {
+      if (file.isSettled) this.#removed.delete(service)
+      else file.check()
+    }
     this.#judge()
   }
 
@@ -199,6 +239,11 @@ class LeaseFile {
     this.#isInMemory = isInMemory
   }
 
+  /** Whether the last order is carried out. */
+  get isSettled(): boolean {
+    return !this.#isWriting && this.#problem === undefined
+  }
+
   order(lease: Lease): void {
     const isWorthWriting = this.#problem !== undefined || isNews(this.#ordered, lease)
     if (!isWorthWriting) return
@@ -228,7 +273,10 @@ class LeaseFile {
   #writeNow(): void {
     const lease = this.#ordered
     this.#begun = monotonicNow()
-    const replace = (): void => replaceFileNow(this.#path, leaseText(lease), replacement)
+    const replace = (): void =>
+      lease === removed
+        ? rmSync(this.#path, { force: true })
+        : replaceFileNow(this.#path, leaseText(lease), replacement)
     try {
       try {
         replace()
@@ -249,8 +297,9 @@ class LeaseFile {
     do {
       lease = this.#ordered
       this.#begun = monotonicNow()
-      const text = leaseText(lease)
-      const replace = (): Promise<void> => replaceFile(this.#path, text, replacement)
+      const text = lease === removed ? undefined : leaseText(lease)
+      const replace = (): Promise<void> =>
+        text === undefined ? rm(this.#path, { force: true }) : replaceFile(this.#path, text, replacement)
       try {
         await replace().catch((cause) => {
           this.#createDirectory(cause)
@@ -301,6 +350,8 @@ function isInMemory(directory: string): boolean {
 const replacement = { mode: 0o644, survives: "nothing" } as const
 
 const closed: Lease = { epoch: "0", deadline: undefined }
+/** The order to delete the file. It is told from `closed` by its identity. */
+const removed: Lease = { ...closed }
 
 function leaseText(lease: Lease): string {
   const deadline = lease.deadline === undefined ? 0n : nanosecondsOf(lease.deadline)

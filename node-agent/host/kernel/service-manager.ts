@@ -4,7 +4,7 @@
  *
  * Nothing waits for systemd. What it has no room for is sent again with the next status.
  */
-import { elapsed, type Instant, millis } from "../../../protocol/units.ts"
+import { elapsed, type Instant, type Millis, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { attempt, type Native } from "./native.ts"
 
@@ -41,6 +41,11 @@ export class ServiceManager {
     if (this.#send === undefined || text === this.#last || this.#send(text) !== undefined) return
     this.#isReady = isReady
     this.#last = text
+  }
+
+  /** Asks systemd to wait this long from now on, also beyond the unit's `TimeoutStopSec`. */
+  extendTimeout(by: Millis): void {
+    this.#send?.(`EXTEND_TIMEOUT_USEC=${by * 1000}`)
   }
 }
 

@@ -72,8 +72,10 @@ export class Watchdog {
 
   /** Undefined if this node has no watchdog in its configuration. */
   get report(): WatchdogReport | undefined {
-    const isUsed = this.#descriptor !== undefined || this.#options.configured() !== undefined
-    return isUsed ? this.#report : undefined
+    if (this.#descriptor !== undefined) return this.#report
+    const device = this.#options.configured()?.device
+    if (device === undefined) return undefined
+    return device === this.#report.device ? this.#report : this.#closed(device)
   }
 
   #closed(device: string): WatchdogReport {

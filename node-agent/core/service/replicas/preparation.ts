@@ -9,7 +9,7 @@ import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { presentAssignment, setOf, toldBy } from "./sets.ts"
 
-/** Time in ms that the primary has for it. Half of the time that a node has to leave. */
+/** Time in ms that the primary has for it. Half of what a leaving node has beside its stops. */
 export const preparedWithin = millis(15_000)
 
 export function isAboutToEnd(

@@ -12,8 +12,12 @@ const timeLimit = 14_000
  * checks take some seconds.
  */
 export function runDoctor(
-  { configFile, runtimeDirectory, stateDirectory }: ControlSetup,
-  { name }: NodeConfig,
+  {
+    configFile,
+    runtimeDirectory,
+    stateDirectory,
+  }: Pick<ControlSetup, "configFile" | "runtimeDirectory" | "stateDirectory">,
+  { name }: Pick<NodeConfig, "name">,
   only: readonly string[],
 ): Promise<string> {
   const [program = process.execPath, ...first] = ownProgram()

@@ -35,7 +35,17 @@ export class Counters {
     for (const { name, links } of status.peers)
       for (const { link, rtt_ms } of links)
         if (rtt_ms !== undefined) this.#noteRoundTrip(name, link, rtt_ms / 1_000)
+    this.#forgetRemoved(status)
     this.#before = status
+  }
+
+  /** The series of services, nodes and links end when a live change removes them. */
+  #forgetRemoved({ services, peers }: NodeStatus): void {
+    const names = new Set<string>(services.map(({ name }) => name))
+    for (const [key, { service }] of this.takeovers) if (!names.has(service)) this.takeovers.delete(key)
+    for (const service of this.#owners.keys()) if (!names.has(service)) this.#owners.delete(service)
+    const links = new Set(peers.flatMap(({ name, links }) => links.map(({ link }) => `${name} ${link}`)))
+    for (const key of this.roundTrips.keys()) if (!links.has(key)) this.roundTrips.delete(key)
   }
 
   #countEvents({ events }: NodeStatus): void {

@@ -19,11 +19,11 @@ export class MetricsServer {
   #again: NodeJS.Timeout | undefined
   /** Reports a request that failed by a fault of this program. */
   failed: (reason: string) => void = () => undefined
-  configuration: ClusterConfig
+  #configuration: ClusterConfig
 
   /** `unusable` gets the reason if the address cannot be used, and hears of the same reason once. */
   constructor(address: UdpAddress, configuration: ClusterConfig, unusable: (reason: string) => void) {
-    this.configuration = configuration
+    this.#configuration = configuration
     this.#server = createHttpServer({
       bodyBytesMax: 0,
       serve: ({ method, path }, response) => {
@@ -46,6 +46,10 @@ export class MetricsServer {
     listen()
   }
 
+  configure(configuration: ClusterConfig): void {
+    this.#configuration = configuration
+  }
+
   /** `faults` are the checks that find a fault in the machine. */
   see(report: StatusReport, faults: ReadonlySet<string>): void {
     this.#report = report
@@ -60,7 +64,13 @@ export class MetricsServer {
   }
 
   #text({ status, host }: StatusReport): string {
-    const known = { status, host, config: this.configuration, counters: this.#counters, faults: this.#faults }
+    const known = {
+      status,
+      host,
+      config: this.#configuration,
+      counters: this.#counters,
+      faults: this.#faults,
+    }
     return exposition([...nodeMetrics(known), ...corosyncMetrics(known)])
   }
 }

@@ -6,6 +6,7 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statfsSync,
@@ -66,6 +67,38 @@ describe.each([
     const { directory } = leases(createDirectory())
     closeLeases(directory, [ledger])
     expect(readLease(directory, ledger)).toEqual({ epoch: "0", deadline: undefined })
+  })
+
+  it("[H21] of services that the node does not have any more are removed at the start", async () => {
+    const { directory, files } = leases(createDirectory())
+    files.write(ledger, { epoch: "1", deadline: adjustedInstant(5) })
+    await eventually(() => readLease(directory, ledger)?.epoch === "1")
+    closeLeases(directory, [other])
+    expect(readdirSync(directory)).toEqual(["other.lease"])
+  })
+
+  it("[H21] follow services that are added and removed, and the others keep their right", async () => {
+    const { directory, files } = leases(createDirectory())
+    const added = serviceName("added")
+    files.write(ledger, { epoch: "1", deadline: adjustedInstant(5) })
+    files.configure([ledger, other, added])
+    await eventually(() => readLease(directory, added)?.epoch === "0")
+    files.write(added, { epoch: "2", deadline: adjustedInstant(6) })
+    await eventually(() => readLease(directory, added)?.deadline === adjustedInstant(6))
+    files.write(added, { epoch: "2", deadline: adjustedInstant(100) })
+    files.configure([ledger, other])
+    files.write(added, { epoch: "2", deadline: adjustedInstant(200) })
+    await eventually(() => !readdirSync(directory).some((name) => name.startsWith("added")))
+    expect(readLease(directory, ledger)?.deadline).toBe(adjustedInstant(5))
+  })
+
+  it("[H21] of a service that is removed and added again at once hold its new right", async () => {
+    const { directory, files } = leases(createDirectory())
+    files.write(ledger, { epoch: "1", deadline: adjustedInstant(5) })
+    files.configure([other])
+    files.configure([ledger, other])
+    files.write(ledger, { epoch: "2", deadline: adjustedInstant(6) })
+    await eventually(() => readLease(directory, ledger)?.epoch === "2")
   })
 
   it("are written to a new directory if the former one was removed", async () => {

@@ -78,6 +78,12 @@ describe("the agent tells systemd", () => {
     expect(received()).toMatch(/^READY=1\n/)
   })
 
+  it("[H22] to wait longer for its end", () => {
+    const { path, received } = manager("notify")
+    new ServiceManager(native, start, { NOTIFY_SOCKET: path }).extendTimeout(millis(60_000))
+    expect(received()).toBe("EXTEND_TIMEOUT_USEC=60000000")
+  })
+
   it("again what it could not tell", () => {
     const path = join(temporaryDirectory(), "late")
     const told = new ServiceManager(native, start, { NOTIFY_SOCKET: path })

@@ -1,0 +1,52 @@
+/**
+ * The end of the real-time process by a signal (SPEC R13, H22). The core limits how long the node takes to
+ * leave, and `controlTimeout` what follows. Until then systemd is asked to wait.
+ */
+import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { stopTimeOf } from "../../protocol/configuration/stop-times.ts"
+import { type Millis, millis, type NodeId } from "../../protocol/units.ts"
+import type { ServiceManager } from "./kernel/service-manager.ts"
+
+/** Exit status of an agent that ends before its node has left in order. */
+export const exitUnfinished = 75
+
+/** Time in ms for the control process to end, in addition to its stops. */
+const controlMargin = 10_000
+
+/** systemd waits this long from each request on, so it still ends an agent that hangs. */
+const extension = millis(60_000)
+const extensionInterval = millis(5_000)
+
+export class Shutdown {
+  readonly #serviceManager: ServiceManager
+  readonly #self: NodeId
+  isRequested = false
+  /** Time for the control process to stop replicas, clones and what the core left running, and to end. */
+  controlTimeout: Millis = millis(0)
+
+  constructor(serviceManager: ServiceManager, config: ClusterConfig, self: NodeId) {
+    this.#serviceManager = serviceManager
+    this.#self = self
+    this.configure(config)
+  }
+
+  /** The timeout never falls, because the control process may still be stopping what a change removed. */
+  configure({ services, clones = [] }: ClusterConfig): void {
+    const isHere = ({ nodes }: { readonly nodes: readonly NodeId[] }) => nodes.includes(this.#self)
+    const stops = stopTimeOf(services.filter(isHere)) + stopTimeOf(clones.filter(isHere))
+    this.controlTimeout = millis(Math.max(this.controlTimeout, controlMargin + stops))
+  }
+
+  /** The first signal calls `requested`. A second one ends the process. */
+  listen(requested: (signal: string) => void): void {
+    for (const signal of ["SIGTERM", "SIGINT"] as const) {
+      process.on(signal, () => {
+        if (this.isRequested) process.exit(exitUnfinished)
+        this.isRequested = true
+        this.#serviceManager.extendTimeout(extension)
+        setInterval(() => this.#serviceManager.extendTimeout(extension), extensionInterval).unref()
+        requested(signal)
+      })
+    }
+  }
+}
