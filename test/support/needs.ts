@@ -20,6 +20,7 @@ export interface Need {
 
 const withNamespaces = [
   ...["address-changes", "dashboard", "docs", "floating-ip", "gate", "gate-forwarding", "haproxy", "hosts"],
+  "gate-translation",
   "interrupted-run",
   ...["ip-resource", "joining", "links", "postgresql-cluster", "qnetd", "qnetd-tls", "redis", "spare-links"],
 ]
@@ -34,7 +35,7 @@ export const needs: readonly Need[] = [
   program("ip", "iproute2", [...withNamespaces, "ocf-agents", "stored-data", "traffic-class"]),
   program("nft", "nftables", [...withNamespaces, "watchdog"]),
   program("sysctl", "procps", [...withNamespaces, "fence-devices"]),
-  program("ping", "iputils-ping", ["gate", "gate-forwarding"]),
+  program("ping", "iputils-ping", ["gate", "gate-forwarding", "gate-translation"]),
   program("arping", "arping", ["gate", "ip-resource"]),
   program("fence_ipmilan", "fence-agents", ["fence-devices"]),
   program("ipmi_sim", "openipmi", ["fence-devices"]),

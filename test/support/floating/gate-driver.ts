@@ -9,12 +9,15 @@
  *   check       what an agent does once a second              leave      what it does at its end
  *   port USE    what the database is: `replica`, `closed` or `primary`
  *   lose        from now on `nft` cannot be run
+ *   configure ADDRESS ...   what a live change does
+ *
+ * In a list of addresses, those after `/` belong to a second service, which never gets a lease.
  */
 import "../keep-compiled.ts"
 import { createInterface } from "node:readline"
 import { monotonicNow, wallNow } from "../../../node-agent/host/kernel/clock.ts"
 import { createTables } from "../../../node-agent/host/kernel/gate/batch.ts"
-import { Gate, type PortUse } from "../../../node-agent/host/kernel/gate/gate.ts"
+import { Gate, type GatedServices, type PortUse } from "../../../node-agent/host/kernel/gate/gate.ts"
 import { int32, loadNative, type Native } from "../../../node-agent/host/kernel/native.ts"
 import { netlinkMessage } from "../../../node-agent/host/kernel/netlink.ts"
 import { after, millis, serviceName, wallTime } from "../../../protocol/units.ts"
@@ -60,11 +63,22 @@ function nativeOf(): Native | string {
   if (mode === "no-native" || loaded.kind === "error") return "told so"
   return mode === "old-kernel" ? oldKernel(loaded.value) : loaded.value
 }
+
+function servicesOf(list: readonly string[]): GatedServices {
+  const end = list.includes("/") ? list.indexOf("/") : list.length
+  return {
+    addresses: new Map([
+      [service, list.slice(0, end)],
+      [serviceName("standby"), list.slice(end + 1)],
+    ]),
+    ports: new Map([[service, databasePort]]),
+    nodes: [otherNode],
+  }
+}
+
 let ahead = 0
 const gate = new Gate({
-  addresses: new Map([[service, addresses]]),
-  ports: new Map([[service, databasePort]]),
-  nodes: [otherNode],
+  ...servicesOf(addresses),
   native: nativeOf(),
   owns: mode !== "unowned",
   changed: (missing) => say(missing === undefined ? "ready again" : `missing: ${missing}`),
@@ -108,6 +122,10 @@ function obey(line: string): void {
       gate.setPorts(() => amount as PortUse)
       gate.write()
       return say(`port ${amount}`)
+    case "configure":
+      gate.configure(servicesOf(line.split(" ").slice(1)))
+      gate.write()
+      return say(`configured ${gate.state.kind}`)
     case "check":
       gate.check()
       return say(`checked ${gate.state.kind}`)
