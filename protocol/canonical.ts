@@ -26,3 +26,18 @@ export function canonicalJson(value: unknown): string {
   }
   return `{${text}}`
 }
+
+/** Whether two values have the same canonical text, without the cost of making it. */
+export function isSameData(a: unknown, b: unknown): boolean {
+  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b
+  if (Array.isArray(a) || Array.isArray(b)) {
+    if (!Array.isArray(a) || !Array.isArray(b) || a.length !== b.length) return false
+    return a.every((element, index) => isSameData(element, b[index]))
+  }
+  const member = (of: object, key: string): unknown =>
+    Object.hasOwn(of, key) ? Reflect.get(of, key) : undefined
+  return (
+    Object.keys(a).every((key) => isSameData(member(a, key), member(b, key))) &&
+    Object.keys(b).every((key) => Object.hasOwn(a, key) || member(b, key) === undefined)
+  )
+}

@@ -8,13 +8,13 @@
  * Names of nodes and sites change only with all agents stopped, because proofs and processes rest on them
  * from their start.
  */
-import { canonicalJson } from "../canonical.ts"
+import { canonicalJson, isSameData } from "../canonical.ts"
 import type { NodeId, ServiceName, SiteId } from "../units.ts"
 import { formatUdpAddress } from "./address.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "./cluster.ts"
 import { figuresOf } from "./differences.ts"
 import { hazardRefusals } from "./hazards.ts"
-import { losesLinks, losesPaths, severedPairs } from "./paths.ts"
+import { changesLinks, losesLinks, losesPaths, severedPairs } from "./paths.ts"
 import { needsAllSites, siteLines, sitesGone, ticketLines, ticketRefusals } from "./sites-change.ts"
 import { formatLink, linksOf } from "./spare-links.ts"
 import { mandateVoters } from "./votes.ts"
@@ -51,10 +51,9 @@ export function configChange(
   to: ClusterConfig,
   destroyed: readonly SiteId[] = [],
 ): ConfigChange {
-  const gone = sitesGone(from, to)
-  const goneAlive = gone.filter((site) => !destroyed.includes(site))
+  const goneAlive = sitesGone(from, to).filter((site) => !destroyed.includes(site))
   const added = to.nodes.filter((node) => nodeOf(from, node.id) === undefined)
-  const removed = from.nodes.filter(({ id, site }) => nodeOf(to, id) === undefined && !gone.includes(site))
+  const removed = removedNodes(from, to)
   const sites = changingSites(from, to)
   const ordering = getsWitness(from, to) ? sites.filter((site) => changesNodes(from, to, site)) : sites
   return {
@@ -99,6 +98,12 @@ export function configChange(
   }
 }
 
+/** From sites that stay. */
+export function removedNodes(from: ClusterConfig, to: ClusterConfig): readonly NodeConfig[] {
+  const gone = sitesGone(from, to)
+  return from.nodes.filter(({ id, site }) => nodeOf(to, id) === undefined && !gone.includes(site))
+}
+
 function nodeOf(config: ClusterConfig, id: NodeId): NodeConfig | undefined {
   return config.nodes.find((node) => node.id === id)
 }
@@ -130,9 +135,10 @@ function fixedRefusals(
 
 /** Fence devices may lose the node that is removed. */
 function fencesOf(from: ClusterConfig, to: ClusterConfig): ClusterConfig["fences"] {
+  const staying = new Set(to.nodes.map(({ id }) => id))
   return from.fences?.map((device) => ({
     ...device,
-    nodes: device.nodes.filter(({ node }) => nodeOf(to, node) !== undefined),
+    nodes: device.nodes.filter(({ node }) => staying.has(node)),
   }))
 }
 
@@ -201,7 +207,7 @@ function namedLines<Named extends { readonly name: string }>(
   const others = before.flatMap((each) => {
     const next = after.find(({ name }) => name === each.name)
     if (next === undefined) return [`- ${what} ${each.name}`]
-    return text(next) === text(each) ? [] : [`~ ${what} ${each.name}`]
+    return isSameData(next, each) ? [] : [`~ ${what} ${each.name}`]
   })
   return [...added.map(({ name }) => `+ ${what} ${name}`), ...others]
 }
@@ -264,11 +270,28 @@ function wayLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
 
 /** Whether a service stays the same, apart from a node that the cluster gains or loses. */
 export function isSameService(from: ClusterConfig, to: ClusterConfig, name: ServiceName): boolean {
+  const known = comparisonsOf(from, to)
+  const isSame = known.get(name) ?? compareService(from, to, name)
+  known.set(name, isSame)
+  return isSame
+}
+
+/** While a change is under way, the real-time process asks for each service in each step. */
+const comparisons = new WeakMap<ClusterConfig, WeakMap<ClusterConfig, Map<ServiceName, boolean>>>()
+
+function comparisonsOf(from: ClusterConfig, to: ClusterConfig): Map<ServiceName, boolean> {
+  const ofFrom = comparisons.get(from) ?? new WeakMap()
+  const known = ofFrom.get(to) ?? new Map()
+  comparisons.set(from, ofFrom.set(to, known))
+  return known
+}
+
+function compareService(from: ClusterConfig, to: ClusterConfig, name: ServiceName): boolean {
   if (isResetLater(from, to, name)) return false
   const isCommon = (id: NodeId) => nodeOf(from, id) !== undefined && nodeOf(to, id) !== undefined
   const common = (service: ServiceConfig | undefined) =>
     service && { ...service, nodes: service.nodes.filter(isCommon) }
-  return text(common(serviceOf(from, name))) === text(common(serviceOf(to, name)))
+  return isSameData(common(serviceOf(from, name)), common(serviceOf(to, name)))
 }
 
 /**
@@ -290,7 +313,7 @@ function serviceOf({ services }: ClusterConfig, name: ServiceName): ServiceConfi
   return services.find((service) => service.name === name)
 }
 
-function replacedServices(from: ClusterConfig, to: ClusterConfig): readonly ServiceName[] {
+export function replacedServices(from: ClusterConfig, to: ClusterConfig): readonly ServiceName[] {
   return from.services.map(({ name }) => name).filter((name) => !isSameService(from, to, name))
 }
 
@@ -355,15 +378,11 @@ function needsUpgrade(from: ClusterConfig, to: ClusterConfig): boolean {
     keyLines(from, to).length > 0 ||
     wanLines(from, to).length > 0 ||
     watchdogLines(from, to).length > 0 ||
-    text(fencesOf(from, to)) !== text(to.fences) ||
+    !isSameData(fencesOf(from, to), to.fences) ||
     wayLines(from, to).length > 0 ||
     ticketLines(from, to).length > 0 ||
     siteLines(from, to).length > 0
   )
-}
-
-function changesLinks(node: NodeConfig, next: NodeConfig | undefined): boolean {
-  return next !== undefined && text(linksOf(node)) !== text(linksOf(next))
 }
 
 function pathRefusals(from: ClusterConfig, to: ClusterConfig, site: SiteId): readonly string[] {

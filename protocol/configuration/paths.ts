@@ -5,7 +5,7 @@
 import type { SiteId } from "../units.ts"
 import { formatUdpAddress } from "./address.ts"
 import type { ClusterConfig, NodeConfig } from "./cluster.ts"
-import { formatSpareLink, sharedSpares } from "./spare-links.ts"
+import { formatLink, formatSpareLink, linksOf, sharedSpares } from "./spare-links.ts"
 
 /** All links between two nodes of a site, by number. Undefined where one of the two has no spare link. */
 export function linksBetween(a: NodeConfig, b: NodeConfig): readonly (string | undefined)[] {
@@ -32,6 +32,12 @@ interface Pair {
   readonly after: readonly (string | undefined)[]
 }
 
+export function changesLinks(node: NodeConfig, next: NodeConfig | undefined): boolean {
+  const text = (each: NodeConfig) => linksOf(each).map(formatLink).join("\n")
+  return next !== undefined && text(node) !== text(next)
+}
+
+/** Only pairs of which a node changes its links, because a site may have 435 pairs with eight links each. */
 function pairsOf(
   from: ClusterConfig,
   to: ClusterConfig,
@@ -40,14 +46,18 @@ function pairsOf(
 ): readonly Pair[] {
   const staying = from.nodes.flatMap((node) => {
     const next = to.nodes.find(({ id }) => id === node.id)
-    return node.site === site && next?.site === site ? [{ node, next }] : []
+    if (node.site !== site || next?.site !== site) return []
+    return [{ node, next, isChanged: changesLinks(node, next) }]
   })
   return staying.flatMap((a, index) =>
-    staying.slice(index + 1).map((b) => ({
-      nodes: [a.node, b.node] as const,
-      before: between(a.node, b.node),
-      after: between(a.next, b.next),
-    })),
+    staying
+      .slice(index + 1)
+      .filter((b) => a.isChanged || b.isChanged)
+      .map((b) => ({
+        nodes: [a.node, b.node] as const,
+        before: between(a.node, b.node),
+        after: between(a.next, b.next),
+      })),
   )
 }
 

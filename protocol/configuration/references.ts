@@ -79,24 +79,42 @@ export function checkReferences(draft: Draft): void {
   }
 }
 
-/** Services that wait for each other would never start. Each circle is refused at its first service. */
+/**
+ * Services that wait for each other would never start. Each circle is refused at its first service. The
+ * real-time process runs this check, so it visits each service once from each start, and not each path.
+ */
 function checkOrder(services: Draft["services"]): void {
+  const awaited = new Map<string | undefined, readonly string[]>(
+    services.map(({ name, after = [], onlyWith = [] }) => [
+      name,
+      [...after, ...onlyWith].flatMap((other) => (other === undefined || other === name ? [] : [other])),
+    ]),
+  )
   const reported = new Set<string>()
-  const follow = (path: readonly string[]): void => {
-    const last = services.find(({ name }) => name === path.at(-1))
-    for (const next of [...(last?.after ?? []), ...(last?.onlyWith ?? [])]) {
-      if (next === undefined || next === last?.name) continue
-      const [first = next] = path
-      if (next === first && !path.some((name) => reported.has(name))) {
-        for (const name of path) reported.add(name)
-        const begin = services.find(({ name }) => name === first)
-        const key = begin?.after?.some((name) => name === (path[1] ?? first)) ? "after" : "only_with"
-        const circle = [...path, first].join(" waits for ")
-        if (begin !== undefined) refuse(begin.table, key, `[C18] found a circle: ${circle}`)
-      } else if (!path.includes(next)) follow([...path, next])
+  for (const { name, table, after } of services) {
+    const circle = name === undefined ? undefined : shortestCircle(name, awaited, reported)
+    if (circle === undefined) continue
+    for (const member of circle) reported.add(member)
+    const key = after?.some((other) => other === circle[1]) ? "after" : "only_with"
+    refuse(table, key, `[C18] found a circle: ${circle.join(" waits for ")}`)
+  }
+}
+
+/** Breadth-first search for a path from `start` back to it that avoids the services in `avoided`. */
+function shortestCircle(
+  start: string,
+  awaited: ReadonlyMap<string | undefined, readonly string[]>,
+  avoided: ReadonlySet<string>,
+): readonly string[] | undefined {
+  const paths = new Map<string, readonly string[]>(avoided.has(start) ? [] : [[start, [start]]])
+  // The loop also visits the entries that it adds.
+  for (const [name, path] of paths) {
+    for (const next of awaited.get(name) ?? []) {
+      if (next === start) return [...path, start]
+      if (!paths.has(next) && !avoided.has(next)) paths.set(next, [...path, next])
     }
   }
-  for (const { name } of services) if (name !== undefined) follow([name])
+  return undefined
 }
 
 /**

@@ -11,7 +11,7 @@
 import { never } from "../assert.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig, SiteConfig } from "../configuration/cluster.ts"
 import { enabledFences } from "../configuration/hazards.ts"
-import { mandateVoters, viewStanding } from "../configuration/votes.ts"
+import { mandateVoters, siteLayout, standingIn } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
 import { resetSurelyAfter } from "../watchdog.ts"
@@ -175,12 +175,13 @@ const standings = ["majority-alone", "needs-witness", "minority"] as const
 function nodeFaults(scene: Scene, site: SiteConfig): readonly FaultBound[] {
   const { config } = scene
   const nodes = config.nodes.filter((node) => node.site === site.name)
-  const standingWithout = ({ id }: NodeConfig) => {
+  const layout = siteLayout(config, site.name)
+  const without = nodes.map(({ id }) => {
     const rest = nodes.map((node) => node.id).filter((other) => other !== id)
-    return rest.length === 0 ? "minority" : viewStanding(config, site.name, rest).kind
-  }
+    return rest.length === 0 ? "minority" : standingIn(layout, rest).kind
+  })
   return standings.flatMap((standing) => {
-    const group = nodes.filter((node) => standingWithout(node) === standing)
+    const group = nodes.filter((_, index) => without[index] === standing)
     if (group.length === 0) return []
     const who = nameGroup(site, nodes, group)
     const heirs = (dead: NodeId): boolean =>

@@ -122,16 +122,20 @@ export function repeatCloneOrders(node: ServiceState): void {
 const startedWithin = millis(20_000)
 
 /** Services that wait because one of their companions runs on no member. */
-export function awaitedCompanions({ config, ordered, view }: ServiceState): readonly Lasting[] {
-  return config.services.flatMap((service) => {
-    const record = ordered.services.find((each) => each.service === service.name)
-    if (service.onlyWith === undefined || view === undefined || record?.assignment !== undefined) return []
-    if (view.members.some((member) => missingOn(service, view, member) === undefined)) return []
-    return [{ what: awaiting(service), wait: startedWithin }]
-  })
+export function awaitedCompanions(node: ServiceState): readonly Lasting[] {
+  return node.config.services.flatMap((service) => awaitedCompanion(node, service) ?? [])
 }
 
-export const awaiting = ({ name }: ServiceConfig): string => `companion:${name}`
+export function awaitedCompanion(
+  { ordered, view }: ServiceState,
+  service: ServiceConfig,
+): Lasting | undefined {
+  if (service.onlyWith === undefined || view === undefined) return undefined
+  if (ordered.services.find((each) => each.service === service.name)?.assignment !== undefined)
+    return undefined
+  if (view.members.some((member) => missingOn(service, view, member) === undefined)) return undefined
+  return { what: `companion:${service.name}`, wait: startedWithin }
+}
 
 /** A service or clone that does not run on the node, although this service goes only with it. */
 export function missingOn(

@@ -1,0 +1,24 @@
+/** The real-time process reads the operator's file, so no valid file may keep it busy for long. */
+import { expect, test } from "vitest"
+import { errorsOf, parse, withValue } from "../../support/config-builder.ts"
+import { largestConfig, relations } from "../../support/largest-config.ts"
+import { realTimeWork } from "./largest-work.ts"
+
+/** Processor time, which load does not stretch. More than ten times what any of the work takes. */
+const processorMsMax = 1_000
+
+test.each(relations)("the largest file in which each service names all others in %s", (relation) => {
+  for (const [what, work] of Object.entries(realTimeWork(relation))) {
+    const before = process.threadCpuUsage()
+    expect(work(), what).toBeDefined()
+    const { user, system } = process.threadCpuUsage(before)
+    expect((user + system) / 1_000, what).toBeLessThan(processorMsMax)
+  }
+})
+
+test("[C18] a circle in the densest order is found, and reported once", () => {
+  const errors = errorsOf(parse(withValue(largestConfig("after"), ["service", 0, "after"], ["s32"])))
+  expect(errors.map(({ message }) => message)).toEqual([
+    "[C18] found a circle: s1 waits for s32 waits for s1",
+  ])
+})
