@@ -2,6 +2,7 @@
 import { constants } from "node:os"
 import { CommandFailure, complain, exitStatus } from "./cli/command.ts"
 import { commands } from "./cli/commands.ts"
+import { EditFailure } from "./host/files/edit-failure.ts"
 
 /** The agent's processes. `quorumbeat agent` starts them; they are not meant to be called by hand. */
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {
@@ -36,6 +37,7 @@ async function main([name, ...parameters]: readonly string[]): Promise<number> {
     }
     return await command.run(parameters)
   } catch (cause) {
+    if (cause instanceof EditFailure) return complain(exitStatus.failed, cause.message)
     if (!(cause instanceof CommandFailure)) throw cause
     return complain(cause.status, cause.message)
   }

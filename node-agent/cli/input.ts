@@ -2,8 +2,8 @@
  * Options and files that a command cannot do without. Each failure is a `CommandFailure` with the status for
  * wrong use.
  */
-import { readFileSync } from "node:fs"
 import { reasonOf } from "../../protocol/result.ts"
+import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
 import { decodeText } from "../host/files/text.ts"
 import { usageFailure } from "./command.ts"
@@ -21,7 +21,7 @@ export function readInput(path: string): string {
 
 function readBytes(path: string): Uint8Array {
   try {
-    return readFileSync(path)
+    return readBounded(path)
   } catch (cause) {
     throw usageFailure(`${path}: ${reasonOf(cause)}`)
   }

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync } from "node:fs"
 import { dirname, join } from "node:path"
 import type { ClusterConfig, NodeConfig } from "../../protocol/configuration/cluster.ts"
 import { createNodeKey, createRingKey, readNodeKey } from "../host/files/key.ts"
+import { readRingKeys } from "../host/files/ring-keys.ts"
 import { freshState, replaceState, stateFileName } from "../host/files/state.ts"
 import { wallNow } from "../host/kernel/clock.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "./command.ts"
@@ -23,7 +24,11 @@ export function prepareNodeKey(path: string): string {
 
 /** `isSent`: the nodes that join get the key over their connection. */
 export function prepareRingKey(path: string, isWanted: boolean, isSent = false): boolean {
-  if (existsSync(path)) return true
+  if (existsSync(path)) {
+    const keys = readRingKeys([path])
+    if (keys.kind === "error") throw usageFailure(keys.error)
+    return true
+  }
   if (!isWanted) {
     print(`${path}: missing; copy it from another node, or make it on the first node with --new-ring-key`)
     return false

@@ -9,6 +9,9 @@
 /** Parts of a key, and arrays and inline tables in each other. Configurations and alert rules need six. */
 export const depthMax = 32
 
+/** The parser puts all characters of a string on the stack. The longest value of any key has 4096. */
+const stringMax = 65_536
+
 export interface BrokenLimit {
   /** Both from 1. */
   readonly line: number
@@ -26,8 +29,11 @@ export function findBrokenLimit(text: string, partsMax = Number.POSITIVE_INFINIT
   let parts = 0
   for (let at = 0; at < text.length; at += 1) {
     const character = text[at] ?? ""
-    if (character === '"' || character === "'") at = endOfString(text, at)
-    else if (character === "#") at = endOfLine(text, at)
+    if (character === '"' || character === "'") {
+      const end = endOfString(text, at)
+      if (end - at > stringMax) return found(text, at, `a string has more than ${stringMax} characters`)
+      at = end
+    } else if (character === "#") at = endOfLine(text, at)
     if (character === ".") keyParts += 1
     else if ("=,[]{}\n#".includes(character)) keyParts = 1
     else continue

@@ -25,6 +25,8 @@ export interface Places extends Place {
 export interface TomlText {
   readonly plain: Record<string, unknown>
   readonly places: Places
+  /** For commands that edit the text. */
+  readonly syntax: AST.TOMLProgram
 }
 
 /** Refuses a text with more than `partsMax` keys, values and tables. Never throws. */
@@ -42,7 +44,12 @@ export function readToml(
       const reason = `${cause.message.charAt(0).toLowerCase()}${cause.message.slice(1)}`
       return err({ line, column, message: `not TOML: ${adviceOn(text, line, column) ?? reason}` })
     }
-    // Any other exception of the parser is the fault of the text too, for example of a very long number.
+    if (cause instanceof RangeError) {
+      const lengths = text.split("\n").map(({ length }) => length)
+      const line = 1 + lengths.indexOf(lengths.reduce((a, b) => Math.max(a, b)))
+      return err({ line, column: 1, message: "not readable as TOML: a key or value is far too long" })
+    }
+    // Any other exception of the parser is the fault of the text too.
     const reason = cause instanceof Error ? cause.message : "unknown reason"
     return err({ line: 1, column: 1, message: `not readable as TOML: ${reason}` })
   }
@@ -75,7 +82,7 @@ function located(program: AST.TOMLProgram): TomlText {
     const at = node.resolvedKey.reduce((above, key) => noted(above, key, node), places)
     for (const keyValue of node.body) fillKeyValue(table, keyValue, at)
   }
-  return { plain, places }
+  return { plain, places, syntax: program }
 }
 
 /** `key = value` or `a.b = value` into a table whose place is `places`. */

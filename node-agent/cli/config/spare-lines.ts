@@ -25,10 +25,11 @@ export function spareLines(config: ClusterConfig, site: SiteId): readonly string
   const count = Math.max(...nodes.map((node) => linksOf(node).length))
   return Array.from({ length: count - first }, (_, index) => {
     const joined = nodes.filter(({ spares = [] }) => (spares[index]?.kind ?? "none") !== "none")
+    if (joined.length === 0) return []
     const kind = joined[0]?.spares?.[index]?.kind === "serial" ? "serial line" : "disk"
     const names = joined.map(({ name }) => name).join(", ")
-    return `over the ${kind} of ${names} alone (link ${first + index + 1}): services stay, ${guarantee}`
-  })
+    return [`over the ${kind} of ${names} alone (link ${first + index + 1}): services stay, ${guarantee}`]
+  }).flat()
 }
 
 function seconds(time: number): string {

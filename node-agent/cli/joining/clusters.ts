@@ -6,7 +6,7 @@ import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { type NewNode, withNode, withPublicKey } from "../../host/files/cluster-text.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
-import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { readEditedText } from "../../host/files/toml-file.ts"
 import type { Admission } from "../../joining/door.ts"
 import { Listener } from "../../joining/reach.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
@@ -67,8 +67,8 @@ export class RunningCluster {
       replaced === undefined
         ? withNode(text, active, node, active.version + 1)
         : withPublicKey(text, replaced, node.publicKey, active.version + 1)
-    const read = readConfigText(next, sha256Hex)
-    if (read.kind === "error") return err(formatConfigErrors(configFile, read.error).join("\n"))
+    const read = readEditedText(next)
+    if (read.kind === "error") return read
     const steps = stepsTo(active, read.value, next, text)
     try {
       for (const step of steps)
@@ -118,8 +118,8 @@ export class NewCluster {
     const { configFile, ringKeyFile, changed } = this.#files
     const config = await this.configuration()
     const next = withNode(readInput(configFile), config, node, config.version + 1)
-    const read = readConfigText(next, sha256Hex)
-    if (read.kind === "error") return err(formatConfigErrors(configFile, read.error).join("\n"))
+    const read = readEditedText(next)
+    if (read.kind === "error") return read
     const refusals = hazardRefusals(config, read.value)
     if (refusals.length > 0) return err(refusals.join("\n"))
     await changed(read.value)

@@ -4,7 +4,7 @@ import { dirname } from "node:path"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { newClusterText } from "../../host/files/cluster-text.ts"
-import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { readEditedText } from "../../host/files/toml-file.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
@@ -38,7 +38,7 @@ export async function createCluster(
       publicKey: needed(await fetchWitnessKeys(witness.url)).newest,
     },
   })
-  const config = checked(text, configFile)
+  const config = needed(readEditedText(text))
   refuseHazards(config)
   await register(config)
   mkdirSync(dirname(configFile), { recursive: true })
@@ -50,10 +50,4 @@ export async function createCluster(
 function needed<T>(result: Result<T, string>): T {
   if (result.kind === "ok") return result.value
   throw new CommandFailure(exitStatus.failed, result.error)
-}
-
-function checked(text: string, file: string): ClusterConfig {
-  const read = readConfigText(text, sha256Hex)
-  if (read.kind === "ok") return read.value
-  throw new CommandFailure(exitStatus.failed, formatConfigErrors(file, read.error).join("\n"))
 }

@@ -1,50 +1,76 @@
-/** `quorumbeat key rotate-node`: gives this node another key while its agent runs (SPEC LC15). */
-import { existsSync, linkSync, renameSync, rmSync } from "node:fs"
+/**
+ * `quorumbeat key rotate-node`: gives this node another key while its agent runs (SPEC LC15).
+ *
+ * The new key has to be in the key file before the cluster accepts it. Until the cluster is seen to have it,
+ * the old key is also in `FILE.previous` and the new one in `FILE.next`. So whichever key the cluster has
+ * after an interruption is still there, and a repeated command continues with the same new key.
+ */
+import { readFileSync, rmSync } from "node:fs"
+import { reasonOf } from "../../../protocol/result.ts"
 import { withPublicKey } from "../../host/files/cluster-text.ts"
 import { createNodeKey, readNodeKey } from "../../host/files/key.ts"
+import { replaceFileNow } from "../../host/files/replace.ts"
+import { decodeText } from "../../host/files/text.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
 import { applyFile } from "./services.ts"
 
-/**
- * The new key is in the file before the cluster accepts it, and the former one stays beside it until then. If
- * the command was interrupted, it goes on where it ended.
- */
 export async function rotateNodeKey(
   [file = defaultPaths.nodeKey]: readonly string[],
   runtimeDirectory: string,
 ): Promise<number> {
+  const { node } = (await fetchStatus(runtimeDirectory)).status
+  const [previous, next] = [`${file}.previous`, `${file}.next`]
   const active = await fetchConfiguration(runtimeDirectory)
-  const { status } = await fetchStatus(runtimeDirectory)
-  const self = active.nodes.find(({ id }) => id === status.node.id)
-  const previous = `${file}.previous`
-  if (publicKeyIn(file) === self?.publicKey) replaceKey(file, previous)
-  else if (!existsSync(previous) || publicKeyIn(previous) !== self?.publicKey)
-    throw new CommandFailure(exitStatus.failed, `${file}: is not the key of ${status.node.name}`)
+  const activeKey = ({ nodes }: typeof active) => nodes.find(({ id }) => id === node.id)?.publicKey
+  const own = readNodeKey(file)
+  if (own.kind === "error") throw new CommandFailure(exitStatus.failed, own.error)
+  const inUse = [file, previous, next].find((each) => hasKey(each, activeKey(active)))
+  if (inUse === undefined)
+    throw new CommandFailure(exitStatus.failed, `${file}: is not the key of ${node.name}`)
+  if (inUse === previous) copyKey(file, next)
+  if (inUse === next) copyKey(next, file)
+  const publicKey = nextKey(next, activeKey(active))
   const text = await fetchConfigurationText(runtimeDirectory)
-  const next = withPublicKey(text, status.node.name, publicKeyIn(file), active.version + 1)
+  const changed = withPublicKey(text, node.name, publicKey, active.version + 1)
+  if (inUse !== previous) copyKey(file, previous)
+  copyKey(next, file)
   try {
-    await applyFile(next, runtimeDirectory)
+    await applyFile(changed, runtimeDirectory)
+    if (activeKey(await fetchConfiguration(runtimeDirectory)) !== publicKey)
+      throw new CommandFailure(exitStatus.failed, `the cluster does not have the new key of ${node.name}`)
   } catch (cause) {
     print(`${previous}: the former key, which stays in use; run the command again to go on`)
     throw cause
   }
-  rmSync(previous)
+  for (const spare of [previous, next]) rmSync(spare, { force: true })
   return exitStatus.done
 }
 
-function publicKeyIn(file: string): string {
-  const key = readNodeKey(file)
-  if (key.kind === "error") throw new CommandFailure(exitStatus.failed, key.error)
-  return key.value.publicKey
-}
-
-function replaceKey(file: string, previous: string): void {
-  const next = `${file}.next`
-  for (const left of [next, previous]) rmSync(left, { force: true })
+/** The key that an interrupted command has made, which the cluster may still accept, or else a new one. */
+function nextKey(next: string, activeKey: string | undefined): string {
+  const left = readNodeKey(next)
+  if (left.kind === "ok" && left.value.publicKey !== activeKey) return left.value.publicKey
+  rmSync(next, { force: true })
   const made = createNodeKey(next)
   if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
-  linkSync(file, previous)
-  renameSync(next, file)
+  return made.value
+}
+
+function hasKey(file: string, publicKey: string | undefined): boolean {
+  const key = readNodeKey(file)
+  return key.kind === "ok" && key.value.publicKey === publicKey
+}
+
+/** The copy survives a power failure. */
+function copyKey(from: string, to: string): void {
+  try {
+    const text = decodeText(readFileSync(from))
+    if (text.kind === "error") throw new Error(text.error)
+    rmSync(`${to}.new`, { force: true })
+    replaceFileNow(to, text.value, { mode: 0o400, survives: "replacement" })
+  } catch (cause) {
+    throw new CommandFailure(exitStatus.failed, `${to}: ${reasonOf(cause)}`)
+  }
 }

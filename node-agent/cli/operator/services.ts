@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { withAddress, withoutService } from "../../host/files/cluster-text.ts"
-import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { applyText } from "../config/apply.ts"
@@ -23,8 +23,7 @@ export async function addAddress(
   if (kind !== "ip")
     throw usageFailure(`service add ${kind}: expected ip; add other services in ${defaultPaths.config}`)
   const { text, active } = await currentFile(runtimeDirectory)
-  if (active.services.some((each) => each.name === name))
-    throw usageFailure(`there is a service ${name} already`)
+  if (hasService(active, name)) throw usageFailure(`there is a service ${name} already`)
   return applyFile(withAddress(text, name, address, active.version + 1), runtimeDirectory)
 }
 
@@ -33,12 +32,18 @@ export async function removeService(
   runtimeDirectory: string,
 ): Promise<number> {
   const { text, active } = await currentFile(runtimeDirectory)
-  if (!active.services.some((each) => each.name === name)) throw usageFailure(`there is no service ${name}`)
+  if (!hasService(active, name)) throw usageFailure(`there is no service ${name}`)
   return applyFile(withoutService(text, name, active.version + 1), runtimeDirectory)
+}
+
+function hasService({ services, clones = [] }: ClusterConfig, name: string): boolean {
+  return [...services, ...clones].some((each) => each.name === name)
 }
 
 /** Applies a changed text of this node's `cluster.toml`. */
 export function applyFile(text: string, runtimeDirectory: string): Promise<number> {
+  const read = readEditedText(text)
+  if (read.kind === "error") throw usageFailure(read.error)
   return applyText({ text, file: defaultPaths.config, runtimeDirectory }, { yes: true })
 }
 

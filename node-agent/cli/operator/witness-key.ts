@@ -1,5 +1,5 @@
 /** `quorumbeat key rotate-witness`: this cluster takes the next key of its witness (SPEC LC20). */
-import { withVersion } from "../../host/files/cluster-text.ts"
+import { withWitnessKey } from "../../host/files/cluster-text.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { witnessKeysOf } from "../config/witness-key.ts"
@@ -19,8 +19,7 @@ export async function rotateWitnessKey(_words: readonly string[], runtimeDirecto
     )
   if (next !== former) {
     const text = await fetchConfigurationText(runtimeDirectory)
-    // No other part of the file has the same key.
-    await applyFile(withVersion(text.replaceAll(former, next), active.version + 1), runtimeDirectory)
+    await applyFile(withWitnessKey(text, next, active.version + 1), runtimeDirectory)
   }
   print(`this cluster uses ${next}, the next key of the witness`)
   // As it was before the change, because a change interrupts the links for a moment.

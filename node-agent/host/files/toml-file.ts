@@ -6,12 +6,12 @@
  * after it. All other errors are reported together.
  */
 import { createHash } from "node:crypto"
-import { readFileSync } from "node:fs"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { dotted } from "../../../protocol/configuration/errors.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
 import { placeOf, readToml } from "../../../protocol/configuration/toml.ts"
 import { codeOf, err, type Result, reasonOf } from "../../../protocol/result.ts"
+import { readBounded } from "./bounded.ts"
 import { decodeText } from "./text.ts"
 
 /** A configuration of 64 nodes and 32 services has about 100 KB. A larger file is not a configuration. */
@@ -33,7 +33,7 @@ export interface LocatedConfigError {
 export function loadConfigFile(path: string): Result<ClusterConfig, readonly string[]> {
   let bytes: Uint8Array
   try {
-    bytes = readFileSync(path)
+    bytes = readBounded(path)
   } catch (cause) {
     return err([`${path}: ${unreadable(cause)}, expected a cluster configuration in TOML`])
   }
@@ -69,6 +69,17 @@ export function readConfigText(
   return err(errors.sort((a, b) => a.line - b.line || a.column - b.column))
 }
 
+/** Reads a text that a command has made. Its errors have no line, because no file has these lines. */
+export function readEditedText(text: string): Result<ClusterConfig, string> {
+  const read = readConfigText(text, sha256Hex)
+  if (read.kind === "ok") return read
+  return err(
+    ["the configuration would have errors, so nothing has changed:", ...read.error.map(sentenceOf)].join(
+      "\n",
+    ),
+  )
+}
+
 /** The parsed content without further checks. `undefined` if the text is not TOML. */
 export function plainOfText(text: string): unknown {
   const toml = readToml(text)
@@ -80,10 +91,11 @@ export function plainOfText(text: string): unknown {
  * last, because it tells operators little.
  */
 export function formatConfigErrors(file: string, errors: readonly LocatedConfigError[]): readonly string[] {
-  return errors.map(({ line, column, key, message }) => {
-    const sentence = message.replace(/^(\[[A-Z]+\d+\]) (.*)$/s, "$2 $1")
-    return `${file}:${line}:${column}: ${key === "" ? "" : `${key}: `}${sentence}`
-  })
+  return errors.map((error) => `${file}:${error.line}:${error.column}: ${sentenceOf(error)}`)
+}
+
+function sentenceOf({ key, message }: LocatedConfigError): string {
+  return `${key === "" ? "" : `${key}: `}${message.replace(/^(\[[A-Z]+\d+\]) (.*)$/s, "$2 $1")}`
 }
 
 function unreadable(cause: unknown): string {

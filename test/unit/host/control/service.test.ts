@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { describe, expect, it } from "vitest"
+import { setImmediate } from "node:timers/promises"
+import { describe, expect, it, vi } from "vitest"
 import { readActivation, writeActivation } from "../../../../node-agent/host/control/activation-file.ts"
 import {
   bootId,
@@ -8,6 +9,7 @@ import {
   pidPath,
   recordPath,
 } from "../../../../node-agent/host/control/operation.ts"
+import { ProgramResource } from "../../../../node-agent/host/control/resources/program.ts"
 import { LeaseFiles, readLease } from "../../../../node-agent/host/files/lease.ts"
 import { monotonicNow } from "../../../../node-agent/host/kernel/clock.ts"
 import { replicatedDisk } from "../../../../protocol/configuration/cluster.ts"
@@ -15,6 +17,23 @@ import { elapsed, millis } from "../../../../protocol/units.ts"
 import { eventually, inMilliseconds, ledger, serviceOf, shellResource } from "../fixtures.ts"
 
 describe("a service", () => {
+  it("begins eight first checks at once, and the others although these hang", async () => {
+    const names = Array.from({ length: 16 }, (_, index) => `r${index}`)
+    const { runner, notes } = serviceOf((directory) => {
+      const waits = `until [ "$(wc -l < ${directory}/notes)" = 16 ]; do sleep 0.1; done; exit 7`
+      const monitor = `${noting(directory, "check")}; ${waits}`
+      const limits = { monitorTimeout: millis(60_000) }
+      return names.map((name) => shellResource(name, { start: "exit 0", monitor }, limits))
+    })
+    const checks = vi.spyOn(ProgramResource.prototype, "monitor")
+    const found = runner.discover(false)
+    await setImmediate()
+    expect(checks).toHaveBeenCalledTimes(8)
+    checks.mockRestore()
+    expect(await found).toMatchObject({ state: "stopped" })
+    expect(notes()).toHaveLength(16)
+  })
+
   it("starts its resources in order and stops them in reverse", async () => {
     const { runner, outcome, notes, note } = serviceOf((directory) => [
       shellResource("one", { start: noting(directory, "start one"), stop: noting(directory, "stop one") }),

@@ -1,0 +1,8 @@
+/** The text cannot be edited as intended. Nothing has changed, and the operator has to edit the file. */
+export class EditFailure extends Error {
+  constructor(what: string) {
+    super(
+      `cannot edit ${what} in cluster.toml, and nothing has changed: make the change by hand, and use quorumbeat config apply`,
+    )
+  }
+}
