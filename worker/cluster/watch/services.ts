@@ -128,7 +128,8 @@ function startEvents(
   { summary, name, now }: Context,
 ): readonly PlacedEvent[] {
   if (owner === undefined) return []
-  const id = `${service}:${epoch}-${owner}-${summary.view?.ring.sequence ?? 0}`
+  // With the time, because a service can start again at the same epoch, on the same node, in the same ring.
+  const id = `${service}:${epoch}-${owner}-${now}`
   const event = { subject: service, at: now, site: summary.site }
   const started: PlacedEvent = {
     ...event,

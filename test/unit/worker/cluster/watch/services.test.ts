@@ -91,3 +91,13 @@ describe("[S22] a service that two sites report as running", () => {
     expect(events.slice(3)).toEqual([[dual], ["dual-active-ended: one of the two stopped"]])
   })
 })
+
+test("each start of a service is an event of its own, also on the same node in the same ring", () => {
+  let services: ServiceWatches = {}
+  const ids = ["failed", "running", "failed", "running"].flatMap((state, index) => {
+    const noted = noteServices(services, north(state), String, wallTime(index))
+    services = noted.services
+    return noted.events.map(({ id }) => id)
+  })
+  expect(new Set(ids).size).toBe(2)
+})
