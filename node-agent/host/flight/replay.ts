@@ -126,7 +126,10 @@ function differencesOf(
     list.map(({ kind }) => kind).join(", ") || "nothing"
   if (kinds(then) !== kinds(now))
     return [{ what: `${recorded.event.kind} gives ${kinds(now)} instead of ${kinds(then)}` }]
-  const fields = then.flatMap((effect, index) => fieldDifferences(effect.kind, effect, now[index]))
+  const fields = then
+    .flatMap((effect, index) => fieldDifferences(effect.kind, effect, now[index]))
+    // Records of 0.2.0 lack most slots. A slot follows from the kind of frame, which is compared below.
+    .filter(({ what, recorded: value }) => what !== "send.slot" || value !== "nothing")
   const frames = (bodies: readonly Uint8Array[]): string =>
     bodies.map((body) => Buffer.from(body).toString("hex")).join(" ")
   const [sealedThen, sealedNow] = [frames(recorded.sealed), frames(sealed)]

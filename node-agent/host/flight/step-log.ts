@@ -33,6 +33,7 @@ const plain = 1
 const text = 2
 /** `"wan"` among the numbers of links. */
 const wan = 0xff
+const noSlot = 0xff
 /** In place of the length of a body that could not be opened. */
 const unopened = 0xffff
 /** A count takes one byte, and a length two. */
@@ -82,6 +83,7 @@ export class StepLog {
     this.#byte(effects.length)
     for (const effect of effects) {
       this.#short(effect.to)
+      this.#byte(effect.slot ?? noSlot)
       this.#datagram(effect)
     }
     this.#byte(opened.length)
@@ -141,7 +143,7 @@ function* linesIn(bytes: Buffer, node: NodeId): Iterable<Buffer> {
 /** At most, in bytes. */
 function sizeOf({ effects, opened, sealed }: PlainStep): number {
   const datagram = 3 + keptHeaderBytes
-  let size = 13 + datagram + effects.length * (2 + datagram)
+  let size = 13 + datagram + effects.length * (3 + datagram)
   for (const body of opened) size += 2 + (body?.length ?? 0)
   for (const body of sealed) size += 2 + body.length
   return size
@@ -186,9 +188,7 @@ class Reader {
     this.#at += 8
     const event: NodeEvent =
       this.#byte() === 1 ? { kind: "datagram-received", ...this.#datagram() } : { kind: "deadline-reached" }
-    const effects = this.#list(
-      () => ({ kind: "send", to: nodeId(this.#short()), ...this.#datagram() }) as const,
-    )
+    const effects = this.#list(() => this.#sending())
     return {
       at,
       event,
@@ -196,6 +196,11 @@ class Reader {
       opened: this.#list(() => this.#body()),
       sealed: this.#list(() => this.#sealed()),
     }
+  }
+
+  #sending(): Sending {
+    const [to, slot] = [nodeId(this.#short()), this.#byte()]
+    return { kind: "send", to, ...this.#datagram(), ...(slot === noSlot ? {} : { slot }) }
   }
 
   #list<Each>(read: () => Each): readonly Each[] {

@@ -152,6 +152,22 @@ function recorded(recorder: FlightRecorder): { readonly record: FlightRecord; re
   return { record: parsed.value, mesh }
 }
 
+it("[H17] a record with a disk link is replayed, also without the slots that 0.2.0 left out", () => {
+  const node = lab.nodes.map(({ id, name, publicKey }) => {
+    return { id, name, site: "a", links: [`127.0.0.${id}:5405`, "disk:/dev/sdx"], public_key: publicKey }
+  })
+  const recorder = new FlightRecorder()
+  new Mesh(recorder, clusterConfig({ service: [ledger], node })).run(2_000)
+  const differences = (slot: string) => {
+    const parsed = parseFlightRecord(Buffer.from(String(dumped(recorder)).replaceAll(/,"slot":\d+/g, slot)))
+    if (parsed.kind === "error") throw new Error(parsed.error)
+    return replay(parsed.value).differences.map(({ what }) => what)
+  }
+  expect(differences("$&")).toEqual([])
+  expect(differences("")).toEqual([])
+  expect(differences(',"slot":99')).toEqual(["send.slot"])
+})
+
 it("[H17] tells how a service came to another node", () => {
   const recorder = new FlightRecorder()
   const mesh = new Mesh(recorder)

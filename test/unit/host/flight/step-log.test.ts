@@ -10,7 +10,7 @@ const steps: readonly LoggedStep[] = [
   {
     at: instant(1234.567891),
     event: { kind: "datagram-received", link: "wan", bytes: bytes(9, 1) },
-    effects: [send, { ...send, link: 3, bytes: bytes(0, 0) }],
+    effects: [send, { ...send, link: 3, bytes: bytes(0, 0), slot: 0 }],
     opened: [undefined, bytes(40, 3), bytes(0, 0)],
     sealed: [bytes(600, 4)],
   },
