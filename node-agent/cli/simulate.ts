@@ -34,8 +34,9 @@ const options = {
   tries: {
     type: "string",
     value: "N",
-    default: "6",
-    about: "number of moments and clock errors to try per failure; the worst result counts",
+    about:
+      "number of moments and clock errors to try per failure; the worst result counts " +
+      "(default: 6, and fewer with more than 9 nodes)",
   },
   seed: { type: "string", value: "N", default: "1", about: "seed for random choices" },
   "wan-ms": { type: "string", value: "N", default: "10", about: "delay between sites in ms, one way" },
@@ -70,7 +71,7 @@ export const simulate: Command = {
   async run(parameters) {
     const { values, positionals } = parseOptions(parameters, options, { words: ["FILE"], max: 1 })
     const settings: WhatIfOptions = {
-      tries: wholeNumber("--tries", values.tries, 1, 1000),
+      tries: values.tries === undefined ? undefined : wholeNumber("--tries", values.tries, 1, 1000),
       seed: wholeNumber("--seed", values.seed, 0, 1_000_000_000),
       wanDelay: wholeNumber("--wan-ms", values["wan-ms"], 1, 10_000),
       witnessDelay: wholeNumber("--witness-ms", values["witness-ms"], 1, 10_000) / 2,
@@ -95,7 +96,7 @@ async function printOutcomes(
   { down, single, double }: Wanted,
   options: WhatIfOptions,
 ): Promise<number> {
-  const { whatIf, partsOf, NeverActive } = await import("../simulation/what-if.ts")
+  const { whatIf, defaultTries, partsOf, NeverActive } = await import("../simulation/what-if.ts")
   const parts = partsOf(config)
   const faults = [
     ...(down === undefined ? [] : [down]),
@@ -106,15 +107,19 @@ async function printOutcomes(
   print(row(widths, "LOST", "SERVICE", "ACTIVE", "WITHOUT"))
   const stopped: { readonly fault: string; readonly isAll: boolean; readonly isDouble: boolean }[] = []
   const violations: string[] = []
-  for (const fault of faults) {
+  for (const [index, fault] of faults.entries()) {
+    const name = nameOf(config, fault)
+    const tries = options.tries ?? defaultTries(config, fault)
+    showProgress(`failure ${index + 1} of ${faults.length}, ${tries} ${tries === 1 ? "try" : "tries"}`)
     let outcome: Outcome
     try {
       outcome = whatIf(config, fault, options)
     } catch (cause) {
       if (cause instanceof NeverActive) throw new CommandFailure(exitStatus.failed, cause.message)
       throw cause
+    } finally {
+      showProgress("")
     }
-    const name = nameOf(config, fault)
     for (const service of outcome.services) print(lineOf(config, widths, name, service))
     const isAway = outcome.services.flatMap(({ before, after }) =>
       before.length === 0 ? [] : [after.length === 0],
@@ -133,6 +138,11 @@ async function printOutcomes(
   }
   for (const violation of violations) print(`INVARIANT BROKEN: ${violation}`)
   return violations.length === 0 ? exitStatus.done : exitStatus.failed
+}
+
+/** Replaces the last line of a terminal. */
+function showProgress(text: string): void {
+  if (process.stderr.isTTY) process.stderr.write(`\r${text}\x1b[K`)
 }
 
 /** All pairs of different parts. A node together with its own site is not a pair. */

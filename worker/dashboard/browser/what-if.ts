@@ -10,7 +10,7 @@ interface Question {
 }
 
 /** As `quorumbeat simulate` has them. */
-const options = { tries: 6, seed: 1, wanDelay: 10, witnessDelay: 15 }
+const options = { tries: undefined, seed: 1, wanDelay: 10, witnessDelay: 15 }
 
 self.addEventListener("message", ({ data }: MessageEvent<Question>) => self.postMessage(answerTo(data)))
 
