@@ -25,7 +25,9 @@ import { severitySchema } from "../../protocol/witness/schemas.ts"
 import { adviceOn, type KnownNames } from "./advice.ts"
 import { catalogue } from "./catalogue.ts"
 import { parseMatcher } from "./matchers.ts"
+import { nameSetting } from "./receivers/kind.ts"
 import { type Receiver, receiverSchema, receiverTargets } from "./receivers/receiver.ts"
+import { messageOf, tableOf } from "./schema-messages.ts"
 import { type TargetPolicy, webhookTarget } from "./target.ts"
 
 /** Enough, because 32 receivers and 64 routes with their matchers have about 20 KB. */
@@ -49,10 +51,6 @@ const durationSchema = v.pipe(
   v.maxValue(30 * dayMs, "longer than 30 days"),
   v.transform(millis),
 )
-const nameSchema = v.pipe(
-  v.string(),
-  v.regex(/^[a-z0-9][a-z0-9-]{0,31}$/, "expected a name of 1 to 32 characters: a-z, 0-9 and -"),
-)
 const matcherSchema = v.pipe(
   v.string(),
   v.rawTransform(({ dataset, addIssue, NEVER }) => {
@@ -63,7 +61,7 @@ const matcherSchema = v.pipe(
   }),
 )
 export const matchersSchema = listOf(matcherSchema, 16)
-const namesSchema = listOf(nameSchema, listMax)
+const namesSchema = listOf(nameSetting, listMax)
 const groupSchema = v.array(v.picklist(["kind", "severity", "site", "node", "subject"]))
 const clockSchema = v.pipe(
   v.string(),
@@ -78,20 +76,20 @@ const timingEntries = {
   group_interval: v.optional(durationSchema),
   repeat_interval: v.optional(durationSchema),
 }
-const routeSchema = v.strictObject({
+const routeSchema = tableOf({
   match: v.optional(matchersSchema, []),
   receivers: namesSchema,
   continue: v.optional(v.boolean(), false),
-  escalation: v.optional(nameSchema),
+  escalation: v.optional(nameSetting),
   active: v.optional(namesSchema),
   muted: v.optional(namesSchema),
   ...timingEntries,
 })
-const escalationSchema = v.strictObject({
-  name: nameSchema,
+const escalationSchema = tableOf({
+  name: nameSetting,
   step: v.pipe(
     listOf(
-      v.strictObject({
+      tableOf({
         after: durationSchema,
         receivers: v.pipe(namesSchema, v.minLength(1, "expected at least one receiver")),
       }),
@@ -100,26 +98,26 @@ const escalationSchema = v.strictObject({
     v.minLength(1, "expected at least one step"),
   ),
 })
-const inhibitSchema = v.strictObject({
+const inhibitSchema = tableOf({
   source: matchersSchema,
   target: matchersSchema,
   equal: v.optional(v.array(v.picklist(["site", "node", "subject", "severity", "kind"])), []),
 })
-const timeSchema = v.strictObject({
-  name: nameSchema,
+const timeSchema = tableOf({
+  name: nameSetting,
   days: v.optional(v.array(v.picklist(days)), () => [...days]),
   from: v.optional(clockSchema, "00:00"),
   to: v.optional(clockSchema, "24:00"),
   zone: v.optional(v.pipe(v.string(), v.check(isZone, "not a time zone; example: Europe/Berlin")), "UTC"),
 })
-const kindSchema = v.strictObject({
+const kindSchema = tableOf({
   severity: v.optional(severitySchema),
   for: v.optional(durationSchema),
   clear: v.optional(durationSchema),
 })
 const urlSchema = v.pipe(v.string(), v.maxLength(2_048))
 
-const documentSchema = v.strictObject({
+const documentSchema = tableOf({
   ...timingEntries,
   receiver: v.optional(listOf(receiverSchema, 32), []),
   route: v.optional(listOf(routeSchema, listMax), []),
@@ -127,7 +125,7 @@ const documentSchema = v.strictObject({
   inhibit: v.optional(listOf(inhibitSchema, listMax), []),
   time: v.optional(listOf(timeSchema, listMax), []),
   kind: v.optional(v.record(v.string(), kindSchema), {}),
-  heartbeat: v.optional(v.strictObject({ url: urlSchema, every: v.optional(durationSchema, "60s") })),
+  heartbeat: v.optional(tableOf({ url: urlSchema, every: v.optional(durationSchema, "60s") })),
 })
 
 /** The document without its secrets. The router needs only the names of the receivers. */
@@ -179,14 +177,15 @@ export function parseRules(
   text: string,
   policy: TargetPolicy,
   names?: KnownNames,
+  partsMax = rulesPartsMax,
 ): Result<RulesDocument, readonly RulesError[]> {
   if (text.length > rulesBytesMax)
     return err([{ line: 1, column: 1, key: "", message: `longer than ${rulesBytesMax} characters` }])
-  const toml = readToml(text, rulesPartsMax)
+  const toml = readToml(text, partsMax)
   if (toml.kind === "error") return err([{ ...toml.error, key: "" }])
   const { places } = toml.value
   // valibot accepts only objects with the usual prototype.
-  const parsed = v.safeParse(documentSchema, structuredClone(toml.value.plain))
+  const parsed = v.safeParse(documentSchema, structuredClone(toml.value.plain), { message: messageOf })
   const problems = parsed.success ? contradictions(parsed.output, policy) : parsed.issues.map(problemOf)
   if (!parsed.success || problems.length > 0) return err(located(problems, places))
   const { rules, secrets } = apart(parsed.output)

@@ -9,6 +9,7 @@ import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import { millis, type WallTime, wallTime } from "../../../protocol/units.ts"
 import type { Notification, NotifiedIncident, RequestContext } from "../notification.ts"
+import { tableOf } from "../schema-messages.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
 import {
   joined,
@@ -21,15 +22,28 @@ import {
 } from "./kind.ts"
 
 export const alertmanagerSchema = v.pipe(
-  v.strictObject({
+  tableOf({
     name: nameSetting,
     kind: v.literal("alertmanager"),
     /** Address without `/api/v2`, with a path prefix if there is one. */
     url: urlSetting,
     /** Bearer token, or user name and password, for a proxy in front of Alertmanager. */
     token: v.optional(secretSetting(1, 2_048)),
-    username: v.optional(v.pipe(textSetting, v.regex(/^[^:\p{Cc}]{1,255}$/u, "not a user name"))),
-    password: v.optional(v.pipe(textSetting, v.regex(/^\P{Cc}{1,255}$/u, "not a password"))),
+    username: v.optional(
+      v.pipe(
+        textSetting,
+        v.regex(
+          /^[^:\p{Cc}]{1,255}$/u,
+          "expected 1 to 255 characters, without a colon or control characters",
+        ),
+      ),
+    ),
+    password: v.optional(
+      v.pipe(
+        textSetting,
+        v.regex(/^\P{Cc}{1,255}$/u, "expected 1 to 255 characters, without control characters"),
+      ),
+    ),
   }),
   v.check(
     ({ token, username }) => token === undefined || username === undefined,

@@ -6,6 +6,7 @@
 
 import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncated } from "../text.ts"
 import {
   joined,
@@ -18,14 +19,16 @@ import {
 } from "./kind.ts"
 import { bodyAs, delivered, reasonOf } from "./outcome.ts"
 
-export const betterStackSchema = v.strictObject({
+export const betterStackSchema = tableOf({
   name: nameSetting,
   kind: v.literal("better-stack"),
   token: secretSetting(8, 512),
   /** The user of the team who appears as the reporter of incidents. */
-  requester_email: v.pipe(textSetting, v.email("not an email address"), v.maxLength(254)),
+  requester_email: v.pipe(textSetting, v.email("expected an email address"), v.maxLength(254)),
   /** Escalation policy. Default: that of the team. */
-  policy_id: v.optional(v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "not a policy's id"))),
+  policy_id: v.optional(
+    v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "expected the id of a policy: 1 to 20 digits")),
+  ),
   url: v.optional(urlSetting, "https://uptime.betterstack.com"),
 })
 

@@ -5,16 +5,19 @@
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, factsOf, headline, isoTime, markdownEscape, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 import { bodyAs, delivered, reasonOf } from "./outcome.ts"
 
-export const discordSchema = v.strictObject({
+export const discordSchema = tableOf({
   name: nameSetting,
   kind: v.literal("discord"),
   /** `https://discord.com/api/webhooks/ID/TOKEN`. Anyone who knows the URL can post. */
   url: urlSetting,
-  thread_id: v.optional(v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "not a thread's id"))),
+  thread_id: v.optional(
+    v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "expected the id of a thread: 1 to 20 digits")),
+  ),
 })
 
 type Settings = v.InferOutput<typeof discordSchema>

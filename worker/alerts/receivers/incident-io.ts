@@ -1,5 +1,6 @@
 /** incident.io, HTTP alert source. There is one alert per deduplication key, which is firing or resolved. */
 import * as v from "valibot"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, markdownEscape, truncated } from "../text.ts"
 import {
   joined,
@@ -12,11 +13,14 @@ import {
 } from "./kind.ts"
 import { bodyAs, delivered } from "./outcome.ts"
 
-export const incidentIoSchema = v.strictObject({
+export const incidentIoSchema = tableOf({
   name: nameSetting,
   kind: v.literal("incident-io"),
   /** Id of the alert source, part of the URL that incident.io shows for it. */
-  source: v.pipe(textSetting, v.regex(/^[A-Za-z0-9_-]{1,64}$/, "not an alert source's id")),
+  source: v.pipe(
+    textSetting,
+    v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected the id of an alert source: 1 to 64 letters, digits, _ and -"),
+  ),
   token: secretSetting(8, 512),
   url: v.optional(urlSetting, "https://api.incident.io"),
 })

@@ -50,20 +50,26 @@ const urlCharactersMax = 2_048
  * Settings that several kinds share. The error messages never contain the value, because it may be a secret.
  */
 export const textSetting = v.string("expected a text in quotes")
-export const nameSetting = v.pipe(textSetting, v.regex(/^[a-z0-9][a-z0-9-]{0,31}$/, "not a receiver's name"))
+export const nameSetting = v.pipe(
+  textSetting,
+  v.regex(
+    /^[a-z0-9][a-z0-9-]{0,31}$/,
+    "expected a name of 1 to 32 characters: a-z, 0-9 and -, with no - at its start",
+  ),
+)
 export const urlSetting = v.pipe(
   textSetting,
-  v.maxLength(urlCharactersMax, "too long"),
-  v.check((text) => URL.canParse(text), "not a URL"),
+  v.maxLength(urlCharactersMax),
+  v.check((text) => URL.canParse(text), "expected a URL, for example https://alerts.example.com/hook"),
 )
 
 /** A key or token. It must be printable ASCII, because it is sent in a header. */
 export function secretSetting(min: number, max: number) {
   return v.pipe(
     textSetting,
-    v.regex(/^[\x21-\x7e]*$/, "has characters that cannot be part of a key"),
-    v.minLength(min, "too short"),
-    v.maxLength(max, "too long"),
+    v.regex(/^[\x21-\x7e]*$/, "expected a key of ASCII characters, without spaces"),
+    v.minLength(min, `expected at least ${min} characters`),
+    v.maxLength(max),
   )
 }
 

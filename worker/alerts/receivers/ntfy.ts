@@ -5,6 +5,7 @@
  */
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncatedBytes } from "../text.ts"
 import {
   joined,
@@ -17,11 +18,14 @@ import {
 } from "./kind.ts"
 import { bodyAs, delivered } from "./outcome.ts"
 
-export const ntfySchema = v.strictObject({
+export const ntfySchema = tableOf({
   name: nameSetting,
   kind: v.literal("ntfy"),
   /** A secret on a public server, because anyone who knows the topic can read and post. */
-  topic: v.pipe(textSetting, v.regex(/^[A-Za-z0-9_-]{1,64}$/, "not a topic's name")),
+  topic: v.pipe(
+    textSetting,
+    v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected the name of a topic: 1 to 64 letters, digits, _ and -"),
+  ),
   token: v.optional(secretSetting(8, 256)),
   url: v.optional(urlSetting, "https://ntfy.sh"),
 })

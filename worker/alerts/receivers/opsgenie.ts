@@ -7,11 +7,12 @@
 import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Severity } from "../../../protocol/witness/summaries.ts"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, secretSetting, urlSetting } from "./kind.ts"
 import { bodyAs, delivered } from "./outcome.ts"
 
-export const opsgenieSchema = v.strictObject({
+export const opsgenieSchema = tableOf({
   name: nameSetting,
   kind: v.literal("opsgenie"),
   /** The key of an API integration, not an API token. */

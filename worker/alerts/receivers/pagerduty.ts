@@ -6,11 +6,12 @@
 import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Notification, RequestContext } from "../notification.ts"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, isoTime, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 import { bodyAs, delivered, reasonOf } from "./outcome.ts"
 
-export const pagerdutySchema = v.strictObject({
+export const pagerdutySchema = tableOf({
   name: nameSetting,
   kind: v.literal("pagerduty"),
   /** The key of an "Events API v2" integration. */

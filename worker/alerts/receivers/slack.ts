@@ -8,11 +8,12 @@
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, entityEscape, factsOf, headline, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, urlSetting } from "./kind.ts"
 import { bodyAs, delivered, reasonOf } from "./outcome.ts"
 
-export const slackSchema = v.strictObject({
+export const slackSchema = tableOf({
   name: nameSetting,
   kind: v.literal("slack"),
   /** The whole URL is a secret, because anyone who knows it can post. */

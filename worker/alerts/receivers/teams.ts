@@ -6,11 +6,12 @@
  */
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
+import { tableOf } from "../schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, urlSetting } from "./kind.ts"
 import { delivered } from "./outcome.ts"
 
-export const teamsSchema = v.strictObject({
+export const teamsSchema = tableOf({
   name: nameSetting,
   kind: v.literal("teams"),
   /** The whole URL is a secret and used unchanged. Its host is not checked, because it has changed before. */

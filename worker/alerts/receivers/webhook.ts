@@ -5,6 +5,7 @@
  */
 import * as v from "valibot"
 import type { Notification, NotificationAction, NotifiedIncident, RequestContext } from "../notification.ts"
+import { tableOf } from "../schema-messages.ts"
 import { isWebhookSecret, webhookHeaders } from "../standard-webhooks.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
@@ -14,7 +15,7 @@ const secretSchema = v.pipe(
   v.check(isWebhookSecret, "not a Standard Webhooks secret (whsec_... or whsk_...)"),
 )
 
-export const webhookSchema = v.strictObject({
+export const webhookSchema = tableOf({
   name: nameSetting,
   kind: v.literal("webhook"),
   url: urlSetting,

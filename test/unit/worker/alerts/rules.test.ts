@@ -35,6 +35,24 @@ receivers = []
     expect(found[3]).toContain("there is no label nod; the labels are")
   })
 
+  it.each([
+    ['[[receiver]]\nkind = "slack"\nurl = "https://a.example.com/"', "receiver[0].name: this key is missing"],
+    ['[[receiver]]\nname = "a"\nkind = "s3cret"', 'kind: expected one of "alertmanager", "better-stack", '],
+    ['[[receiver]]\nname = "a"', 'kind: expected one of "alertmanager", "better-stack", '],
+    [receiverToml("One"), "name: expected a name of 1 to 32 characters: a-z, 0-9 and -"],
+    [receiverToml("a").repeat(33), "receiver: found 33 entries, expected at most 32"],
+    ['[heartbeat]\nurl = "x"\nevry = "s3cret"', "heartbeat.evry: unknown key; the keys are url, every"],
+    ['heartbeat = "s3cret"', "heartbeat: expected a table"],
+    ['receiver = ["s3cret"]', "receiver[0]: expected a table"],
+    ['kind = "s3cret"', "kind: expected a table"],
+    ['route = "s3cret"', "route: expected an array"],
+    ['[[route]]\nreceivers = []\ncontinue = "s3cret"', "continue: expected true or false"],
+    ['[kind.node-down]\nseverity = "s3cret"', 'severity: expected one of "info", "warning", "critical"'],
+  ])("case %#: the error says what is allowed, and shows no value", (toml, expected) => {
+    expect(errors(toml)).toEqual([expect.stringContaining(expected)])
+    expect(errors(toml).join()).not.toContain("s3cret")
+  })
+
   const contradictory: readonly (readonly [string, string, string])[] = [
     [
       "an unknown receiver",

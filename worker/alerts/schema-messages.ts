@@ -1,0 +1,42 @@
+/**
+ * Says in the words of TOML what a schema expected. No message contains a value, because it may be a secret.
+ */
+import * as v from "valibot"
+
+/** A table that has no other keys than these. */
+export function tableOf<const Entries extends v.ObjectEntries>(entries: Entries) {
+  return v.strictObject(entries, ({ expected }) => {
+    if (expected === "Object") return "expected a table"
+    if (expected === "never") return `unknown key; the keys are ${Object.keys(entries).join(", ")}`
+    return "this key is missing"
+  })
+}
+
+/** For every check that has no message of its own. */
+export function messageOf({ type, expected, requirement, input }: v.BaseIssue<unknown>): string {
+  switch (type) {
+    case "string":
+      return "expected a text in quotes"
+    case "number":
+    case "integer":
+      return "expected a whole number"
+    case "boolean":
+      return "expected true or false"
+    case "array":
+      return "expected an array"
+    case "max_length":
+      return Array.isArray(input)
+        ? `found ${input.length} entries, expected at most ${requirement}`
+        : `expected at most ${requirement} characters`
+    case "min_value":
+      return `expected at least ${requirement}`
+    case "picklist":
+    case "variant":
+    case "record":
+      return expected === "Object"
+        ? "expected a table"
+        : `expected one of ${expected?.replaceAll(/[()]/g, "").replaceAll(" | ", ", ")}`
+    default:
+      return "not a valid value"
+  }
+}
