@@ -60,6 +60,11 @@ export function complain(status: number, message: string): number {
   return status
 }
 
+/** Prints something that is accepted, but should be corrected. */
+export function warn(message: string): void {
+  process.stderr.write(`quorumbeat: warning: ${printable(message)}\n`)
+}
+
 export function usageFailure(message: string): CommandFailure {
   return new CommandFailure(exitStatus.usage, message)
 }

@@ -5,8 +5,8 @@
 import { reasonOf } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
-import { decodeText } from "../host/files/text.ts"
-import { usageFailure } from "./command.ts"
+import { decodeLeniently, decodeText } from "../host/files/text.ts"
+import { usageFailure, warn } from "./command.ts"
 
 export function required(option: string, value: string | undefined): string {
   if (value === undefined) throw usageFailure(`${option} is missing; see --help`)
@@ -17,6 +17,11 @@ export function readInput(path: string): string {
   const text = decodeText(readBytes(path))
   if (text.kind === "error") throw usageFailure(`${path}: ${text.error}`)
   return text.value
+}
+
+/** Also accepts a file that is not UTF-8, with a warning. */
+export function readInputLeniently(path: string): string {
+  return decodeLeniently(readBytes(path), (warning) => warn(`${path}: ${warning}`))
 }
 
 function readBytes(path: string): Uint8Array {
@@ -31,5 +36,6 @@ function readBytes(path: string): Uint8Array {
 export function readSecretInput(path: string): string {
   const secret = readSecretLine(path)
   if (secret.kind === "error") throw usageFailure(secret.error)
+  if (/[^ -~]/.test(secret.value)) warn(`${path}: found a character outside ASCII, which is sent as UTF-8`)
   return secret.value
 }

@@ -1,5 +1,4 @@
 /** `quorumbeat witness`: runs a witness, registers a cluster with one, or trusts a new one. */
-import { createHash } from "node:crypto"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { locations } from "../../protocol/witness/place.ts"
 import { readNodeKey } from "../host/files/key.ts"
@@ -8,6 +7,7 @@ import { runEmbeddedWitness } from "../host/witness/embedded.ts"
 import { fetchKeyUse } from "../host/witness/keys.ts"
 import { moveCluster, placeNote, registerCluster } from "../host/witness/registration.ts"
 import { agentOption } from "./agent-client.ts"
+import { readRulesFile, withFileName } from "./alerts/rules-file.ts"
 import {
   type Command,
   CommandFailure,
@@ -19,11 +19,12 @@ import {
 } from "./command.ts"
 import { readConfiguration } from "./config/this-node.ts"
 import { optionTable } from "./help.ts"
-import { readInput, readSecretInput, required } from "./input.ts"
+import { readSecretInput, required } from "./input.ts"
 import { runAction } from "./operator/action.ts"
 import { witnessActions } from "./operator/commands.ts"
 import { defaultPaths } from "./paths.ts"
 import { authorityOption, trustAuthority } from "./witness-authority.ts"
+import { readCredentialDigest, readReceiverKeys } from "./witness-secrets.ts"
 
 const credentialOption = {
   "credential-file": {
@@ -168,9 +169,9 @@ async function serve(parameters: readonly string[]): Promise<number> {
   const { values } = parseOptions(parameters, serveOptions)
   const stateDirectory = required("--state-dir", values["state-dir"])
   const keyFile = required("--key", values.key)
-  const credential = readSecretInput(required("--credential-file", values["credential-file"]))
+  const credentialDigest = readCredentialDigest(required("--credential-file", values["credential-file"]))
   const nextKeyFile = values["next-key"]
-  const receiverKeys = values["receiver-key"].map(readSecretInput).join(" ")
+  const receiverKeys = values["receiver-key"].flatMap(readReceiverKeys).join(" ")
   const origins = values["allow-origin"].map(originOf).join(" ")
   const result = await runEmbeddedWitness({
     listen: values.listen,
@@ -178,7 +179,7 @@ async function serve(parameters: readonly string[]): Promise<number> {
     bindings: {
       WITNESS_KEY: readWitnessKey(keyFile),
       ...(nextKeyFile === undefined ? {} : { WITNESS_KEY_NEXT: readWitnessKey(nextKeyFile) }),
-      OPERATOR_CREDENTIAL_SHA256: createHash("sha256").update(credential).digest("hex"),
+      OPERATOR_CREDENTIAL_SHA256: credentialDigest,
       ...(receiverKeys === "" ? {} : { RECEIVER_KEY: receiverKeys }),
       ...(origins === "" ? {} : { ALLOWED_ORIGINS: origins }),
       ...(values["allow-private-receivers"] ? { ALLOW_PRIVATE_RECEIVERS: "1" } : {}),
@@ -208,7 +209,8 @@ async function register(parameters: readonly string[]): Promise<number> {
   const place = { location: values.location, jurisdiction: values.jurisdiction }
   const config = readConfiguration(values.config)
   const credential = readSecretInput(required("--credential-file", values["credential-file"]))
-  const rules = values.alerts === undefined ? undefined : readInput(values.alerts)
+  const rules =
+    values.alerts === undefined ? undefined : { path: values.alerts, text: readRulesFile(values.alerts) }
   const result = await registerCluster({ config, url: values.url, credential, place })
   if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
   const url = values.url ?? config.witness?.url ?? ""
@@ -272,13 +274,19 @@ async function showKeyStatus(values: KeyStatusValues): Promise<number> {
   return exitStatus.done
 }
 
-async function applyRules(api: WitnessApi, text: string): Promise<void> {
+async function applyRules(
+  api: WitnessApi,
+  { path, text }: { readonly path: string; readonly text: string },
+): Promise<void> {
   const applied = await callWitness(api, {
     method: "PUT",
     path: "/alerts/rules",
     body: { type: "toml", text },
   })
   if (applied.kind === "error") {
-    throw new CommandFailure(exitStatus.failed, `registered, but not its alert rules: ${applied.error}`)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `registered, but not its alert rules: ${withFileName(applied.error, path)}`,
+    )
   }
 }

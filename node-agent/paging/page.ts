@@ -21,6 +21,8 @@ export interface AlertFile {
   readonly warnings: readonly string[]
 }
 
+export { rulesBytesMax } from "../../worker/alerts/rules.ts"
+
 /**
  * Only root of this node can write the file, so receivers in its own network are allowed. Link-local
  * addresses are refused, because no receiver has one.
@@ -37,7 +39,8 @@ export function readAlertFile(text: string, config?: ClusterConfig): Result<Aler
     sites: config.sites.map(({ name }) => name),
     nodes: config.nodes.map(({ name }) => name),
   }
-  const parsed = parseRules(text, policy, names)
+  // The limit on keys and values saves the witness's processor time, and does not apply to a node.
+  const parsed = parseRules(text, policy, names, Number.POSITIVE_INFINITY)
   if (parsed.kind === "ok") {
     const { rules, secrets, warnings } = parsed.value
     return ok({ rules, receivers: secrets.receivers, warnings: warnings.map(formatRulesError) })

@@ -58,6 +58,17 @@ describe("the dashboard of the witness", () => {
     ).toBe(401)
   })
 
+  it("shows no control character or change of direction that a person has typed", async () => {
+    const cluster = await TestCluster.create()
+    const headers = { cookie: cookieOf(await signIn(cluster.name, operatorCredential)), origin }
+    const body = JSON.stringify({ match: 'site="a"', hours: "1", reason: "new\x1b[2J\u202edisks" })
+    const path = `/dashboard/${cluster.name}/silences`
+    await browse(path, { method: "POST", body, headers })
+    const page = await (await browse(path, { headers })).text()
+    expect(page).toContain("new [2J disks")
+    for (const character of ["\x1b", "\u202e"]) expect(page).not.toContain(character)
+  })
+
   it("refuses a wrong credential, and another site's form", async () => {
     const cluster = await TestCluster.create()
     expect((await signIn(cluster.name, "wrong")).status).toBe(403)

@@ -18,12 +18,14 @@ import {
 } from "../command.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { optionTable, type Row, table } from "../help.ts"
-import { readInput, readSecretInput, required } from "../input.ts"
+import { readSecretInput, required } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { corosyncClusterHere } from "../qnetd/corosync-file.ts"
 import { authorityOption, trustAuthority } from "../witness-authority.ts"
 import { rehearseFile } from "./dry-run.ts"
+import { readRulesFile, withFileName } from "./rules-file.ts"
 import * as screen from "./screen.ts"
+import { startTimeOf } from "./start-time.ts"
 
 const options = {
   "credential-file": {
@@ -108,9 +110,10 @@ export const alerts: Command = {
     const asked = actions[action]
     if (asked === undefined) throw usageFailure(`alerts ${action}: there is no such action; see --help`)
     const { call, show } = asked(words, values)
-    if (action === "apply" && !values.yes) await requireReceivers(apiOf(values), call)
-    const answer = await callWitness(apiOf(values), call)
-    if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)
+    const api = apiOf(values)
+    if (action === "apply" && !values.yes) await requireReceivers(api, call, words)
+    const answer = await callWitness(api, call)
+    if (answer.kind === "error") throw refusal(answer.error, words)
     if (values.json || action === "rules") printJson(answer.value, 2)
     else print(show(withOneLineTexts(answer.value)))
     return exitStatus.done
@@ -157,9 +160,9 @@ const actions: Readonly<Record<string, (words: readonly string[], values: Values
 }
 
 /** An empty file, perhaps left by a command that failed, must not end all notifications. */
-async function requireReceivers(api: WitnessApi, call: ApiCall): Promise<void> {
+async function requireReceivers(api: WitnessApi, call: ApiCall, words: readonly string[]): Promise<void> {
   const checked = await callWitness(api, { ...call, method: "POST", path: "/alerts/rules/check" })
-  if (checked.kind === "error") throw new CommandFailure(exitStatus.failed, checked.error)
+  if (checked.kind === "error") throw refusal(checked.error, words)
   const { receivers } = checked.value as screen.TakenAnswer
   if (receivers.length > 0) return
   throw new CommandFailure(
@@ -171,10 +174,15 @@ async function requireReceivers(api: WitnessApi, call: ApiCall): Promise<void> {
 
 async function rehearse(words: readonly string[], values: Values): Promise<number> {
   const rehearsed = await rehearseFile(apiOf(values), textOf(words))
-  if (rehearsed.kind === "error") throw new CommandFailure(exitStatus.failed, rehearsed.error)
+  if (rehearsed.kind === "error") throw refusal(rehearsed.error, words)
   if (values.json) printJson(rehearsed.value, 2)
   else print(screen.rehearsal(withOneLineTexts(rehearsed.value)))
   return exitStatus.done
+}
+
+/** Only errors in rules name lines, and the first word is their file then. */
+function refusal(message: string, [file = ""]: readonly string[]): CommandFailure {
+  return new CommandFailure(exitStatus.failed, withFileName(message, file))
 }
 
 function asked(method: ApiCall["method"], path: string, show: Asked["show"], value?: object): Asked {
@@ -194,7 +202,7 @@ function withFile(
 }
 
 function textOf(words: readonly string[]): string {
-  return readInput(one(words, "file"))
+  return readRulesFile(one(words, "file"))
 }
 
 function apiOf(values: Values): WitnessApi {
@@ -216,7 +224,7 @@ function silenceOf(words: readonly string[], values: Values): object {
   if (values.for === undefined) throw usageFailure("silence: the duration is missing, for example --for 2h")
   if (values.reason === undefined)
     throw usageFailure('silence: the reason is missing, for example --reason "new disks"')
-  const startsAt = values.from === undefined ? wallNow() : timeOf(values.from)
+  const startsAt = values.from === undefined ? wallNow() : startTimeOf(values.from)
   return {
     kind: values.maintenance ? "maintenance" : "silence",
     match: words,
@@ -225,21 +233,6 @@ function silenceOf(words: readonly string[], values: Values): object {
     ...(values.from === undefined ? {} : { starts_at_ms: startsAt }),
     ends_at_ms: startsAt + durationOf(values.for),
   }
-}
-
-/**
- * Refuses dates whose day and month could be confused, because `Date.parse` takes 03.04.2027 for the 4th of
- * March. It also takes the 31st of April for the 1st of May.
- */
-function timeOf(text: string): number {
-  const isClear = /^\d{4}[-/.]/.test(text) || /jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec/i.test(text)
-  const [day] = /^\d{4}-\d\d-\d\d/.exec(text) ?? []
-  const exists = day === undefined || new Date(`${day}T00:00Z`).toJSON()?.startsWith(day) === true
-  const time = isClear && exists ? Date.parse(text) : Number.NaN
-  if (Number.isFinite(time)) return time
-  throw usageFailure(
-    `--from ${text}: expected a time that begins with year, month and day, for example 2026-12-01T08:00:00Z`,
-  )
 }
 
 const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }

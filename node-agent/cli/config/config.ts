@@ -2,6 +2,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
+import { readSecrets } from "../../host/control/fence/agent.ts"
 import { fenceProblemsHere } from "../../host/control/fence/installed.ts"
 import { checkHere } from "../../host/control/resources/installed.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
@@ -119,6 +120,7 @@ async function checkResources({ services, clones = [], fences = [] }: ClusterCon
   let status: number = exitStatus.done
   let hasWarnings = false
   for (const device of fences) {
+    readSecrets(device, (warning) => print(`warning: fence device ${device.name}: ${warning}`))
     const problems = await fenceProblemsHere(device)
     for (const problem of problems) print(`fence device ${device.name}: ${problem}`)
     if (problems.length > 0) status = exitStatus.failed

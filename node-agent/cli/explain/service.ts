@@ -1,5 +1,5 @@
 /** `quorumbeat explain SERVICE`: why a service runs where it runs, or why it does not. */
-import { readdirSync, readFileSync, rmSync } from "node:fs"
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { elapsed, type Instant, instant, wallTime } from "../../../protocol/units.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
@@ -43,7 +43,7 @@ export async function explainService(
 }
 
 function presentLines(
-  { name, state, owner, reason, unable, preferred }: Service,
+  { name, state, owner, reason, unable = [], preferred }: Service,
   outlook: NonNullable<NodeStatus["outlook"]>,
 ): readonly string[] {
   const next = outlook.find(({ service }) => service === name)
@@ -180,7 +180,7 @@ function readRecord(path: string): FlightRecord {
 /** The first record that was kept after that time. */
 function recordOf(stateDirectory: string, at: number): FlightRecord {
   const folder = join(stateDirectory, "blackbox")
-  const names = readdirSync(folder)
+  const names = (existsSync(folder) ? readdirSync(folder) : [])
     .filter((name) => name.endsWith(".flight"))
     .toSorted()
   for (const name of names) {

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline/promises"
 import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { agentOption, commandAgent, fetchStatus } from "../agent-client.ts"
+import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import {
   type Command,
   CommandFailure,
@@ -130,6 +130,8 @@ async function prepared(
   if ("run" in action) return () => action.run(words, directory)
   const command = await action.command(words, async () => (await fetchStatus(directory)).status)
   return async () => {
+    // Such an agent would ignore the option.
+    if (isOnce && isFirstRelease(await fetchStatus(directory))) throw new OlderAgent()
     await checkTargetSite(directory, command)
     return commandAgent(directory, isOnce ? (action.once?.(command) ?? command) : command)
   }

@@ -1,7 +1,7 @@
 /** `quorumbeat key`: replaces the ring key while agents run (SPEC KR). */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
-import { commandAgent, fetchStatus } from "../agent-client.ts"
+import { commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
 import { operatorCommand } from "./action.ts"
@@ -89,7 +89,9 @@ async function showStatus(_words: readonly string[], runtimeDirectory: string): 
 
 /** As it is after `from`. The agent gives its status once a second. */
 async function ringKeyOf(runtimeDirectory: string, from = 0): Promise<RingKeyStatus> {
-  const { status, age_ms: age } = await fetchStatus(runtimeDirectory)
+  const answer = await fetchStatus(runtimeDirectory)
+  if (isFirstRelease(answer)) throw new OlderAgent()
+  const { status, age_ms: age } = answer
   if (performance.now() - age < from) {
     await sleep(lookEvery)
     return ringKeyOf(runtimeDirectory, from)

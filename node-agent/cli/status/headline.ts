@@ -27,7 +27,8 @@ function servicesLines(status: StatusAnswer["status"], { kind, not_running }: Ve
   if (not_running.length > 0) return not_running.flatMap(withFix)
   const expected = status.services.filter((service) => service.expected === true)
   if (expected.length > 0) return [`${expected.length} of ${expected.length} run`]
-  if (status.services.length === 0) return []
+  // Agents of 0.1.0 do not say which services should run.
+  if (status.services.every((service) => service.expected === undefined)) return []
   const elsewhere = status.rights.mandates.flatMap(({ ticket, held, holder }) =>
     held || holder === undefined ? [] : [`site ${holder} has ticket ${ticket}`],
   )

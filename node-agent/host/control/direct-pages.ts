@@ -175,11 +175,12 @@ export class DirectPages {
     const seen = versionOf(file)
     if (seen === this.#fileSeen) return
     this.#fileSeen = seen
-    const text = readSecret(file)
+    const warn = (warning: string): void => log("warn", "alerts-file-doubtful", { file, warning })
+    const text = readSecret(file, warn)
     const read = text.kind === "ok" ? readAlertFile(text.value, this.#config) : text
     if (read.kind === "ok") {
       this.#take(read.value)
-      for (const warning of read.value.warnings) log("warn", "alerts-file-doubtful", { file, warning })
+      for (const warning of read.value.warnings) warn(warning)
     }
     // Keep the previous rules if there are any.
     else unusable(read.error)

@@ -14,7 +14,7 @@ import { closeSync, fstatSync, openSync, readFileSync, writeFileSync } from "nod
 import { type FileHandle, open } from "node:fs/promises"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { formatRingKey, parseRingKey, type RingKey } from "./cryptography.ts"
-import { decodeText, meaningfulLines } from "./text.ts"
+import { decodeLeniently, decodeText, meaningfulLines, type Warn } from "./text.ts"
 
 export interface NodeKey {
   readonly privateKey: KeyObject
@@ -102,9 +102,9 @@ export function createReceiverKey(path: string, id: number): Result<undefined, s
 
 /**
  * Reads a file that only its owner can read. The mode is checked on the open descriptor, so the file cannot
- * be exchanged in between.
+ * be exchanged in between. With `warn`, a file that is not UTF-8 is accepted.
  */
-export function readSecret(path: string): Result<string, string> {
+export function readSecret(path: string, warn?: Warn): Result<string, string> {
   let descriptor: number
   try {
     descriptor = openSync(path, "r")
@@ -114,8 +114,12 @@ export function readSecret(path: string): Result<string, string> {
   try {
     const refusal = refusalOf(path, fstatSync(descriptor).mode)
     if (refusal !== undefined) return err(refusal)
-    const text = decodeText(readFileSync(descriptor))
+    const bytes = readFileSync(descriptor)
+    if (warn !== undefined) return ok(decodeLeniently(bytes, (warning) => warn(`${path}: ${warning}`)))
+    const text = decodeText(bytes)
     return text.kind === "ok" ? text : err(`${path}: ${text.error}`)
+  } catch (cause) {
+    return err(`${path}: cannot be read: ${reasonOf(cause)}`)
   } finally {
     closeSync(descriptor)
   }
@@ -138,7 +142,7 @@ export function readSecretLine(path: string): Result<string, string> {
   if (line === undefined) return err(`${path}: the file is empty, expected one line`)
   if (others.length > 0)
     return err(`${path}: found ${others.length + 1} lines, expected one; begin comments with #`)
-  if (!/^[ -~]+$/.test(line))
+  if (/[\p{C}\p{Pi}\p{Pf}„‚]/u.test(line))
     return err(`${path}: found a character that no key or credential has, such as a typographic quote`)
   return ok(line)
 }

@@ -12,6 +12,17 @@ export function decodeText(bytes: Uint8Array): Result<string, string> {
   return ok(text)
 }
 
+/** Receives what is accepted in a file, but should be corrected. */
+export type Warn = (warning: string) => void
+
+/** Reads what is not UTF-8 as U+FFFD, with a warning, so that a comment in Latin-1 does no harm. */
+export function decodeLeniently(bytes: Uint8Array, warn: Warn): string {
+  const text = decodeText(bytes)
+  if (text.kind === "ok") return text.value
+  warn(text.error)
+  return new TextDecoder().decode(bytes)
+}
+
 /**
  * The lines that say something, without white space around them. Lines that begin with # are comments, unless
  * the file has no other line.

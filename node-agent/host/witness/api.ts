@@ -52,8 +52,13 @@ export async function askWitness(
   const url = `${base.replace(/\/+$/, "")}/v1/clusters/${encodeURIComponent(cluster)}${path}`
   const type = body === undefined ? {} : { "content-type": `application/${body.type}` }
   const content = body === undefined ? null : body.type === "json" ? JSON.stringify(body.value) : body.text
-  const headers = { authorization: `Bearer ${credential}`, ...type }
+  const headers = { authorization: bearer(credential), ...type }
   return fetchWitness(url, { method, headers, body: content, redirect })
+}
+
+/** `fetch` sends each character of a header as one byte, and the witness reads them as UTF-8. */
+export function bearer(credential: string): string {
+  return `Bearer ${Buffer.from(credential).toString("latin1")}`
 }
 
 export async function fetchWitness(

@@ -6,7 +6,7 @@ import { compactVerify, importJWK } from "jose"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { keysType, signatureAlgorithm } from "../../../protocol/witness/summaries.ts"
-import { fetchWitness, refusalOf } from "./api.ts"
+import { bearer, fetchWitness, refusalOf } from "./api.ts"
 
 const keySchema = v.pipe(v.string(), v.regex(/^[\w-]{43}$/))
 /** `keys` is missing from older versions. */
@@ -60,7 +60,7 @@ export async function fetchKeyUse(
   after = "",
 ): Promise<Result<KeyUse, string>> {
   const path = `${url.replace(/\/+$/, "")}/v1/witness/clusters?${new URLSearchParams({ after })}`
-  const headers = { authorization: `Bearer ${credential}` }
+  const headers = { authorization: bearer(credential) }
   const answer = await fetchWitness(path, { method: "GET", headers })
   if (answer.kind === "error") return answer
   const { isOk, status, text } = answer.value

@@ -15,6 +15,7 @@ async function witness(answer: object) {
     for await (const chunk of request) chunks.push(chunk)
     const { method = "", url = "" } = request
     asked.push({ method, path: url, body: Buffer.concat(chunks).toString() })
+    response.statusCode = "error" in answer ? 400 : 200
     response.end(JSON.stringify(answer))
   })
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
@@ -38,7 +39,9 @@ async function witness(answer: object) {
     alerts
       .run([...words, "--config", config, "--url", url, "--credential-file", credential])
       .catch((cause: unknown) => cause)
-  return { asked, folder, run, printed }
+  const errors = vi.spyOn(process.stderr, "write").mockReturnValue(true)
+  onTestFinished(() => errors.mockRestore())
+  return { asked, folder, run, printed, warned: () => errors.mock.calls.join("") }
 }
 
 const clusterToml = `cluster = "lab"
@@ -57,16 +60,24 @@ const silence = {
   ...{ starts_at_ms: 0, ends_at_ms: 1 },
 }
 
-it.each(["03.04.2027", "03/04/2027", "3-4-2027 08:00", "2027-04-31", "soon", "04.2027"])(
-  "--from %s is refused, because the day is not clear",
-  async (from) => {
-    const { asked, run } = await witness(silence)
-    const failure = await run("silence", 'node="a1"', "--for", "2h", "--reason", "x", "--from", from)
-    expect(failure).toBeInstanceOf(CommandFailure)
-    expect(failure).toMatchObject({ status: 2, message: expect.stringContaining(`--from ${from}: expected`) })
-    expect(asked).toEqual([])
-  },
-)
+it.each([
+  "03.04.2027",
+  "03/04/2027",
+  "3-4-2027 08:00",
+  "2027-04-31",
+  "soon",
+  "04.2027",
+  "4/31/2027",
+  "13/12/27",
+  "13/13/2027",
+  "2027/04/31",
+])("--from %s is refused, because the day is not clear", async (from) => {
+  const { asked, run } = await witness(silence)
+  const failure = await run("silence", 'node="a1"', "--for", "2h", "--reason", "x", "--from", from)
+  expect(failure).toBeInstanceOf(CommandFailure)
+  expect(failure).toMatchObject({ status: 2, message: expect.stringContaining(`--from ${from}: expected`) })
+  expect(asked).toEqual([])
+})
 
 it.each([
   ["2027-04-03T08:00:00Z", Date.UTC(2027, 3, 3, 8)],
@@ -77,6 +88,43 @@ it.each([
   const { asked, run } = await witness(silence)
   expect(await run("silence", 'node="a1"', "--for", "2h", "--reason", "x", "--from", from)).toBe(0)
   expect(JSON.parse(asked[0]?.body ?? "")).toMatchObject({ starts_at_ms: time, ends_at_ms: time + 7_200_000 })
+})
+
+it.each([
+  "12/31/2027 08:00 UTC",
+  "31.12.2027 08:00 UTC",
+  "12-31-27 08:00 UTC",
+  "Fri, 12/31/2027 8:00 AM UTC",
+])("--from %s has one meaning, which a warning states", async (from) => {
+  const { asked, run, warned } = await witness(silence)
+  expect(await run("silence", 'node="a1"', "--for", "2h", "--reason", "x", "--from", from)).toBe(0)
+  expect(JSON.parse(asked[0]?.body ?? "")).toMatchObject({ starts_at_ms: Date.UTC(2027, 11, 31, 8) })
+  expect(warned()).toContain(`warning: --from ${from} is read as 2027-12-31T08:00:00.000Z`)
+})
+
+it("rules with a comment in Latin-1 are sent, with a warning", async () => {
+  const { asked, folder, run, warned } = await witness({ receivers: [], routes: 0, stored: false })
+  const file = join(folder, "alerts.toml")
+  writeFileSync(file, "# Süd\n", "latin1")
+  expect(await run("check", file)).toBe(0)
+  expect(asked).toHaveLength(1)
+  expect(warned()).toContain(`warning: ${file}: not UTF-8 (line 1)`)
+})
+
+it("errors in rules name the file, and the limit if it is too long", async () => {
+  const message = "the alert rules are not valid: 1:1: a: unknown key\n2:1: b: unknown key"
+  const { folder, run } = await witness({ error: { message } })
+  const file = join(folder, "alerts.toml")
+  writeFileSync(file, "a = 1\nb = 2\n")
+  for (const action of ["check", "apply", "dry-run"])
+    expect(await run(action, file)).toMatchObject({
+      message: `the alert rules are not valid:\n${file}:1:1: a: unknown key\n${file}:2:1: b: unknown key`,
+    })
+  writeFileSync(file, "#".repeat(70_000))
+  expect(await run("check", file)).toMatchObject({
+    status: 1,
+    message: `${file}: found 70000 bytes, expected at most 65536 for alert rules`,
+  })
 })
 
 it("a file without a receiver replaces the rules only after a confirmation", async () => {

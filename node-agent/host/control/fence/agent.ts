@@ -8,6 +8,7 @@ import { spawn } from "node:child_process"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { readSecret } from "../../files/key.ts"
+import type { Warn } from "../../files/text.ts"
 import { asOneLine } from "../one-line.ts"
 import { endGroup } from "../processes.ts"
 
@@ -90,9 +91,12 @@ function describe(action: FenceAction, status: number | undefined): string {
 }
 
 /** Reads `name=value` lines. Skips empty lines and lines that begin with #. */
-export function readSecrets({ secretsFile }: FenceDevice): Result<Readonly<Record<string, string>>, string> {
+export function readSecrets(
+  { secretsFile }: FenceDevice,
+  warn: Warn = () => undefined,
+): Result<Readonly<Record<string, string>>, string> {
   if (secretsFile === undefined) return ok({})
-  const text = readSecret(secretsFile)
+  const text = readSecret(secretsFile, warn)
   if (text.kind === "error") return text
   const secrets: Record<string, string> = {}
   for (const [index, whole] of text.value.split(/\r\n|\r|\n/).entries()) {
@@ -102,7 +106,7 @@ export function readSecrets({ secretsFile }: FenceDevice): Result<Readonly<Recor
     if (name === undefined || value === undefined)
       return err(`${secretsFile}:${index + 1}: expected name=value, for example password=secret`)
     if (/^[“”„‘’‚«»]/.test(value))
-      return err(`${secretsFile}:${index + 1}: found a typographic quote; write the value without quotes`)
+      warn(`${secretsFile}:${index + 1}: found a typographic quote, which counts as part of the value`)
     secrets[name] = value
   }
   return ok(secrets)

@@ -60,11 +60,19 @@ describe("a file saved", () => {
     expect(readSecrets(device)).toEqual({ kind: "ok", value: { login: "admin", password: "two words" } })
   })
 
-  test("typographic quotes around a secret are no part of it", () => {
-    const device = { secretsFile: fileWith("password=“secret”\n") } as Parameters<typeof readSecrets>[0]
-    expect(readSecrets(device)).toMatchObject({
-      error: expect.stringMatching(/:1: found a typographic quote/),
-    })
+  test.each([
+    ["typographic quotes", Buffer.from("password=«secret»\n"), "«secret»", ":1: found a typographic quote"],
+    [
+      "a comment in Latin-1",
+      Buffer.from("# Süd\npassword=secret\n", "latin1"),
+      "secret",
+      ": not UTF-8 (line 1)",
+    ],
+  ])("with %s: the secrets of a fence device, with a warning", (_name, content, password, warning) => {
+    const device = { secretsFile: fileWith(content) } as Parameters<typeof readSecrets>[0]
+    const warnings: string[] = []
+    expect(readSecrets(device, (each) => warnings.push(each))).toEqual({ kind: "ok", value: { password } })
+    expect(warnings).toEqual([expect.stringContaining(`${device.secretsFile}${warning}`)])
   })
 
   test.each(variants)("%s: cluster.toml, also as the document of a live change", (_name, save) => {

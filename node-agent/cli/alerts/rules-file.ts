@@ -1,0 +1,19 @@
+/** A file with alert rules on its way to the witness. */
+import { rulesBytesMax } from "../../paging/page.ts"
+import { CommandFailure, exitStatus } from "../command.ts"
+import { readInputLeniently } from "../input.ts"
+
+export function readRulesFile(path: string): string {
+  const text = readInputLeniently(path)
+  const bytes = Buffer.byteLength(text)
+  if (bytes <= rulesBytesMax) return text
+  throw new CommandFailure(
+    exitStatus.failed,
+    `${path}: found ${bytes} bytes, expected at most ${rulesBytesMax} for alert rules`,
+  )
+}
+
+/** Writes each `LINE:COLUMN:` of the witness's answer as `FILE:LINE:COLUMN:`, on a line of its own. */
+export function withFileName(message: string, path: string): string {
+  return message.replace(/^([^:\n]+:) (?=\d+:\d+: )/, "$1\n").replace(/^(?=\d+:\d+: )/gm, () => `${path}:`)
+}
