@@ -4,8 +4,7 @@
  *
  * There is no rule here. The core judges this node's state as it would be after the stop.
  */
-import type { NodeId } from "../../protocol/units.ts"
-import { isOver } from "../core/configuration/removed-services.ts"
+import { isOver, stoppedOn } from "../core/configuration/removed-services.ts"
 import type { NodeState } from "../core/state.ts"
 import type { UnprovedStop } from "./control/messages.ts"
 
@@ -31,18 +30,4 @@ export function unprovedStops(node: NodeState): readonly UnprovedStop[] {
     const open = without.filter(({ state }) => !isOver(state, service))
     return [{ service, nodes: open.map(({ name }) => name) }]
   })
-}
-
-/** The state as if these nodes were the members, and had stopped all services. */
-function stoppedOn(node: NodeState, members: readonly NodeId[]): NodeState {
-  const { ordered, view } = node
-  const services = ordered.services.map((record) => {
-    const { assignment, unstopped } = record
-    return {
-      ...record,
-      assignment: assignment !== undefined && members.includes(assignment.owner) ? undefined : assignment,
-      unstopped: unstopped.filter((id) => !members.includes(id)),
-    }
-  })
-  return { ...node, ordered: { ...ordered, services }, view: view && { ...view, members } }
 }

@@ -16,27 +16,10 @@ import {
   sitesOf,
   witness,
 } from "../support/config-builder.ts"
+import { tomlOf } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
 
 const ledger = service("ledger", selfLease)
-
-function tomlOf(plain: Plain, path = ""): string {
-  const isTable = (value: unknown): boolean =>
-    typeof value === "object" && (!Array.isArray(value) || typeof value[0] === "object")
-  const entries = Object.entries(plain).filter(([, value]) => value !== undefined)
-  const lines = entries
-    .filter(([, value]) => !isTable(value))
-    .map(([name, value]) => `${name} = ${JSON.stringify(value)}`)
-  const tables = entries
-    .filter(([, value]) => isTable(value))
-    .flatMap(([name, value]) => {
-      const inner = `${path}${name}`
-      return Array.isArray(value)
-        ? value.map((each: Plain) => `[[${inner}]]\n${tomlOf(each, `${inner}.`)}`)
-        : [`[${inner}]\n${tomlOf(value as Plain, `${inner}.`)}`]
-    })
-  return `${[...lines, ...tables].join("\n")}\n`
-}
 
 const read = (text: string) => accepted(readConfigText(text, sha256Hex))
 

@@ -56,3 +56,22 @@ export function versions(world: World): readonly string[] {
     node === undefined ? [] : [`${id}:${node.config.version}`],
   )
 }
+
+/** The text of a file with these tables. */
+export function tomlOf(plain: Plain, path = ""): string {
+  const isTable = (value: unknown): boolean =>
+    typeof value === "object" && (!Array.isArray(value) || typeof value[0] === "object")
+  const entries = Object.entries(plain).filter(([, value]) => value !== undefined)
+  const lines = entries
+    .filter(([, value]) => !isTable(value))
+    .map(([name, value]) => `${name} = ${JSON.stringify(value)}`)
+  const tables = entries
+    .filter(([, value]) => isTable(value))
+    .flatMap(([name, value]) => {
+      const inner = `${path}${name}`
+      return Array.isArray(value)
+        ? value.map((each: Plain) => `[[${inner}]]\n${tomlOf(each, `${inner}.`)}`)
+        : [`[${inner}]\n${tomlOf(value as Plain, `${inner}.`)}`]
+    })
+  return `${[...lines, ...tables].join("\n")}\n`
+}

@@ -46,7 +46,7 @@ export async function nameBlocked(runtimeDirectory: string, services: readonly S
   while (services.length > 0 && performance.now() < deadline) {
     const { status } = await fetchStatus(runtimeDirectory, "often")
     const started = status.services.filter(({ name }) => services.some((each) => each === name))
-    if (started.every(({ state }) => state !== "stopped")) {
+    if (started.every(({ state, expected }) => state !== "stopped" || expected === false)) {
       for (const { name, state, reason } of started)
         if (state === "blocked") print(`service ${name} is blocked: ${reason}`)
       return

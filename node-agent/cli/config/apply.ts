@@ -1,35 +1,22 @@
 /** `quorumbeat config apply`: changes the configuration of the running cluster (SPEC LC). */
 import { dirname } from "node:path"
-import { setTimeout as sleep } from "node:timers/promises"
 import type { ConfigChange } from "../../../protocol/configuration/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { stoppedByOperator } from "../../core/service/placement.ts"
-import type { OperatorCommand } from "../../core/step/events.ts"
-import { documentOf, tooLongToApply } from "../../host/files/configuration-document.ts"
+import { withVersion } from "../../host/files/cluster-text.ts"
+import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
-import {
-  commandAgent,
-  fetchConfiguration,
-  fetchConfigurationText,
-  fetchStatus,
-  Refusal,
-} from "../agent-client.ts"
+import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
-import { nameBlocked, refuseAbsentOwners } from "./absent-owners.ts"
+import { refuseAbsentOwners } from "./absent-owners.ts"
+import { makeSteps } from "./making.ts"
+import { readNote } from "./older-agents.ts"
 import { withoutRealTime } from "./real-time.ts"
-import { type Step, stepsAt, stepsTo } from "./steps.ts"
+import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { refuseForeignKey } from "./witness-key.ts"
-
-/** Time limit in ms for a service to stop, and for the ring to form again after the change. */
-const patience = 120_000
-/** Time limit in ms for a ring that has just been started. */
-const startPatience = 15_000
-/** Time limit in ms until links are known to work: those that the step before has added, and others. */
-export const newLinksPatience = 20_000
-const knownLinksPatience = 10_000
 
 export interface Change {
   /** The next configuration, and where it comes from. */
@@ -57,7 +44,7 @@ export function applyConfiguration(
  * are removed or changed stop before it, and those that the cluster still has start again. Resolves when the
  * change is active, or when it has failed.
  */
-export async function applyText(change: Change, { yes, destroyed = [] }: Consent): Promise<number> {
+export async function applyText(change: Change, consent: Consent): Promise<number> {
   const { runtimeDirectory, file, text } = change
   const read = readConfigText(text, sha256Hex)
   if (read.kind === "error")
@@ -65,13 +52,20 @@ export async function applyText(change: Change, { yes, destroyed = [] }: Consent
   const tooLong = tooLongToApply(text)
   if (tooLong !== undefined) throw new CommandFailure(exitStatus.failed, tooLong)
   const active = await fetchConfiguration(runtimeDirectory)
+  let { destroyed = [] } = consent
   const unknown = destroyed.find((site) => !active.sites.some(({ name }) => name === site))
   if (unknown !== undefined) throw usageFailure(`--destroyed ${unknown}: the cluster has no such site`)
   const former = await fetchConfigurationText(runtimeDirectory)
   const own = siteId((await fetchStatus(runtimeDirectory)).status.node.site)
   if (destroyed.includes(own))
     throw usageFailure(`--destroyed ${own}: the agent that answers here is of this site`)
-  const steps = stepsTo(active, read.value, text, former, { destroyed, own })
+  const plan = (next: ClusterConfig, file: string) => stepsTo(active, next, file, former, { destroyed, own })
+  const left = stepsOfRepetition(active, change, read.value, plan)
+  if (left !== undefined) destroyed = active.nextStep?.destroyed ?? destroyed
+  else if (active.nextStep !== undefined)
+    print("this replaces the steps that are left of an unfinished change")
+  const steps = left ?? plan(read.value, text)
+  if (steps.length === 0) print(`this configuration is active already, as version ${active.version}`)
   const here = stepsAt(steps, own)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with a version of its own`)
   for (const [index, step] of steps.entries()) {
@@ -80,23 +74,16 @@ export async function applyText(change: Change, { yes, destroyed = [] }: Consent
     await refuseForeignKey(step, runtimeDirectory)
   }
   for (const site of destroyed) print(planWithout(site, active))
-  await refuseToStart(steps, runtimeDirectory, destroyed)
-  const stopping = here.flatMap(({ from, change: each }) => stoppable(from, each, destroyed))
+  const noted = readNote(runtimeDirectory, read.value.checksum)?.stopped ?? []
+  await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
+  const stopping = here.flatMap((step) => stoppable(step, destroyed))
   await refuseAbsentOwners(runtimeDirectory, stopping)
   if (read.value.profile === "energy" && active.profile !== "energy") await checkRealTime(runtimeDirectory)
-  if (!yes) {
-    print("not applied yet; repeat the command with --yes to make the change")
+  if (!consent.yes) {
+    if (steps.length > 0) print("not applied yet; repeat the command with --yes to make the change")
     return exitStatus.done
   }
-  for (const [index, step] of here.entries())
-    await makeStep(step, runtimeDirectory, {
-      destroyed,
-      patience: index === 0 ? active.timings.wanSilent + knownLinksPatience : newLinksPatience,
-    }).catch((cause: unknown) => {
-      throw index === 0 ? cause : unfinished(step, cause)
-    })
-  const left = steps[here.length]
-  if (left !== undefined) throw new CommandFailure(exitStatus.failed, continuedAt(left))
+  await makeSteps(steps, { runtimeDirectory, destroyed, checksum: read.value.checksum })
   const added = steps.flatMap((step) => step.change.added?.name ?? [])
   if (added.length > 0)
     print(
@@ -106,11 +93,36 @@ export async function applyText(change: Change, { yes, destroyed = [] }: Consent
   return exitStatus.done
 }
 
-function continuedAt({ from, to, change }: Step): string {
-  return (
-    `version ${from.version} is active, and a node of site ${change.site} has to order the next step: ` +
-    `repeat the command there, with version = ${to.version} in the file`
-  )
+/** `quorumbeat config resume`: makes the steps that are left of a change, or says what they wait for. */
+export async function resumeChange(runtimeDirectory: string): Promise<number> {
+  const active = await fetchConfiguration(runtimeDirectory)
+  const last = stepsLeft(active).at(-1)
+  if (last === undefined) {
+    print("no change is unfinished")
+    return exitStatus.done
+  }
+  const text = withVersion(last.text, active.version)
+  return applyText({ text, file: defaultPaths.config, runtimeDirectory }, { yes: true })
+}
+
+/**
+ * The steps that are left if the command repeats one that has made some or all of them. Undefined for a new
+ * change.
+ */
+function stepsOfRepetition(
+  active: ClusterConfig,
+  { text, runtimeDirectory }: Change,
+  next: ClusterConfig,
+  plan: (next: ClusterConfig, text: string) => readonly Step[],
+): readonly Step[] | undefined {
+  if (next.version > active.version) return undefined
+  const leadsTo = ({ version, checksum }: ClusterConfig) =>
+    atVersion(text, version)?.config.checksum === checksum
+  const left = stepsLeft(active)
+  if (leadsTo(left.at(-1)?.to ?? active)) return left
+  // Agents before 0.3.0 do not tell which steps are left.
+  const again = readNote(runtimeDirectory, next.checksum) && atVersion(text, active.version + 1)
+  return again && plan(again.config, again.text)
 }
 
 function planWithout(site: SiteId, { services, timings }: ClusterConfig): string {
@@ -130,15 +142,12 @@ async function checkRealTime(runtimeDirectory: string): Promise<void> {
   )
 }
 
-async function showStep(
-  { from, to, change }: Step,
-  runtimeDirectory: string,
-  destroyed: readonly SiteId[],
-): Promise<void> {
+async function showStep(step: Step, runtimeDirectory: string, destroyed: readonly SiteId[]): Promise<void> {
+  const { from, to, change } = step
   print(`cluster ${from.name}: version ${from.version} -> ${to.version}`)
   for (const line of change.lines) print(line)
   if (change.refusals.length > 0) throw new CommandFailure(exitStatus.failed, change.refusals.join("\n"))
-  const stopping = stoppable(from, change, destroyed)
+  const stopping = stoppable(step, destroyed)
   for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, to))
 }
 
@@ -146,126 +155,18 @@ async function showStep(
 async function refuseToStart(
   [first, ...others]: readonly Step[],
   runtimeDirectory: string,
-  destroyed: readonly SiteId[],
+  { destroyed, noted }: { readonly destroyed: readonly SiteId[]; readonly noted: readonly ServiceName[] },
 ): Promise<void> {
   const last = others.at(-1)?.to.services ?? []
   if (first === undefined) return
-  const removed = stoppable(first.from, first.change, destroyed).filter((name) =>
-    last.some((service) => service.name === name),
-  )
+  const removed = stoppable(first, destroyed).filter((name) => last.some((service) => service.name === name))
   const wanted = await wantedOf(runtimeDirectory, removed)
-  const [stopped] = removed.filter((name) => !wanted.includes(name))
+  const [stopped] = removed.filter((name) => !wanted.includes(name) && !noted.includes(name))
   if (stopped !== undefined)
     throw new CommandFailure(
       exitStatus.failed,
       `service ${stopped} is stopped, and the change would start it: start it first, or take it out of the file`,
     )
-}
-
-/** Services that the step removes or changes. Those of destroyed sites alone do not run any more. */
-function stoppable(
-  { services, tickets }: ClusterConfig,
-  { replacedServices }: ConfigChange,
-  destroyed: readonly SiteId[],
-): readonly ServiceName[] {
-  return replacedServices.filter((name) => {
-    const ticket = services.find((each) => each.name === name)?.ticket
-    const sites = tickets.find((each) => each.name === ticket)?.sites ?? []
-    return !sites.every((site) => destroyed.includes(site))
-  })
-}
-
-export interface Making {
-  readonly destroyed: readonly SiteId[]
-  /** Time limit in ms for refusals that end by themselves. */
-  readonly patience: number
-}
-
-export async function makeStep(
-  { from, to, text, change }: Step,
-  runtimeDirectory: string,
-  making: Making,
-): Promise<void> {
-  const stopping = stoppable(from, change, making.destroyed)
-  const running = await wantedOf(runtimeDirectory, stopping)
-  await quorumIsHere(runtimeDirectory, startPatience)
-  const destroyed = making.destroyed.filter((site) => from.sites.some(({ name }) => name === site))
-  const propose = () => order(runtimeDirectory, text, { ...making, destroyed })
-  if (await isMadeWithoutStop(propose)) return
-  await refuseAbsentOwners(runtimeDirectory, stopping)
-  const again = running.filter((name) => to.services.some((each) => each.name === name))
-  await stopServices(runtimeDirectory, running)
-  try {
-    await propose()
-  } catch (cause) {
-    await startServices(runtimeDirectory, running)
-    throw cause
-  }
-  await startServices(runtimeDirectory, again)
-  await nameBlocked(runtimeDirectory, again)
-}
-
-/**
- * False if services have to stop first. For almost any other reason to refuse the change, the agent does so
- * before it looks at them, and then none stops for nothing.
- */
-async function isMadeWithoutStop(propose: () => Promise<void>): Promise<boolean> {
-  try {
-    await propose()
-    return true
-  } catch (cause) {
-    if (cause instanceof Refusal && cause.reason === "service-not-replaceable") return false
-    throw cause
-  }
-}
-
-/**
- * Refusals that end by themselves: links are being measured, other sites take the last step up, or a site
- * that was just destroyed is not silent yet.
- */
-const passing = ["links-unproven", "site-behind", "witness-needed", "site-answers"]
-
-function order(runtimeDirectory: string, text: string, making: Making): Promise<void> {
-  const destroyed = making.destroyed.length === 0 ? undefined : making.destroyed
-  const command = { kind: "configure", document: documentOf(text), destroyed } as const
-  return insist(runtimeDirectory, command, { passing, limit: making.patience })
-}
-
-/** Repeats a command that is refused for a reason which ends by itself, for up to `limit` ms. */
-async function insist(
-  runtimeDirectory: string,
-  command: OperatorCommand,
-  { passing: reasons, limit }: { readonly passing: readonly string[]; readonly limit: number },
-): Promise<void> {
-  const deadline = performance.now() + limit
-  for (;;) {
-    try {
-      await commandAgent(runtimeDirectory, command)
-      return
-    } catch (cause) {
-      const isFinal = !(cause instanceof Refusal) || !reasons.includes(cause.reason)
-      if (isFinal || performance.now() > deadline) throw cause
-    }
-    await sleep(500)
-  }
-}
-
-/** Says what is left to do after a later step has failed. */
-function unfinished({ from, to, change }: Step, cause: unknown): unknown {
-  if (!(cause instanceof CommandFailure)) return cause
-  if (!change.losesPaths)
-    return new CommandFailure(
-      cause.status,
-      `${cause.message}\nversion ${from.version} is active, without what the last step adds: ` +
-        `repeat the command with version = ${to.version} in the file`,
-    )
-  const [former, next] = [from, to].map(({ nodes }) => Math.max(...nodes.map(({ links }) => links.length)))
-  const isLast = former !== next
-  return new CommandFailure(
-    cause.status,
-    `${cause.message}\nversion ${from.version} is active, with the former addresses ${isLast ? "" : "also "}as link ${former}; ` +
-      `${isLast ? "when the new ones work" : "before you repeat the command"}, remove it: quorumbeat link remove ${former}`,
-  )
 }
 
 function planFor(name: ServiceName, next: ClusterConfig): string {
@@ -281,44 +182,4 @@ async function wantedOf(
   if (names.length === 0) return []
   const { services } = (await fetchStatus(runtimeDirectory)).status
   return names.filter((name) => services.find((each) => each.name === name)?.reason !== stoppedByOperator)
-}
-
-async function stopServices(runtimeDirectory: string, names: readonly ServiceName[]): Promise<void> {
-  if (names.length === 0) return
-  for (const service of names) await commandAgent(runtimeDirectory, { kind: "service-stop", service })
-  await until(runtimeDirectory, `${names.join(", ")} did not stop in time`, ({ services }) =>
-    names.every((name) => services.find((each) => each.name === name)?.reason === stoppedByOperator),
-  )
-}
-
-async function startServices(runtimeDirectory: string, names: readonly ServiceName[]): Promise<void> {
-  if (names.length === 0) return
-  await quorumIsHere(runtimeDirectory, patience)
-  // The status may be from before the change, after which a node alone asks the witness again.
-  const waiting = { passing: ["no-quorum"], limit: patience }
-  for (const service of names) await insist(runtimeDirectory, { kind: "service-start", service }, waiting)
-}
-
-/** Resolves without quorum after `limit`, because the agent then says what is wrong. */
-async function quorumIsHere(runtimeDirectory: string, limit: number): Promise<void> {
-  const deadline = performance.now() + limit
-  while (performance.now() < deadline) {
-    const { status } = await fetchStatus(runtimeDirectory)
-    if (status.membership === "operational" && status.rights.voice.held) return
-    await sleep(200)
-  }
-}
-
-type Status = Awaited<ReturnType<typeof fetchStatus>>["status"]
-
-async function until(
-  runtimeDirectory: string,
-  otherwise: string,
-  isSo: (status: Status) => boolean,
-): Promise<void> {
-  const deadline = performance.now() + patience
-  while (!isSo((await fetchStatus(runtimeDirectory)).status)) {
-    if (performance.now() > deadline) throw new CommandFailure(exitStatus.failed, otherwise)
-    await sleep(200)
-  }
 }

@@ -20,7 +20,7 @@ import {
 import { optionTable } from "../help.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
-import { applyConfiguration } from "./apply.ts"
+import { applyConfiguration, resumeChange } from "./apply.ts"
 import { proofSheet } from "./proof-sheet.ts"
 import { spareLines } from "./spare-lines.ts"
 import { readConfiguration } from "./this-node.ts"
@@ -40,7 +40,7 @@ const options = {
     type: "string",
     value: "DIR",
     default: defaultPaths.runtime,
-    about: "apply, fetch: runtime directory of the agent",
+    about: "apply, resume, fetch: runtime directory of the agent",
   },
   resources: {
     type: "boolean",
@@ -53,6 +53,7 @@ const options = {
 
 const help = `Usage: quorumbeat config check FILE [--resources]
        quorumbeat config apply FILE [--destroyed SITE]... [--yes]
+       quorumbeat config resume
        quorumbeat config fetch FILE
 
 check reads the configuration and prints what it means, with its checksum, which must be the same on every node. The proof
@@ -63,8 +64,11 @@ Exit status: 0 usable, also with warnings; 2 not usable.
 
 apply changes the configuration of the running cluster to FILE. It checks the file and shows the difference. With --yes it
 also orders the change through the ring of this node's site, and waits until the change is active. FILE has the next
-version. What cannot change at once is changed in several versions.
+version. What cannot change at once is changed in several versions. If the command is interrupted, the cluster finishes the
+change or gives it up, and starts the services again. You can repeat the command at any time.
 Exit status: 0 active, or without --yes: can be applied; 1 refused, with the reason; 2 not usable; 3 no agent answers.
+
+resume makes the steps that are left of a change in several versions, or says what they wait for. Exit status: as of apply.
 
 fetch writes the configuration of the running cluster to FILE, with its comments. Use it to get a copy to edit, or to drop a
 change of cluster.toml that the cluster has not accepted.
@@ -79,21 +83,27 @@ export const config: Command = {
   actions: {
     check: "check a configuration",
     apply: "change the configuration of the running cluster",
+    resume: "make the steps that are left of an unfinished change",
     fetch: "write the configuration of the running cluster to a file",
   },
   async run(parameters) {
     const { positionals, values } = parseOptions(parameters, options, {
-      words: ["check, apply or fetch", "FILE"],
+      words: ["check, apply, resume or fetch"],
       max: 2,
     })
-    const [action, file = ""] = positionals
+    const [action, file] = positionals
+    if (action === "resume") {
+      if (file !== undefined) throw usageFailure(`unexpected \`${file}\`; see --help`)
+      return await resumeChange(values["runtime-dir"])
+    }
+    if (file === undefined) throw usageFailure("FILE is missing; see --help")
     if (action === "apply")
       return await applyConfiguration(file, values["runtime-dir"], {
         yes: values.yes,
         destroyed: (values.destroyed ?? []).map(siteId),
       })
     if (action === "fetch") return await fetchTo(file, values["runtime-dir"])
-    if (action !== "check") throw usageFailure(`config ${action}: expected check, apply or fetch`)
+    if (action !== "check") throw usageFailure(`config ${action}: expected check, apply, resume or fetch`)
     const configuration = readConfiguration(file)
     print(describe(configuration))
     print(proofSheet(configuration))

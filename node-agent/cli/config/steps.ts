@@ -16,7 +16,7 @@ import { severedPairs } from "../../../protocol/configuration/paths.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { ticketsWithOtherSites } from "../../../protocol/configuration/sites-change.ts"
 import { linksOf } from "../../../protocol/configuration/spare-links.ts"
-import type { SiteId } from "../../../protocol/units.ts"
+import type { ServiceName, SiteId } from "../../../protocol/units.ts"
 import {
   withLinks,
   withoutService,
@@ -24,6 +24,7 @@ import {
   withoutWitness,
   withVersion,
 } from "../../host/files/cluster-text.ts"
+import { readDocument } from "../../host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { filesOneByOne } from "./one-by-one.ts"
 import { filesWithoutWitness } from "./witness-steps.ts"
@@ -75,6 +76,28 @@ export function stepsAt(steps: readonly Step[], own: SiteId): readonly Step[] {
   return foreign === -1 || steps.length === 1 ? steps : steps.slice(0, foreign)
 }
 
+/** The steps that the cluster has yet to make, if the active configuration is one of several (SPEC LC23). */
+export function stepsLeft(active: ClusterConfig): readonly Step[] {
+  const { nextStep } = active
+  const next = nextStep && readDocument(nextStep.document)
+  if (nextStep === undefined || next === undefined) return []
+  return [stepTo(active, next.config, next.text, nextStep.destroyed), ...stepsLeft(next.config)]
+}
+
+/** Services that the step removes or changes. Those of destroyed sites alone do not run any more. */
+export function stoppable({ from, change }: Step, destroyed: readonly SiteId[]): readonly ServiceName[] {
+  return change.replacedServices.filter((name) => {
+    const ticket = from.services.find((each) => each.name === name)?.ticket
+    const sites = from.tickets.find((each) => each.name === ticket)?.sites ?? []
+    return !sites.every((site) => destroyed.includes(site))
+  })
+}
+
+/** The file with another version. Undefined if it cannot be read. */
+export function atVersion(text: string, version: number): ReturnType<typeof read> {
+  return read(withVersion(text, version))
+}
+
 /**
  * A step for each file that changes something, with rising versions. Undefined if one of the files cannot be
  * read.
@@ -87,7 +110,7 @@ function chained(
 ): readonly Step[] | undefined {
   const steps: Step[] = []
   const add = (file: string): Step | undefined => {
-    const next = read(withVersion(file, version + steps.length))
+    const next = atVersion(file, version + steps.length)
     return next && stepTo(steps.at(-1)?.to ?? active, next.config, next.text, destroyed)
   }
   for (const file of files) {

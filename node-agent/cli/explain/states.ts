@@ -76,6 +76,10 @@ export const placements: Readonly<
     means: "An operator has stopped the service.",
     advice: "`quorumbeat service start SERVICE` starts it again.",
   },
+  "configuration-changes": {
+    means: "The service stops for a change of its configuration, and starts again after it.",
+    advice: nothing,
+  },
   "owner-standby": {
     means: "The service moves, because its node is in standby.",
     advice: "`quorumbeat node online NODE` ends that.",

@@ -27,6 +27,8 @@ const phrases: Readonly<Record<string, (subject: string, detail: string) => stri
   "service-unable": (service, where) => `service ${service} cannot run ${where}`,
   "configuration-active": (version, checksum) => `configuration ${version} is active (${checksum})`,
   "configuration-proposed": () => undefined,
+  "configuration-abandoned": (version, reason) =>
+    `the change to configuration ${version} was given up: ${reason}`,
   // The entry of the command itself says who gave it.
   "operator-command": () => undefined,
 }

@@ -11,7 +11,7 @@ import type { Admission } from "../../joining/door.ts"
 import { Listener } from "../../joining/reach.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
-import { makeStep, newLinksPatience } from "../config/apply.ts"
+import { makeSteps } from "../config/making.ts"
 import { stepsTo } from "../config/steps.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { readInput, readSecretInput } from "../input.ts"
@@ -71,8 +71,7 @@ export class RunningCluster {
     if (read.kind === "error") return read
     const steps = stepsTo(active, read.value, next, text)
     try {
-      for (const step of steps)
-        await makeStep(step, runtimeDirectory, { destroyed: [], patience: newLinksPatience })
+      await makeSteps(steps, { runtimeDirectory, destroyed: [], checksum: read.value.checksum })
     } catch (cause) {
       return err(reasonOf(cause))
     }

@@ -13,6 +13,7 @@ export function faultsIn({ status, host }: StatusAnswer): readonly Problem[] {
   return [
     ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
     ...unacceptedFiles(status),
+    ...openChanges(status),
     ...witnessFaults(status),
     ...clock_problems.map((text) => problem(text, "quorumbeat explain clock-rate-off")),
     ...file_problems.map((text) => problem(text, "Free some space, or repair the disk.")),
@@ -42,6 +43,23 @@ function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {
         `or to drop the change: quorumbeat config fetch ${defaultPaths.config}`,
     ),
   )
+}
+
+/** SPEC LC23, LC24. */
+function openChanges({ configuration: { version, changing, unfinished }, node }: Status): readonly Problem[] {
+  if (changing !== undefined) {
+    const stopped =
+      changing.services.length === 0 ? "" : `, and stops ${changing.services.join(", ")} meanwhile`
+    return [problem(`the change to configuration version ${changing.version} is under way${stopped}`)]
+  }
+  if (unfinished === undefined) return []
+  const where = unfinished.site === node.site ? "" : ` at site ${unfinished.site}`
+  return [
+    problem(
+      `a change of the configuration is unfinished: version ${version} is active, and its last step is version ${unfinished.last_version}`,
+      `The cluster goes on as soon as it can. To try now and see what it waits for, run${where}: quorumbeat config resume`,
+    ),
+  ]
 }
 
 function problem(text: string, fix?: string): Problem {

@@ -2,15 +2,19 @@
 import { type Due, noWakeUp } from "../step/due.ts"
 import { spreadFile } from "./agreed-file.ts"
 import { driveConfiguration, nextConfigurationWork } from "./change.ts"
+import { nextStepWork, proposeNextStep } from "./next-step.ts"
 import { tellDifferences } from "./own-file.ts"
 import { relayOn } from "./received.ts"
+import { driveRequest, nextRequestWork } from "./request.ts"
 import { spreadToSites } from "./site-files.ts"
 import { nextLeaseSettling, settleLease } from "./spread.ts"
 import type { ChangeStep } from "./state.ts"
 
 export const configurationDue = {
+  request: { run: driveRequest, next: nextRequestWork },
   changes: { run: driveConfiguration, next: nextConfigurationWork },
   relay: { run: relayOn, next: ({ configuration }) => configuration.relaying?.nextAt },
+  nextStep: { run: proposeNextStep, next: nextStepWork },
   file: { run: tellDifferences, next: noWakeUp },
   agreedFile: { run: spreadFile, next: noWakeUp },
   siteFiles: { run: spreadToSites, next: noWakeUp },

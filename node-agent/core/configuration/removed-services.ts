@@ -70,6 +70,20 @@ export function isOver(node: ChangeState, name: ServiceName): boolean {
   return isStoppedEverywhere({ ...record, assignment, doubt, unstopped }) && isProved
 }
 
+/** The state as if these nodes were the members, and had stopped all services. */
+export function stoppedOn(node: ChangeState, members: readonly NodeId[]): ChangeState {
+  const { ordered, view } = node
+  const services = ordered.services.map((record) => {
+    const { assignment, unstopped } = record
+    return {
+      ...record,
+      assignment: assignment !== undefined && members.includes(assignment.owner) ? undefined : assignment,
+      unstopped: unstopped.filter((id) => !members.includes(id)),
+    }
+  })
+  return { ...node, ordered: { ...ordered, services }, view: view && { ...view, members } }
+}
+
 /** An operator or a device confirmed in this membership that the node runs the service no more (SPEC S5). */
 export function isConfirmedFor(node: ChangeState, name: ServiceName, id: NodeId): boolean {
   const record = node.ordered.services.find(({ service }) => service === name)

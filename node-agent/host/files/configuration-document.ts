@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs"
 import { deflateRawSync, inflateRawSync } from "node:zlib"
 import { assert } from "../../../protocol/assert.ts"
 import { bounds } from "../../../protocol/configuration/bounds.ts"
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { ClusterConfig, NextStep } from "../../../protocol/configuration/cluster.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
 import { decodeText } from "./text.ts"
 import { plainOfText, sha256Hex } from "./toml-file.ts"
@@ -19,6 +19,8 @@ const contentBytesMax = 1_048_576
 interface Content {
   readonly text: string
   readonly plain: unknown
+  /** Agents before 0.3.0 ignore it, and pass it on. */
+  readonly nextStep?: NextStep | undefined
 }
 
 export interface ConfigurationDocument {
@@ -35,8 +37,8 @@ export function documentOfFile(path: string): string {
 }
 
 /** Makes a document from the text of a file without errors. */
-export function documentOf(text: string): string {
-  const content: Content = { text, plain: plainOfText(text) }
+export function documentOf(text: string, nextStep?: NextStep): string {
+  const content: Content = { text, plain: plainOfText(text), nextStep }
   return deflateRawSync(JSON.stringify(content), { level: 9 }).toString("base64")
 }
 
@@ -69,9 +71,21 @@ export function readDocument(document: string): ConfigurationDocument | undefine
     const content: Content = JSON.parse(bytes.toString("utf8"))
     if (typeof content?.text !== "string") return undefined
     const config = parseConfig(content.plain, sha256Hex)
-    return config.kind === "ok" ? { config: config.value, text: content.text } : undefined
+    if (config.kind === "error") return undefined
+    const { text, nextStep } = content
+    if (nextStep === undefined) return { config: config.value, text }
+    return isNextStep(nextStep) ? { config: { ...config.value, nextStep }, text } : undefined
   } catch {
     // The text is not deflated, not JSON, or too long.
     return undefined
   }
+}
+
+function isNextStep({ document, site, destroyed, lastVersion }: NextStep): boolean {
+  return (
+    typeof document === "string" &&
+    typeof site === "string" &&
+    Array.isArray(destroyed) &&
+    Number.isInteger(lastVersion)
+  )
 }

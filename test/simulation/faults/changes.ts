@@ -75,8 +75,10 @@ export class Changes {
       version: Number(tables.version) + 1,
       service: this.#withChange(services, chosen),
     }
+    // The cluster stops the service for every second version (SPEC LC24).
+    const stopsServices = next.version % 2 === 0
     if (this.#note(next) !== undefined)
-      world.command(at.id, { kind: "configure", document: documentOf(next) })
+      world.command(at.id, { kind: "configure", document: documentOf(next), stopsServices })
   }
 
   /**

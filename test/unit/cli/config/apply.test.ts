@@ -70,18 +70,23 @@ async function applyAt(
   ]
   const quorate = {
     node: { name: "a1", site: "a" },
+    configuration: { version: running.version, checksum: running.checksum },
+    events: [],
     peers: [],
     membership: "operational",
     rights: { voice: { held: true } },
     services,
   }
-  api.status = {
-    kind: "status",
-    at: monotonicNow(),
-    status: quorate,
-    host: { scheduling: "nice" },
-    unproved_stops: unproved,
-  } as unknown as StatusReport
+  api.lookAgain = () => {
+    api.status = {
+      kind: "status",
+      at: monotonicNow(),
+      status: quorate,
+      host: { scheduling: "nice" },
+      unproved_stops: unproved,
+    } as unknown as StatusReport
+  }
+  api.lookAgain()
   await api.listen(apiSocketPath(join(directory, "run")))
   let printed = ""
   const write = vi.spyOn(process.stdout, "write").mockImplementation((each) => {
@@ -119,6 +124,17 @@ describe("config apply", () => {
   it("the site of this agent cannot be a destroyed one", async () => {
     const { status, ordered } = await apply(text(2, 4), "--destroyed", "a", "--yes")
     expect({ status, ordered }).toMatchObject({ status: { status: 2 }, ordered: [] })
+  })
+
+  it.each([1, 3])("has nothing to do if the file is active as version %i", async (version) => {
+    const { status, printed, ordered } = await applyAt({ running: text(version, 3) }, text(1, 3), "--yes")
+    expect({ status, ordered }).toEqual({ status: 0, ordered: [] })
+    expect(printed).toBe(`this configuration is active already, as version ${version}\n`)
+  })
+
+  it("refuses an older file with another content", async () => {
+    const { status, ordered } = await applyAt({ running: text(3, 3) }, text(2, 4), "--yes")
+    expect({ status, ordered }).toMatchObject({ status: { status: 1 }, ordered: [] })
   })
 
   it("with --yes orders it", async () => {
@@ -159,7 +175,7 @@ describe("config apply", () => {
   )
 })
 
-describe("[LC8] config apply with a changed service", () => {
+describe("[LC8] config apply with a changed service, at an agent of 0.2.0", () => {
   const web = (version: number, address: number): string =>
     `${text(version, 3)}[[service]]\nname = "web"\n[[service.resource]]\nkind = "ip"\nname = "ip"\naddress = "10.0.0.${address}/24"\n`
 

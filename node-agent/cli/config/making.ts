@@ -1,0 +1,116 @@
+/**
+ * Makes the steps of a change. Each step goes to the cluster with those after it, so the command only speeds
+ * the change up and reports on it (SPEC LC23).
+ */
+import { bounds } from "../../../protocol/configuration/bounds.ts"
+import type { NextStep } from "../../../protocol/configuration/cluster.ts"
+import { type SiteId, siteId } from "../../../protocol/units.ts"
+import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { uninterrupted } from "../interruption.ts"
+import { nameBlocked } from "./absent-owners.ts"
+import { orderWithStops, readNote, removeNote, startNoted, writeNote } from "./older-agents.ts"
+import { awaitQuorum, awaitStep, type Order, orderStep } from "./ordering.ts"
+import { type Step, stepsAt, stoppable } from "./steps.ts"
+
+/** Time limit in ms for a ring that has just been started. */
+const startTimeout = 15_000
+/** Time limit in ms until links are known to work: those that the step before has added, and others. */
+const newLinksTimeout = 20_000
+const knownLinksTimeout = 10_000
+
+export interface Making {
+  readonly runtimeDirectory: string
+  readonly destroyed: readonly SiteId[]
+  /** Of the file that the operator applies. A repetition of the command has the same. */
+  readonly checksum: string
+}
+
+/** Resolves when the last step is active. Without steps, it finishes what an interrupted command has left. */
+export async function makeSteps(steps: readonly Step[], making: Making): Promise<void> {
+  const { runtimeDirectory, checksum, destroyed } = making
+  const status = await awaitQuorum(runtimeDirectory, steps.length === 0 ? 0 : startTimeout)
+  const own = siteId(status.node.site)
+  const [first] = steps
+  if (first !== undefined && stepsAt(steps, own).length === 0) throw orderedElsewhere(first)
+  const orders = ordersOf(steps, own, making)
+  const stopped = steps.flatMap((step) => stoppable(step, destroyed))
+  const isSimple = steps.length <= 1 && stopped.length === 0
+  if (status.configuration.stops_services === true || isSimple) {
+    await inTurn(orders, own, orderStep)
+    await startNoted(runtimeDirectory, checksum)
+  } else {
+    writeNote(runtimeDirectory, readNote(runtimeDirectory, checksum) ?? { checksum, stopped: [] })
+    // After the first step, the way to a running service leads through the others.
+    await uninterrupted((signal) =>
+      inTurn(orders, own, (order) =>
+        orderWithStops(order, checksum, order.step === first ? signal : undefined),
+      ),
+    )
+  }
+  if (readNote(runtimeDirectory, checksum) !== undefined) removeNote(runtimeDirectory)
+  await nameBlocked(runtimeDirectory, stopped)
+}
+
+/** Each step with those that follow it. */
+export function ordersOf(steps: readonly Step[], own: SiteId, making: Making): readonly Order[] {
+  const lastVersion = steps.at(-1)?.to.version ?? 0
+  const orders: Order[] = []
+  let nextStep: NextStep | undefined
+  for (const step of steps.toReversed()) {
+    const { from, text, change } = step
+    if (nextStep !== undefined && !fits(documentOf(text, nextStep))) {
+      print(
+        `the steps after version ${step.to.version} are too long to go with it: do not interrupt the command`,
+      )
+      nextStep = undefined
+    }
+    const destroyed = making.destroyed.filter((site) => from.sites.some(({ name }) => name === site))
+    const timeout = Math.max(from.timings.wanSilent + knownLinksTimeout, newLinksTimeout)
+    orders.unshift({ step, nextStep, runtimeDirectory: making.runtimeDirectory, destroyed, timeout })
+    nextStep = { document: documentOf(text, nextStep), site: change.site ?? own, destroyed, lastVersion }
+  }
+  return orders
+}
+
+function fits(document: string): boolean {
+  return document.length <= bounds.documentCharacters && readDocument(document) !== undefined
+}
+
+async function inTurn(
+  orders: readonly Order[],
+  own: SiteId,
+  make: (order: Order) => Promise<void>,
+): Promise<void> {
+  for (const [index, order] of orders.entries()) {
+    const { step, runtimeDirectory } = order
+    if (index > 0 && (step.change.site ?? own) !== own) {
+      if (await awaitStep(order)) continue
+      throw orderedElsewhere(step)
+    }
+    try {
+      if (index > 0) await awaitQuorum(runtimeDirectory, startTimeout)
+      await make(order)
+    } catch (cause) {
+      throw index === 0 ? cause : unfinished(step, cause)
+    }
+  }
+}
+
+function orderedElsewhere({ from, to, change }: Step): CommandFailure {
+  return new CommandFailure(
+    exitStatus.failed,
+    `version ${from.version} is active, and a node of site ${change.site} has to order the next step: ` +
+      `repeat the command there, with version = ${to.version} in the file`,
+  )
+}
+
+/** Says what is left to do after a later step has failed. */
+function unfinished({ from }: Step, cause: unknown): unknown {
+  if (!(cause instanceof CommandFailure)) return cause
+  return new CommandFailure(
+    cause.status,
+    `${cause.message}\nthe change is unfinished after version ${from.version}. The cluster goes on as soon as it can; ` +
+      "with agents before 0.3.0, repeat the command. To give the change up, make another one",
+  )
+}

@@ -1,0 +1,140 @@
+/**
+ * A change in a ring with agents before 0.3.0, which stop no service for it (SPEC LC24). The command stops
+ * and starts the services as an operator would. It does not let a signal end it in between, and keeps a note
+ * from which the same command resumes after it was killed.
+ */
+import { readFileSync } from "node:fs"
+import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import * as v from "valibot"
+import { type ServiceName, serviceName } from "../../../protocol/units.ts"
+import { stoppedByOperator } from "../../core/service/placement.ts"
+import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
+import { commandAgent, Refusal } from "../agent-client.ts"
+import { CommandFailure, exitStatus } from "../command.ts"
+import { refuseAbsentOwners } from "./absent-owners.ts"
+import { awaitQuorum, freshStatus, type Order, orderStep } from "./ordering.ts"
+import { stoppable } from "./steps.ts"
+
+/** Time limit in ms for the ring to form again after the change, and for a stop to begin. */
+const ringTimeout = 120_000
+
+const noteSchema = v.object({
+  /** Of the file that the operator applies. */
+  checksum: v.string(),
+  /** Services that the command has stopped, and has to start again. */
+  stopped: v.array(v.pipe(v.string(), v.transform(serviceName))),
+})
+
+export type Note = v.InferOutput<typeof noteSchema>
+
+const notePath = (runtimeDirectory: string): string => join(runtimeDirectory, "unfinished-change.json")
+
+/** What a command has left that applied the file with this checksum. */
+export function readNote(runtimeDirectory: string, checksum: string): Note | undefined {
+  try {
+    const note = v.parse(noteSchema, JSON.parse(readFileSync(notePath(runtimeDirectory), "utf8")))
+    return note.checksum === checksum ? note : undefined
+  } catch {
+    // There is no note, or none of a command: nothing is to be resumed.
+    return undefined
+  }
+}
+
+export function writeNote(runtimeDirectory: string, note: Note): void {
+  replaceFileNow(notePath(runtimeDirectory), JSON.stringify(note), { mode: 0o600, survives: "content" })
+}
+
+export function removeNote(runtimeDirectory: string): void {
+  removeQuietly(notePath(runtimeDirectory))
+}
+
+/** `signal` ends the wait for the stop. The services then start again, as after any other failure. */
+export async function orderWithStops(order: Order, checksum: string, signal?: AbortSignal): Promise<void> {
+  const { step, runtimeDirectory, destroyed } = order
+  try {
+    // For almost any other reason to refuse the change, the agent does so first, and nothing stops in vain.
+    await orderStep(order).catch(async (cause: unknown) => {
+      if (!(cause instanceof Refusal && cause.reason === "service-not-replaceable")) throw cause
+      await stopServices(runtimeDirectory, stoppable(step, destroyed), checksum, signal)
+      await orderStep(order)
+    })
+  } finally {
+    await startNoted(runtimeDirectory, checksum)
+  }
+}
+
+async function stopServices(
+  runtimeDirectory: string,
+  names: readonly ServiceName[],
+  checksum: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  await refuseAbsentOwners(runtimeDirectory, names)
+  const open = async () =>
+    (await freshStatus(runtimeDirectory)).services.filter(
+      ({ name, reason }) => names.some((each) => each === name) && reason !== stoppedByOperator,
+    )
+  const services = await open()
+  const maintained = services.find(({ maintenance }) => maintenance)
+  if (maintained !== undefined)
+    throw failure(`service ${maintained.name} has to stop for the change, and is in maintenance`)
+  // The others are stopping, because an operator has just stopped them.
+  const wanted = services
+    .filter(({ expected, state }) => expected !== false || state === "stopped")
+    .map(({ name }) => serviceName(name))
+  const noted = readNote(runtimeDirectory, checksum)?.stopped ?? []
+  signal?.throwIfAborted()
+  writeNote(runtimeDirectory, { checksum, stopped: [...new Set([...noted, ...wanted])] })
+  for (const service of wanted) await commandAgent(runtimeDirectory, { kind: "service-stop", service })
+  // A stop that is under way ends by the timeouts of its resources.
+  let deadline = performance.now() + ringTimeout
+  for (let left = await open(); left.length > 0; left = await open()) {
+    signal?.throwIfAborted()
+    const stuck = left.find(({ state }) => state === "failed")
+    if (stuck !== undefined) throw failure(`service ${stuck.name} cannot be stopped: see quorumbeat status`)
+    if (left.some(({ state }) => state === "stopping")) deadline = performance.now() + ringTimeout
+    if (performance.now() > deadline)
+      throw failure(`${left.map(({ name }) => name).join(", ")} did not stop in time`)
+  }
+}
+
+/**
+ * Starts the services that this command, or the same one before, has stopped, as far as the cluster has them.
+ */
+export async function startNoted(runtimeDirectory: string, checksum: string): Promise<void> {
+  const { stopped = [] } = readNote(runtimeDirectory, checksum) ?? {}
+  if (stopped.length === 0) return
+  try {
+    const { services } = await awaitQuorum(runtimeDirectory, ringTimeout)
+    for (const service of stopped)
+      if (services.some(({ name }) => name === service)) await start(runtimeDirectory, service)
+  } catch (cause) {
+    if (!(cause instanceof CommandFailure)) throw cause
+    const commands = stopped.map((name) => `quorumbeat service start ${name}`).join("; ")
+    throw new CommandFailure(
+      cause.status,
+      `${cause.message}\n${stopped.join(", ")} may still be stopped for the change; on any node with quorum, run: ${commands}`,
+    )
+  }
+  writeNote(runtimeDirectory, { checksum, stopped: [] })
+}
+
+/** The status may be from before the change, after which a node alone asks the witness again. */
+async function start(runtimeDirectory: string, service: ServiceName): Promise<void> {
+  const deadline = performance.now() + ringTimeout
+  for (;;) {
+    try {
+      await commandAgent(runtimeDirectory, { kind: "service-start", service })
+      return
+    } catch (cause) {
+      if (!(cause instanceof Refusal && cause.reason === "no-quorum") || performance.now() > deadline)
+        throw cause
+    }
+    await sleep(500)
+  }
+}
+
+function failure(message: string): CommandFailure {
+  return new CommandFailure(exitStatus.failed, message)
+}

@@ -1,0 +1,140 @@
+/** Hands one step of a change to the agent, and waits until it is active (SPEC LC). */
+import { setTimeout as sleep } from "node:timers/promises"
+import type { NextStep } from "../../../protocol/configuration/cluster.ts"
+import type { SiteId } from "../../../protocol/units.ts"
+import type { NodeStatus } from "../../core/status.ts"
+import { documentOf } from "../../host/files/configuration-document.ts"
+import { commandAgent, fetchStatus, Refusal } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import type { Step } from "./steps.ts"
+
+export interface Order {
+  readonly step: Step
+  /** The rest of the change, which the cluster then makes by itself (SPEC LC23). */
+  readonly nextStep: NextStep | undefined
+  readonly runtimeDirectory: string
+  readonly destroyed: readonly SiteId[]
+  /** Time limit in ms for refusals that end by themselves, and for steps that others order. */
+  readonly timeout: number
+}
+
+/**
+ * Refusals that end by themselves: links are being measured, other sites take the last step up, a site that
+ * was just destroyed is not silent yet, or the cluster is making this step already.
+ */
+const passing = ["links-unproven", "site-behind", "witness-needed", "site-answers", "under-way"]
+/** Refusals that the length of the later steps may have caused. */
+const ofLength = ["too-long", "older-agent"]
+
+/** Resolves when the step is active, whoever has ordered it. */
+export async function orderStep(order: Order): Promise<void> {
+  const { step, runtimeDirectory, nextStep, timeout } = order
+  const destroyed = order.destroyed.length === 0 ? undefined : order.destroyed
+  const command = {
+    kind: "configure",
+    document: documentOf(step.text, nextStep),
+    destroyed,
+    stopsServices: true,
+  } as const
+  const { events } = (await fetchStatus(runtimeDirectory)).status
+  const deadline = performance.now() + timeout
+  for (;;) {
+    const refusal = await refusalOf(commandAgent(runtimeDirectory, command))
+    if (refusal === undefined) return untilActive(order, events)
+    const status = await freshStatus(runtimeDirectory)
+    if (announceActive(step, status)) return
+    if (nextStep !== undefined && ofLength.includes(refusal.reason)) return orderAlone(order)
+    if (isStoppingFor(step, status)) return afterStops(order)
+    // A node alone asks the witness again after each step.
+    const isRejoining = refusal.reason === "no-quorum" && status.configuration.unfinished !== undefined
+    if (!(passing.includes(refusal.reason) || isRejoining) || performance.now() > deadline) throw refusal
+    await sleep(300)
+  }
+}
+
+async function refusalOf(answer: Promise<unknown>): Promise<Refusal | undefined> {
+  try {
+    await answer
+    return undefined
+  } catch (cause) {
+    if (cause instanceof Refusal) return cause
+    throw cause
+  }
+}
+
+async function orderAlone(order: Order): Promise<void> {
+  print("the later steps are too long to go with this one: do not interrupt the command")
+  await orderStep({ ...order, nextStep: undefined })
+}
+
+function isStoppingFor({ to }: Step, { configuration: { changing } }: NodeStatus): boolean {
+  return changing?.version === to.version && changing.services.length > 0
+}
+
+/** An earlier command, or the cluster itself, is making the step. Its outcome is known after the stops. */
+async function afterStops(order: Order): Promise<void> {
+  print(`services are being stopped for version ${order.step.to.version} already`)
+  while (isStoppingFor(order.step, await freshStatus(order.runtimeDirectory))) await sleep(200)
+  await orderStep(order)
+}
+
+/** The agent answers before the change if services have to stop, and reports a failure as an event. */
+async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus["events"]): Promise<void> {
+  for (let isFirst = true; ; isFirst = false) {
+    const status = await freshStatus(runtimeDirectory)
+    const { version, changing, stops_services: stops } = status.configuration
+    if (isFirst && (stops === undefined || version >= step.to.version)) return
+    if (announceActive(step, status)) return
+    const abandoned = status.events.findLast(
+      ({ kind, id }) => kind === "configuration-abandoned" && !before.some((each) => each.id === id),
+    )
+    if (abandoned === undefined && changing !== undefined) continue
+    const reason = abandoned?.detail ?? "the agent has started again"
+    throw new CommandFailure(exitStatus.failed, `version ${step.to.version} is not active: ${reason}`)
+  }
+}
+
+/** For a step that another site orders. False if it has not done so in time. */
+export async function awaitStep({ step, runtimeDirectory, timeout }: Order): Promise<boolean> {
+  const deadline = performance.now() + timeout
+  while (!announceActive(step, await freshStatus(runtimeDirectory)))
+    if (performance.now() > deadline) return false
+  return true
+}
+
+/**
+ * Says so if the step is active, or the cluster is past it. Throws if another change has taken its version.
+ */
+function announceActive({ to }: Step, { configuration: { version, checksum } }: NodeStatus): boolean {
+  if (version < to.version) return false
+  if (version === to.version && checksum !== to.checksum)
+    throw new CommandFailure(exitStatus.failed, `another change came first, and is version ${version}`)
+  print(`configuration version ${to.version} is active`)
+  return true
+}
+
+/** Longest wait in ms for a new status. The agent gives one every second at least. */
+const statusTimeout = 5_000
+
+/** A status from after this call. */
+export async function freshStatus(runtimeDirectory: string): Promise<NodeStatus> {
+  const from = performance.now()
+  for (;;) {
+    const asked = performance.now()
+    const { status, age_ms: age } = await fetchStatus(runtimeDirectory, "often")
+    if (asked - age >= from) return status
+    if (asked - from > statusTimeout)
+      throw new CommandFailure(exitStatus.unreachable, "the agent does not report: see quorumbeat status")
+    await sleep(50)
+  }
+}
+
+/** Resolves without quorum after `timeout`, because the agent then says what is wrong. */
+export async function awaitQuorum(runtimeDirectory: string, timeout: number): Promise<NodeStatus> {
+  const deadline = performance.now() + timeout
+  for (;;) {
+    const status = await freshStatus(runtimeDirectory)
+    if (status.membership === "operational" && status.rights.voice.held) return status
+    if (performance.now() > deadline) return status
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Services that are stopped for a change of the configuration (SPEC LC24).
+ *
+ * The member that was asked for the change orders a hold on each service that the change replaces. A hold is
+ * part of the view and not of what operators want. So it cannot outlast the member or the change, and the
+ * service then starts again as after any other stop.
+ */
+import { isSameService } from "../../../protocol/configuration/change.ts"
+import { stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
+import { type Millis, millis, type NodeId, type ServiceName } from "../../../protocol/units.ts"
+import { completesChanges } from "../../../protocol/version.ts"
+import type { View } from "../quorum/state.ts"
+import { beginAct, endAct, updateView } from "../quorum/view.ts"
+import { coordinatorUplink } from "../quorum/witness-state.ts"
+import { isInMaintenance } from "../replicated/apply.ts"
+import type { Message } from "../replicated/messages.ts"
+import { order, ringVersion } from "../ring/token.ts"
+import type { CommandResult } from "../step/effects.ts"
+import { refused } from "./links.ts"
+import { isOver, stoppedOn } from "./removed-services.ts"
+import type { ChangeState, ChangeStep } from "./state.ts"
+
+/** Older members would ignore a hold, and an older coordinator would start the service again. */
+export function takesHolds(node: ChangeState): boolean {
+  return node.ring !== undefined && ringVersion(node) >= completesChanges
+}
+
+export function isHeld({ view }: ChangeState, name: ServiceName): boolean {
+  return view?.holds?.some(({ service }) => service === name) === true
+}
+
+/**
+ * Whether the owner has to stop the service. A proposal counts like a hold, because it outlasts the view of
+ * the hold, and the next view may have started the service.
+ */
+export function stopsForChange(node: ChangeState, name: ServiceName): boolean {
+  if (isHeld(node, name)) return true
+  const { prepared } = node.configuration
+  if (prepared === undefined || node.view?.proposed === undefined || isWitnessLost(node)) return false
+  return !isSameService(node.config, prepared.config, name)
+}
+
+function isWitnessLost(node: ChangeState): boolean {
+  return node.config.witness !== undefined && coordinatorUplink(node) === "failing"
+}
+
+/** Why a stop of the service would not lead to the change. Undefined if it would. */
+export function refusalOfHold(node: ChangeState, view: View, name: ServiceName): CommandResult | undefined {
+  if (isWitnessLost(node))
+    return refused(
+      "no-witness",
+      `the witness does not answer, and service ${name} would stay stopped until it has registered the change`,
+    )
+  if (isOver(node, name)) return undefined
+  if (isInMaintenance(node.ordered, name))
+    return refused("in-maintenance", `service ${name} has to stop for the change, and is in maintenance`)
+  const stuck = node.config.nodes.find(({ id }) => view.phases.get(id)?.get(name)?.phase === "failed")
+  if (stuck !== undefined)
+    return refused("stop-failed", `${stuck.name} cannot stop service ${name}: see quorumbeat status`)
+  if (isOver(stoppedOn(node, view.members), name)) return undefined
+  return refused(
+    "not-proved",
+    `service ${name} may run on a node that is away, or at another site: see quorumbeat status, and apply the change at the site that runs it`,
+  )
+}
+
+/** More than the timeouts of the resources, for the ring and for a control process that starts again. */
+const stopMargin = 60_000
+
+/** The longest time that the services take to stop. */
+export function stopTimeout({ config }: ChangeState, names: readonly ServiceName[]): Millis {
+  return millis(stopTimeOf(config.services.filter(({ name }) => names.includes(name))) + stopMargin)
+}
+
+/** Ends the holds of this node, which has given its change up. */
+export function releaseHolds(step: ChangeStep, { holds = [] }: View): void {
+  const { node } = step
+  if (holds.some(({ origin }) => origin === node.self.id) && beginAct(node, "unhold"))
+    order(step, { kind: "unhold" })
+}
+
+export function afterHold(
+  { node }: ChangeStep,
+  origin: NodeId,
+  { service, version }: Message & { readonly kind: "hold" },
+): void {
+  updateView(node, ({ holds = [] }) => ({ holds: [...holds, { origin, service, version }] }))
+}
+
+export function afterUnhold({ node }: ChangeStep, origin: NodeId): void {
+  if (origin === node.self.id) endAct(node, "unhold")
+  updateView(node, ({ holds = [] }) => ({ holds: holds.filter((hold) => hold.origin !== origin) }))
+}

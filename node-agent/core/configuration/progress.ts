@@ -1,0 +1,26 @@
+/** How far a change of the configuration is, for the status (SPEC LC23, LC24). */
+import { takesHolds } from "./holds.ts"
+import type { ChangeState } from "./state.ts"
+
+/** Older agents send none of this. */
+export interface ChangeProgress {
+  /** All members stop and start services for a change by themselves. */
+  readonly stops_services?: boolean
+  /** The version that is about to become active, and the services that are stopped for it. */
+  readonly changing?: { readonly version: number; readonly services: readonly string[] } | undefined
+  /** The active version is one step of a change. `site` orders the next step. */
+  readonly unfinished?: { readonly last_version: number; readonly site: string } | undefined
+}
+
+export function changeProgress(node: ChangeState): ChangeProgress {
+  const { request, prepared } = node.configuration
+  const { nextStep } = node.config
+  const holds = node.view?.holds?.filter((hold) => hold.version > node.config.version) ?? []
+  const version = prepared?.config.version ?? request?.version ?? holds[0]?.version
+  const services = [...new Set(holds.map(({ service }) => service))]
+  return {
+    stops_services: takesHolds(node),
+    changing: version === undefined ? undefined : { version, services },
+    unfinished: nextStep && { last_version: nextStep.lastVersion, site: nextStep.site },
+  }
+}

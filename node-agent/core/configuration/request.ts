@@ -1,0 +1,163 @@
+/**
+ * The change that this node was asked for (SPEC LC1, LC24): from the command to the proposal, with the stop
+ * of services in between, and the answer. `change.ts` has what the ring does with a proposal.
+ */
+import { bounds } from "../../../protocol/configuration/bounds.ts"
+import { configChange } from "../../../protocol/configuration/change.ts"
+import { after, elapsed, type Instant, type Millis, millis, ringKey } from "../../../protocol/units.ts"
+import { hasVoice } from "../quorum/rights.ts"
+import { piecesOf } from "../replicated/messages.ts"
+import { order } from "../ring/token.ts"
+import type { CommandResult } from "../step/effects.ts"
+import type { ConfigureCommand } from "../step/events.ts"
+import { report } from "../step/notices.ts"
+import { isStoppedForGood, refusalOf, replacedHere } from "./change.ts"
+import { refusalOfRenewed, votesEnded } from "./destroyed.ts"
+import { isHeld, refusalOfHold, releaseHolds, stopTimeout } from "./holds.ts"
+import { refused } from "./links.ts"
+import { isOver } from "./removed-services.ts"
+import type { ChangeRequest, ChangeState, ChangeStep } from "./state.ts"
+
+/** Longest time that an operator waits. Two rotations, two writes and a post take less. */
+const patience = 15_000
+/** More for each piece of the document, as a part of the heartbeat interval. A rotation takes less. */
+const pieceShare = 10
+
+/**
+ * `quorumbeat config apply`: checks the document against what this node knows, then proposes it to the
+ * ring.
+ */
+export function onConfigure(
+  step: ChangeStep,
+  request: number | undefined,
+  { document, destroyed = [], stopsServices = false }: ConfigureCommand,
+): void {
+  const { node, now } = step
+  const read = document.length > bounds.documentCharacters ? undefined : node.readConfiguration(document)
+  if (read === undefined)
+    return answer(
+      step,
+      request,
+      refused("unreadable", `no configuration, or more than ${bounds.documentCharacters} characters of one`),
+    )
+  const busy = node.configuration.request !== undefined || (node.view?.holds?.length ?? 0) > 0
+  const refusal = busy
+    ? refused("under-way", "another change is under way")
+    : refusalOf(node, read, { document, destroyed, stopsServices }, now)
+  if (refusal !== undefined) return answer(step, request, refusal)
+  const { version, checksum } = read
+  const notBefore = votesEnded(node, destroyed, now)
+  const deadline = after(notBefore, patienceFor(node, document))
+  const asked = { request, version, checksum, document, destroyed, notBefore, deadline, ring: "" }
+  const services = replacedHere(node, configChange(node.config, read, destroyed))
+  if (services.every((name) => isStoppedForGood(node, name))) setRequest(node, asked)
+  else {
+    const stops = { services, by: after(notBefore, stopTimeout(node, services)), ring: "" }
+    setRequest(node, { ...asked, request: undefined, stops })
+    const message = `stopping ${services.join(", ")} for version ${version}; the cluster goes on without this command`
+    answer(step, request, { kind: "done", message })
+  }
+  report(step, "info", "configuration-proposed", `version ${version}`, checksum.slice(0, 8))
+  askRing(step)
+}
+
+function setRequest(node: ChangeState, request: ChangeRequest | undefined): void {
+  node.configuration = { ...node.configuration, request }
+}
+
+function patienceFor({ config }: ChangeState, document: string): Millis {
+  const pieces = piecesOf("configure", document).length
+  return millis(patience + (pieces * config.timings.heartbeat) / pieceShare)
+}
+
+/**
+ * Orders what an operator of this node waits for. A new view orders it again if it was lost with the
+ * ring and is still possible.
+ */
+function askRing(step: ChangeStep): void {
+  const { node, now } = step
+  const { request, prepared } = node.configuration
+  const ring = node.ring === undefined ? "" : ringKey(node.ring.id)
+  if (request === undefined || request.ring === ring || prepared !== undefined) return
+  if (request.notBefore > now || !haveStopped(step, request, ring)) return
+  const refusal = refusalNow(step, request)
+  if (refusal !== undefined) return endRequest(step, request, refusal)
+  const deadline = request.stops ? after(now, patienceFor(node, request.document)) : request.deadline
+  setRequest(node, { ...request, ring, deadline })
+  for (const piece of piecesOf("configure", request.document)) order(step, piece)
+}
+
+function refusalNow({ node, now }: ChangeStep, request: ChangeRequest): CommandResult | undefined {
+  const next = node.readConfiguration(request.document)
+  const asked = { ...request, stopsServices: request.stops !== undefined }
+  return next && (refusalOf(node, next, asked, now) ?? refusalOfRenewed(node, request.destroyed, now))
+}
+
+/**
+ * Has the services held in this ring, and gives the change up as soon as their stop cannot lead to it (SPEC
+ * LC24). The deadline moves only while this node has quorum, so a change does not come back after an outage.
+ */
+function haveStopped(step: ChangeStep, request: ChangeRequest, ring: string): boolean {
+  const { node, now } = step
+  const { stops, version } = request
+  const { view } = node
+  if (stops === undefined || view === undefined) return true
+  const refusal =
+    stops.ring !== ring
+      ? refusalNow(step, request)
+      : now > stops.by
+        ? refused("timeout", `${stops.services.join(", ")} did not stop in time`)
+        : stops.services.map((name) => refusalOfHold(node, view, name)).find((each) => each !== undefined)
+  if (refusal !== undefined) endRequest(step, request, refusal)
+  else if (stops.ring !== ring) {
+    setRequest(node, { ...request, stops: { ...stops, ring } })
+    for (const service of stops.services) order(step, { kind: "hold", service, version })
+  } else if (stops.services.every((name) => isHeld(node, name) && isOver(node, name))) return true
+  else if (elapsed(now, request.deadline) < patience)
+    setRequest(node, { ...request, deadline: after(now, millis(2 * patience)) })
+  return false
+}
+
+/** A failure that no operator waits for is reported as an event. */
+function endRequest(step: ChangeStep, { request, version }: ChangeRequest, result: CommandResult): void {
+  setRequest(step.node, undefined)
+  answer(step, request, result)
+  if (request === undefined && result.kind === "refused")
+    report(step, "info", "configuration-abandoned", `version ${version}`, result.message)
+}
+
+/** In each step: ends the request, or takes it on. */
+export function driveRequest(step: ChangeStep): void {
+  const { node, now } = step
+  const { request } = node.configuration
+  if (request !== undefined && (request.deadline <= now || request.version <= node.config.version))
+    finish(step)
+  const { view } = node
+  if (view === undefined || node.membership.kind !== "operational" || !hasVoice(node, now)) return
+  askRing(step)
+  if (node.configuration.request === undefined) releaseHolds(step, view)
+}
+
+function finish(step: ChangeStep): void {
+  const { node } = step
+  const { request } = node.configuration
+  if (request === undefined) return
+  const { version, checksum } = node.config
+  if (version === request.version && checksum === request.checksum)
+    return endRequest(step, request, {
+      kind: "done",
+      message: `configuration version ${version} is active`,
+    })
+  const other = version >= request.version
+  const message = other ? "another change came first" : "not active in time; it may still take effect"
+  endRequest(step, request, refused(other ? "superseded" : "timeout", message))
+}
+
+function answer(step: ChangeStep, request: number | undefined, result: CommandResult): void {
+  if (request !== undefined) step.effects.push({ kind: "answer-operator", request, result })
+}
+
+export function nextRequestWork(node: ChangeState): Instant | undefined {
+  const { request } = node.configuration
+  return request !== undefined && request.notBefore > node.steppedAt ? request.notBefore : request?.deadline
+}
