@@ -10,6 +10,7 @@ import { now, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
 import { FloatingAgents } from "../support/floating/agents.ts"
 import { Stage } from "../support/floating/stage.ts"
+import { isLongRun } from "../support/long-run.ts"
 
 const patience = 20_000
 let workplace: Workplace
@@ -144,7 +145,7 @@ describe("three nodes", () => {
   })
 
   it("SIGSTOP of the real-time process, woken again and again around L", async () => {
-    for (const pause of [350, 400, 450]) {
+    for (const pause of isLongRun ? [200, 350, 400, 450, 600] : [350, 400, 450]) {
       const owner = await scene.stage.settled(patience)
       scene.agents.child(owner).signal("SIGSTOP")
       await sleep(pause)
@@ -160,6 +161,19 @@ describe("three nodes", () => {
 
   it("SIGSTOP of the control process: nothing moves", async () => {
     await nothingMoves(scene, (owner) => process.kill(scene.agents.controlPid(owner), "SIGSTOP"))
+  })
+
+  it("kill -9 of the control process: nothing moves", async () => {
+    await nothingMoves(scene, (owner) => process.kill(scene.agents.controlPid(owner), "SIGKILL"))
+  })
+
+  it("the whole node gone: its processes and its cable", async () => {
+    const { victim } = await succession(scene, (owner) => {
+      scene.stage.network.unplug(owner)
+      scene.agents.child(owner).signalGroup("SIGKILL")
+    })
+    // Gone with its kernel, and what waited there to leave (SPEC G8).
+    scene.stage.network.run(victim, "ip", ["neigh", "flush", "all"])
   })
 
   it("link down: the one with the carrier takes over; plugged in again, the other stays away", async () => {
@@ -233,13 +247,29 @@ function pathWithout(left: string): string {
 describe("two nodes, one of them the tie-breaker", () => {
   const scene = useScene("fl2", 2, ["a1", "a2"], "a1")
 
+  /** Puts the address on the node whose loss the other one survives. */
+  async function ownedByOther(): Promise<void> {
+    if ((await scene.stage.settled(patience)) === "a2") return
+    scene.agents.child("a1").signal("SIGTERM")
+    await scene.stage.settled(patience, ["a2"])
+    await scene.agents.child("a1").ended
+    await scene.agents.restore()
+  }
+
+  it.each<[string, () => void]>([
+    ["kill -9 of both processes", () => scene.agents.child("a2").signalGroup("SIGKILL")],
+    ["link down", () => scene.stage.network.unplug("a2")],
+    ["SIGSTOP of the real-time process", () => scene.agents.child("a2").signal("SIGSTOP")],
+    ["one-way cut, nothing to the owner", () => scene.stage.network.cut("a2", "to")],
+  ])("%s", async (_name, fault) => {
+    await ownedByOther()
+    fault()
+    await scene.stage.settled(patience, ["a1"])
+    await sleep(1_000)
+  })
+
   it("the node that may not go on alone stops: after a cut nobody answers twice, and it answers not at all", async () => {
-    if ((await scene.stage.settled(patience)) === "a1") {
-      scene.agents.child("a1").signal("SIGTERM")
-      await scene.stage.settled(patience, ["a2"])
-      await scene.agents.child("a1").ended
-      await scene.agents.restore()
-    }
+    await ownedByOther()
     scene.stage.network.cut("a2", "both")
     await scene.stage.settled(patience, ["a1"])
     await waitFor({ what: "the address gone from a2", limit: patience, interval: 100 }, () => {

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, expect, it } from "vitest"
 import type { StatusAnswer } from "../../node-agent/host/control/local-api.ts"
 import { ownerOf } from "../../node-agent/host/control/resources/postgresql/owner.ts"
-import { serviceName, siteId, ticketName } from "../../protocol/units.ts"
+import { nodeId, serviceName, siteId, ticketName } from "../../protocol/units.ts"
 import { childrenOf, commandLine } from "../support/cluster/agent.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../support/cluster/workplace.ts"
@@ -200,6 +200,20 @@ it("[RS3] [RS9] no acknowledged write is lost with the machine of the primary, w
     const isLevel = one?.timeline === other?.timeline && replicas.some(({ behind }) => behind === 0)
     return one?.timeline !== undefined && one.timeline > 1 && isLevel
   })
+})
+
+it("[RS14] a switchover within the site, under load, loses nothing", async () => {
+  const owner = await shown("all in sync", isInSync)
+  const writer = new Writer(clientOf(owner), nextNumber())
+  const target = neighbour(owner)
+  await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 50 || undefined)
+  await lab.agent(owner).command({ kind: "service-move", service: db, to: nodeId(lab.agent(target).node.id) })
+  await shown("the service moved", (service) => service.state === "running" && service.owner === target)
+  // Otherwise it returns there after each of the following faults.
+  await lab.agent(owner).command({ kind: "service-automatic", service: db })
+  await writer.end()
+  expect(await numbersOn(target)).toEqual(expect.arrayContaining(writer.acknowledged))
+  await shown("all in sync again", isInSync)
 })
 
 it("[RS14] [RS21] a ticket takes all writes to another site, and back", async () => {

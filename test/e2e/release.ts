@@ -7,8 +7,10 @@ import { afterAll } from "vitest"
 
 const root = resolve(import.meta.dirname, "../..")
 
+export type Release = "0.1.0" | "0.2.0"
+
 /** Unpacks it for the present test file and returns the path of `quorumbeat.js`. */
-export function useRelease(version: "0.1.0"): string {
+export function useRelease(version: Release): string {
   const directory = mkdtempSync(join(tmpdir(), `quorumbeat-${version}-`))
   afterAll(() => rmSync(directory, { recursive: true, force: true }))
   execFileSync("tar", ["xzf", join(root, "test/fixtures", version, "program.tar.gz"), "-C", directory])

@@ -2,6 +2,7 @@
  * Runs in the network namespace of a sample. Asks its witness on behalf of the test, which is outside, and takes
  * the notifications that the witness sends to the sample's receivers.
  */
+import { once } from "node:events"
 import { createServer } from "node:http"
 
 export interface Question {
@@ -32,7 +33,11 @@ process.on("message", async ({ number, url, credential }: Question) => {
 })
 process.on("disconnect", () => process.exit())
 
-createServer((request, response) => {
-  request.resume()
-  response.writeHead(request.url === "/gone" ? 410 : 202).end()
-}).listen(18_900, "127.0.0.1", () => process.send?.("ready"))
+for (const port of [18_900, 28_900]) {
+  const receiver = createServer((request, response) => {
+    request.resume()
+    response.writeHead(request.url === "/gone" ? 410 : 202).end()
+  })
+  await once(receiver.listen(port, "127.0.0.1"), "listening")
+}
+process.send?.("ready")

@@ -5,7 +5,7 @@
  * services' program. So several copies are open side by side.
  */
 import { execFileSync } from "node:child_process"
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect } from "vitest"
@@ -18,37 +18,57 @@ import { Child, run } from "../support/cluster/child.ts"
 import { lastWords } from "../support/cluster/last-words.ts"
 import type { ClusterLayout, NodeLayout } from "../support/cluster/layout.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
+import type { Release } from "./release.ts"
 import type { Answer, Question } from "./sample-network.ts"
 
 type Status = StatusAnswer["status"]
-export type SampleName = "two-nodes" | "live-change" | "two-sites"
+export type SampleName = keyof typeof places
 
-const samples = join(import.meta.dirname, "../fixtures/0.1.0/samples.tar.gz")
+/** `folder` has the keys and the witness's storage. The nodes of 0.2.0 have their own files below `nodes`. */
+interface Place {
+  readonly release: Release
+  readonly folder: string
+  readonly port: number
+  readonly nodes?: string
+}
+
+const places = {
+  "two-nodes": { release: "0.1.0", folder: "two-nodes", port: 18_901 },
+  "live-change": { release: "0.1.0", folder: "live-change", port: 18_901 },
+  "two-sites": { release: "0.1.0", folder: "two-sites", port: 18_911 },
+  "pair-0.2.0": { release: "0.2.0", folder: ".", port: 28_901, nodes: "pair" },
+  "two-sites-0.2.0": { release: "0.2.0", folder: ".", port: 28_901, nodes: "two-sites" },
+} satisfies Readonly<Record<string, Place>>
+
 /** Several clusters start at once. */
 const patience = 60_000
 
 export class Sample {
   readonly directory: string
-  readonly #program: string
-  readonly #name: SampleName
+  /** What witness, agents and commands run from their next start on. */
+  program: string
+  readonly #place: Place
+  readonly #root: string
   readonly #network: Child
   readonly #wrapper: readonly string[]
   /** With the durable record that each agent was started on. */
   readonly #agents = new Map<Agent, DurableState>()
-  #witness: Child | undefined
+  readonly #others: Child[] = []
   #questions = 0
 
   private constructor(name: SampleName, program: string) {
-    this.#name = name
-    this.#program = program
+    this.#place = places[name]
+    this.program = program
+    const samples = join(import.meta.dirname, "../fixtures", this.#place.release, "samples.tar.gz")
     const all = mkdtempSync(join(tmpdir(), `quorumbeat-${name}-`))
     execFileSync("tar", ["xzf", samples, "-C", all])
-    this.directory = join(all, name)
+    this.#root = all
+    this.directory = join(all, this.#place.folder)
     const prepare = [
       ...["ip link set lo up", "mkdir -p /srv", "mount -t tmpfs sample /srv", "mkdir /srv/sample"],
-      ...['install -m 755 "$1" /srv/sample/ledger', 'exec "$2" "$3"'],
+      ...['chmod 755 "$1/ledger"', 'mount --bind "$1" /srv/sample', 'exec "$2" "$3"'],
     ].join(" && ")
-    const files = [join(all, "ledger"), process.execPath, join(import.meta.dirname, "sample-network.ts")]
+    const files = [all, process.execPath, join(import.meta.dirname, "sample-network.ts")]
     this.#network = new Child({
       name: `network of ${name}`,
       program: ["unshare", "--net", "--mount", "sh", "-c", prepare, "sh", ...files],
@@ -71,18 +91,15 @@ export class Sample {
   }
 
   async startWitness(): Promise<void> {
-    const port = this.#name === "two-sites" ? 18_911 : 18_901
-    const receivers = this.#name === "two-sites" ? [] : ["--receiver-key", this.#key("receivers.key")]
-    const witness = new Child({
-      name: "witness",
-      program: [
-        ...[...this.#wrapper, process.execPath, this.#program, "witness", "--listen", `127.0.0.1:${port}`],
-        ...["--state-dir", join(this.directory, "witness"), "--key", this.#key("witness.key")],
-        ...["--credential-file", this.#key("operator.credential"), "--allow-private-receivers", ...receivers],
-      ],
-      logFile: join(this.directory, "witness.log"),
-    })
-    this.#witness = witness
+    const { port } = this.#place
+    const receivers = existsSync(this.#key("receivers.key"))
+      ? ["--receiver-key", this.#key("receivers.key")]
+      : []
+    const witness = this.launch("witness", [
+      ...[process.execPath, this.program, "witness", "--listen", `127.0.0.1:${port}`],
+      ...["--state-dir", join(this.directory, "witness"), "--key", this.#key("witness.key")],
+      ...["--credential-file", this.#key("operator.credential"), "--allow-private-receivers", ...receivers],
+    ])
     const instead = (): string => witness.lastWords()
     await waitFor({ what: "the witness answers", limit: patience, instead }, async () =>
       (await this.get("/v1/health")).status === 200 ? true : undefined,
@@ -90,24 +107,31 @@ export class Sample {
   }
 
   /** `configuration`: a file of the sample. Each node gets a copy of its own. */
-  start(name: string, configuration = "cluster.toml"): Agent {
-    const own = join(this.directory, `agent-${name}`)
-    mkdirSync(own)
+  start(name: string, configuration?: string): Agent {
+    const { nodes } = this.#place
+    const own =
+      nodes === undefined ? join(this.directory, `agent-${name}`) : join(this.directory, nodes, name)
+    mkdirSync(own, { recursive: true })
     const configFile = join(own, "cluster.toml")
-    execFileSync("cp", [join(this.directory, configuration), configFile])
+    if (configuration !== undefined || !existsSync(configFile))
+      copyFileSync(join(this.directory, configuration ?? "cluster.toml"), configFile)
+    const files =
+      nodes === undefined
+        ? { state: join(this.directory, name), key: this.#key(`${name}.key`), ring: this.#key("ring.key") }
+        : { state: join(own, "state"), key: join(own, "node.key"), ring: join(own, "ring.key") }
     const node = {
       name,
       directory: own,
-      stateDirectory: join(this.directory, name),
+      stateDirectory: files.state,
       runtimeDirectory: join(own, "run"),
-      keyFile: this.#key(`${name}.key`),
-      ringKeyFile: this.#key("ring.key"),
+      keyFile: files.key,
+      ringKeyFile: files.ring,
       logFile: join(own, "agent.log"),
       traceFile: join(own, "trace.jsonl"),
     } as NodeLayout
     const layout = { configFile } as ClusterLayout
     const agent = new Agent(node, layout, {
-      program: this.#program,
+      program: this.program,
       trace: true,
       scheduling: "auto",
       wrapper: () => this.#wrapper,
@@ -153,7 +177,7 @@ export class Sample {
 
   /** Asks the witness. */
   get(path: string, credential = "operator.credential"): Promise<Omit<Answer, "number">> {
-    const port = this.#name === "two-sites" ? 18_911 : 18_901
+    const { port } = this.#place
     this.#questions += 1
     const number = this.#questions
     const question: Question = {
@@ -175,12 +199,13 @@ export class Sample {
 
   /** Runs the command line next to the cluster; resolves with what it printed. */
   quorumbeat(...parameters: readonly string[]): Promise<string> {
-    return run([...this.#wrapper, process.execPath, this.#program, ...parameters])
+    return run([...this.#wrapper, process.execPath, this.program, ...parameters])
   }
 
   /** Options of commands that ask the witness. */
   get asOperator(): readonly string[] {
-    const config = join(this.directory, "cluster.toml")
+    const { nodes } = this.#place
+    const config = join(this.directory, nodes === undefined ? "" : `${nodes}/a1`, "cluster.toml")
     return ["--config", config, "--credential-file", this.#key("operator.credential")]
   }
 
@@ -202,17 +227,55 @@ export class Sample {
     return lastWords([...this.#agents.keys()])
   }
 
-  async end(): Promise<void> {
+  /** Starts another program next to the cluster. */
+  launch(name: string, program: readonly string[]): Child {
+    const logFile = join(this.directory, `${name}.log`)
+    const child = new Child({ name, program: [...this.#wrapper, ...program], logFile })
+    this.#others.push(child)
+    return child
+  }
+
+  async killAll(): Promise<void> {
     await Promise.all([...this.#agents.keys()].map((agent) => agent.kill()))
-    await this.#witness?.kill()
+    await Promise.all(this.#others.splice(0).map((child) => child.kill()))
+  }
+
+  async end(): Promise<void> {
+    await this.killAll()
     await this.#network.kill()
   }
 
   remove(): void {
-    rmSync(join(this.directory, ".."), { recursive: true, force: true })
+    rmSync(this.#root, { recursive: true, force: true })
   }
 
   #key(name: string): string {
     return join(this.directory, "keys", name)
   }
+}
+
+/** A test on a copy of its own. Nothing runs yet when the test begins. */
+export async function withSample(
+  name: SampleName,
+  program: string,
+  test: (sample: Sample) => Promise<void>,
+): Promise<void> {
+  const sample = await Sample.open(name, program)
+  try {
+    await test(sample)
+  } catch (cause) {
+    process.stderr.write(`${name}: ${await sample.lastWords()}\n`)
+    await sample.end()
+    throw cause
+  }
+  await sample.end()
+  sample.examine()
+  sample.remove()
+}
+
+export const serviceOf = ({ services }: Status, name: string) => services.find((each) => each.name === name)
+
+export function runs(status: Status, name: string, ...owners: readonly string[]): boolean {
+  const { state, owner = "" } = serviceOf(status, name) ?? {}
+  return state === "running" && owners.includes(owner)
 }

@@ -1,4 +1,28 @@
 /** Compares what the witness of a released version answered with what it answers on the same storage. */
+import { readFileSync } from "node:fs"
+import { join } from "node:path"
+import { expect } from "vitest"
+import type { Sample } from "./sample.ts"
+
+/** Asks the witness what it was asked when the sample was made. */
+export async function expectStoredAnswers(sample: Sample, cluster: string): Promise<void> {
+  const text = readFileSync(join(sample.directory, "api.json"), "utf8")
+  const stored: Readonly<Record<string, StoredAnswer>> = JSON.parse(text)
+  expect(Object.keys(stored)).toContain(`GET /v1/clusters/${cluster}`)
+  for (const [request, answer] of Object.entries(stored)) {
+    // Newer events stand before the stored ones.
+    const { status, body } = await sample.get(request.replace("GET ", "").replace("?limit=5", "?limit=500"))
+    expect(status, request).toBe(200)
+    // The overview has the incidents that have not ended.
+    const isOverview = /^GET \/v1\/clusters\/[^/]+$/.test(request)
+    const incidents = answer.incidents?.filter((incident) => !(isOverview && isPassing(incident)))
+    expect(lost({ ...answer, ...(incidents && { incidents }) }, JSON.parse(body)), request).toEqual([])
+  }
+}
+
+interface StoredAnswer {
+  readonly incidents?: readonly { readonly kind: string }[]
+}
 
 /** Words for people, and what depends on the day or on the work of the witness since its start. */
 const changing = new Set([
@@ -6,17 +30,17 @@ const changing = new Set([
   ...["last_heard_at_ms", "flapping"],
 ])
 /** Incidents of these kinds end some time after they began. */
-const passing = new Set(["takeover", "delivery-failed", "mandate-moved"])
+const passing = new Set(["takeover", "delivery-failed", "mandate-moved", "service-unable"])
 
 /** Is it an incident that has ended since by itself? */
-export function isPassing({ kind }: { readonly kind: string }): boolean {
+function isPassing({ kind }: { readonly kind: string }): boolean {
   return passing.has(kind)
 }
 
 type Fields = Readonly<Record<string, unknown>>
 
 /** What `found` lacks of `stored` or has otherwise, in words. More fields and more entries are allowed. */
-export function lost(stored: unknown, found: unknown, place = "answer"): readonly string[] {
+function lost(stored: unknown, found: unknown, place = "answer"): readonly string[] {
   if (Array.isArray(stored)) {
     const entries: readonly unknown[] = Array.isArray(found) ? found : []
     return stored.flatMap((entry, index) => {
@@ -35,8 +59,9 @@ export function lost(stored: unknown, found: unknown, place = "answer"): readonl
   })
 }
 
-/** Sites and nodes fall silent when no agent runs. */
-function mayEnd({ kind, site, node, id }: Fields): boolean {
+/** Sites and nodes fall silent when no agent runs, and a pending incident opens when its time has come. */
+function mayEnd({ kind, site, node, id, state }: Fields): boolean {
+  if (state === "pending") return true
   return passing.has(String(kind)) || (id === undefined && (site !== undefined || node !== undefined))
 }
 

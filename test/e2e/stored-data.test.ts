@@ -8,8 +8,8 @@ import type { StatusAnswer } from "../../node-agent/host/control/local-api.ts"
 import type { Agent } from "../support/cluster/agent.ts"
 import { run } from "../support/cluster/child.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
-import { Sample, type SampleName } from "./sample.ts"
-import { isPassing, lost } from "./stored-answers.ts"
+import { runs, type Sample, type SampleName, serviceOf, withSample } from "./sample.ts"
+import { expectStoredAnswers } from "./stored-answers.ts"
 
 type Status = StatusAnswer["status"]
 
@@ -25,54 +25,15 @@ beforeAll(async () => {
 
 afterAll(() => removeWorkplace(workplace))
 
-/** Nothing runs yet when the test begins. */
-function on(name: SampleName, test: (sample: Sample) => Promise<void>): () => Promise<void> {
-  return async () => {
-    const sample = await Sample.open(name, workplace.program)
-    try {
-      await test(sample)
-    } catch (cause) {
-      process.stderr.write(`${name}: ${await sample.lastWords()}\n`)
-      await sample.end()
-      throw cause
-    }
-    await sample.end()
-    sample.examine()
-    sample.remove()
-  }
-}
+const on = (name: SampleName, test: (sample: Sample) => Promise<void>) => () =>
+  withSample(name, workplace.program, test)
 
-const serviceOf = ({ services }: Status, name: string) => services.find((each) => each.name === name)
-const runs = (status: Status, name: string, ...owners: readonly string[]): boolean => {
-  const { state, owner = "" } = serviceOf(status, name) ?? {}
-  return state === "running" && owners.includes(owner)
-}
 /** The epoch of a running service begins with the epochs of ticket and quorum, and the ring's sequence. */
 const epochOf = (status: Status, name: string) => {
   const [ticket, quorum, ring] = (serviceOf(status, name)?.epoch ?? "").split(".").map(Number)
   return { ticket, quorum, ring }
 }
 const ticketOf = ({ rights }: Status, name: string) => rights.mandates.find(({ ticket }) => ticket === name)
-
-/** Asks the witness what it was asked when the sample was made. */
-async function expectStoredAnswers(sample: Sample, cluster: string): Promise<void> {
-  const text = readFileSync(join(sample.directory, "api.json"), "utf8")
-  const stored: Readonly<Record<string, StoredAnswer>> = JSON.parse(text)
-  expect(Object.keys(stored)).toContain(`GET /v1/clusters/${cluster}`)
-  for (const [request, answer] of Object.entries(stored)) {
-    // Newer events stand before the stored ones.
-    const { status, body } = await sample.get(request.replace("GET ", "").replace("?limit=5", "?limit=500"))
-    expect(status, request).toBe(200)
-    // The overview has the incidents that have not ended.
-    const isOverview = request === `GET /v1/clusters/${cluster}`
-    const incidents = answer.incidents?.filter((incident) => !(isOverview && isPassing(incident)))
-    expect(lost({ ...answer, ...(incidents && { incidents }) }, JSON.parse(body)), request).toEqual([])
-  }
-}
-
-interface StoredAnswer {
-  readonly incidents?: readonly { readonly kind: string }[]
-}
 
 /**
  * Starts the witness once the agents are in one ring. Otherwise an agent that is up much earlier than the other

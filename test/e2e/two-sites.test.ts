@@ -90,6 +90,13 @@ describe("two sites of two nodes and a witness", () => {
     await lab.undisturbed(after, 100)
   })
 
+  it("[M2] votes of the other site come 1.5 s late while the witness is away: nothing moves", async () => {
+    const { before, site, other } = holder()
+    await lab.cluster.network.setUplink(site, "drop")
+    await lab.cluster.network.setDirection(other, site, "open", 1_500)
+    await lab.undisturbed(before, 2 * ttlWaited)
+  })
+
   it("kill -9 of the active node: its neighbour takes over with the witness's vote", async () => {
     const { before } = holder()
     const victim = lab.ownerAgent()

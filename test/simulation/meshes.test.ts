@@ -9,6 +9,7 @@ import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { node } from "../support/config-builder.ts"
 import { configOf } from "../support/layouts.ts"
+import { isLongRun } from "../support/long-run.ts"
 import {
   bothWays,
   digraphs,
@@ -25,7 +26,7 @@ import {
   shapes,
 } from "../support/meshes.ts"
 
-const isAll = process.env.MESHES === "all"
+const isAll = isLongRun
 /** From the cuts on. A ring forms in half a second; a worse one may come first, and evidence of outsiders takes some probes. */
 const settling = 4_000
 const watching = 6_000

@@ -6,6 +6,7 @@ import { expect, test } from "vitest"
 import { World } from "../../node-agent/simulation/world.ts"
 import { accepted, oneSite, type Plain, parse, service, sitesOf } from "../support/config-builder.ts"
 import { selfLease } from "../support/layouts.ts"
+import { isLongRun } from "../support/long-run.ts"
 
 const names = Array.from({ length: 32 }, (_, index) => `service-of-some-length-${index}`)
 const many = names.map((name) => service(name, selfLease))
@@ -42,13 +43,14 @@ function formed(plain: Plain): World {
   return site
 }
 
-test("[C5] [R10] [F4] thirty nodes at one site with 32 services: nodes die, and one returns", () => {
+test("[C5] [R10] [F4] thirty nodes at one site with 32 services: nodes die and return", () => {
   const site = formed(oneSite(30))
-  for (const victim of [15, 30, 1]) {
+  const victims = [15, 30, 1]
+  for (const victim of victims) {
     site.kill(victim)
     expect(becomesWhole(site, 1_500), `after n${victim}`).toBe(true)
   }
-  site.start(1)
+  site.start(...(isLongRun ? victims : [1]))
   expect(becomesWhole(site, 20_000)).toBe(true)
   expect(site.violations).toEqual([])
   expect(site.log.filter(({ level }) => level === "error")).toEqual([])

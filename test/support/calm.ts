@@ -1,16 +1,17 @@
 /**
  * Timings for tests whose subject is not the ring. Nothing happens most of the time in a cluster, and with these a test spends
- * little on that time.
+ * little on that time. A long run leaves the timings of the profiles as they are.
  */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { Plain } from "./config-builder.ts"
 import { configOf, type LayoutName } from "./layouts.ts"
+import { isLongRun } from "./long-run.ts"
 
 /** A fifth of the heartbeats. A dead node is noticed after a second, and the ring lease lasts as much longer (SPEC T1). */
-export const calmRing = { heartbeat_ms: 1_000, lease_ms: 1_200 }
+export const calmRing = isLongRun ? {} : { heartbeat_ms: 1_000, lease_ms: 1_200 }
 
 /** Sites renew their votes for each other every two seconds. A lost site is replaced after 16 s. */
-export const calmVotes = { mandate_ttl_ms: 16_000 }
+export const calmVotes = isLongRun ? {} : { mandate_ttl_ms: 16_000 }
 
 /** As `configOf`, with a calm ring. */
 export function calmConfigOf(layout: LayoutName, more: Plain = {}): ClusterConfig {
