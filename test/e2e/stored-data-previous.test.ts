@@ -102,8 +102,9 @@ describe("data of version 0.2.0", () => {
           return missing.length === 0 || undefined
         },
       )
+      // The others are those of hooks.
       const variables = released("variables.txt").filter(
-        (name) => !/_(CHANGE|FROM|MEMBERS|OWNER)$/.test(name),
+        (name) => !/_(CHANGE|FROM|MEMBERS|OWNER|SUBJECT|TO)$/.test(name),
       )
       expect(linesOf(textOf(sample.directory, "variables"))).toEqual(expect.arrayContaining(variables))
 
