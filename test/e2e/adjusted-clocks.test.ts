@@ -97,8 +97,8 @@ it("without [Q2], with rights on the adjusted clock, two owners write at once", 
     const { at, node } = lab.owner()
     await loseOwner(lab)
     await lab.cluster.succession([node], at, patience)
-    await sleep(1_000)
-    expect(lab.ledger.violations()).not.toEqual([])
+    const what = "two nodes that write at once"
+    await waitFor({ what, limit: patience }, () => lab.ledger.violations()[0])
   } finally {
     await lab.close()
     removeWorkplace(workplace)

@@ -2,7 +2,6 @@
 import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { FenceDevices } from "../../node-agent/host/control/fence/devices.ts"
 import { fenceProblemsHere } from "../../node-agent/host/control/fence/installed.ts"
@@ -203,8 +202,7 @@ describe("[S15] a cluster whose service nothing ends by itself", () => {
       status.services.every(({ state }) => state === "running"),
     )
     expect(services).toMatchObject([{ owner: heir.node, state: "running" }])
-    await sleep(500)
-    expect(victim.isRunning).toBe(false)
+    await eventually(() => !victim.isRunning, patience)
     controllers.get(victim.name)?.powerOn()
   })
 
