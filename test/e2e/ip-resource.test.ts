@@ -71,6 +71,28 @@ describe.each([
     expect(held("near", address)).toBe(false)
   })
 
+  it("that only a switch answers for, in the name of its last owner, is taken", async () => {
+    const far = (command: string) => void network.run("far", "ip", command.split(" "))
+    const rules = (text: string) => void network.run("far", "nft", [text])
+    far(`addr add ${address}/${prefix} dev eth0 nodad`)
+    onTestFinished(() => far(`addr del ${address}/${prefix} dev eth0`))
+    // As with a switch that answers from its table: probes are answered, and nothing else.
+    rules(`table inet dead {
+      chain in { type filter hook input priority 0; icmp type echo-request drop; icmpv6 type echo-request drop; }
+    }`)
+    onTestFinished(() => rules("flush ruleset"))
+    const { says } = await driver(address, prefix, "eth0")
+    const refusal = `failed duplicate address: ${address} is held by ${hardwareOf("far")}`
+    expect(await says("start"), "a stranger behind a firewall").toBe(refusal)
+    await waitFor({ what: "a start", limit: 10_000, interval: 50 }, async () => {
+      await says("elsewhere")
+      return (await says("start")).startsWith("started") || undefined
+    })
+    expect(await says("stop")).toBe("stopped")
+    rules("flush ruleset")
+    expect(await says("start"), "a last owner that still has the address").toBe(refusal)
+  })
+
   it("is not added once the right to start has ended", async () => {
     const { says } = await driver(address, prefix, "eth0")
     expect(await says("start 1")).toBe("failed not begun: the right to start has ended")

@@ -22,7 +22,17 @@ const withNamespaces = [
   ...["address-changes", "dashboard", "docs", "floating-ip", "gate", "gate-forwarding", "haproxy", "hosts"],
   "gate-translation",
   "interrupted-run",
-  ...["ip-resource", "joining", "links", "postgresql-cluster", "qnetd", "qnetd-tls", "redis", "spare-links"],
+  ...[
+    "ip-resource",
+    "joining",
+    "links",
+    "postgresql-cluster",
+    "qnetd",
+    "qnetd-tls",
+    "redis",
+    "spare-links",
+    "virtual-ips",
+  ],
 ]
 
 export const needs: readonly Need[] = [
@@ -41,7 +51,7 @@ export const needs: readonly Need[] = [
   ]),
   program("nft", "nftables", [...withNamespaces, "watchdog"]),
   program("sysctl", "procps", [...withNamespaces, "fence-devices"]),
-  program("ping", "iputils-ping", ["gate", "gate-forwarding", "gate-translation"]),
+  program("ping", "iputils-ping", ["gate", "gate-forwarding", "gate-translation", "virtual-ips"]),
   program("arping", "arping", ["gate", "ip-resource"]),
   program("fence_ipmilan", "fence-agents", ["fence-devices"]),
   program("ipmi_sim", "openipmi", ["fence-devices"]),

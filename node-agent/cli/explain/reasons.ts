@@ -131,6 +131,11 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
       "The node has the virtual IP as an address of its own, which the agent did not add and leaves alone.",
     advice: "Correct the address in cluster.toml, or remove it from the node's network configuration.",
   },
+  isolated: {
+    means:
+      "The interface for the virtual IP has a link, but the node reaches nobody there. Another node does.",
+    advice: "Check the VLAN of the node's switch port, and the uplink of that switch or hypervisor.",
+  },
   "no-program": {
     means: "A program, agent or unit of the service is missing, or cannot be run.",
     advice: "Install it on the node, or correct its path in cluster.toml.",

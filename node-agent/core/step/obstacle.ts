@@ -15,6 +15,8 @@ export const inabilities = [
   "address-in-use",
   /** The machine has the floating address as an address of its own. */
   "own-address",
+  /** The node reaches nobody on the interface for a floating address, and another node does. */
+  "isolated",
   /** A program, an agent or a unit is missing, or cannot be run. */
   "no-program",
   /** The agent cannot write a file without which it starts nothing. */

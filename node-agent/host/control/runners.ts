@@ -2,8 +2,10 @@
 import { isSameService } from "../../../protocol/configuration/change.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
+import type { NodeStatus } from "../../core/status.ts"
 import type { FoundService } from "../../core/step/events.ts"
 import { leaseFilePath } from "../files/lease.ts"
+import { Isolation, type IsolationOptions } from "./isolation.ts"
 import type { Leftover } from "./leftovers.ts"
 import type { Log } from "./log-writer.ts"
 import type { ControlEvent } from "./messages.ts"
@@ -21,13 +23,19 @@ export interface RunnersOptions {
 }
 
 export class ServiceRunners {
+  readonly isolation: Isolation
   readonly #options: RunnersOptions
   readonly #runners = new Map<ServiceName, ServiceRunner>()
   #config: ClusterConfig
   /** Changes are made one after the other. */
   #changes: Promise<void> = Promise.resolve()
 
-  constructor(options: RunnersOptions) {
+  constructor(options: RunnersOptions, command: IsolationOptions["command"]) {
+    this.isolation = new Isolation({
+      config: () => this.#config,
+      command,
+      changed: (service) => this.get(service)?.look(),
+    })
     this.#options = options
     this.#config = options.config
     for (const service of options.config.services) this.#create(service)
@@ -36,6 +44,11 @@ export class ServiceRunners {
   /** `undefined` if the service does not run on this node. */
   get(service: ServiceName): ServiceRunner | undefined {
     return this.#runners.get(service)
+  }
+
+  see(status: NodeStatus): void {
+    this.isolation.see(status)
+    for (const runner of this.#runners.values()) runner.see(status)
   }
 
   /** `leftovers` are the operations that a previous control process left behind. */
@@ -92,6 +105,7 @@ export class ServiceRunners {
       service,
       site: node.site,
       nodes: () => this.#config.nodes,
+      isolation: (on) => this.isolation.obstacle(service.name, on),
       runtimeDirectory,
       replicationPasswords,
       environment: {

@@ -5,7 +5,7 @@
  * mark is a metric. The kernel has kept it with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs
  * 5.18 and labels exist only for IPv4. Unlike a file, it appears and disappears together with the address.
  */
-import { addressBytes } from "../../../protocol/configuration/address.ts"
+import { addressBytes, addressText } from "../../../protocol/configuration/address.ts"
 import { type Native, NativeFailure } from "./native.ts"
 import {
   acknowledgeFlag,
@@ -32,6 +32,8 @@ export interface NetworkInterface {
   /** Whether the interface is up and has a carrier. */
   readonly isRunning: boolean
   readonly isLoopback: boolean
+  /** How often the carrier came or went. */
+  readonly carrierChanges: number
 }
 
 export interface PrefixedAddress {
@@ -59,6 +61,7 @@ const linkFlagsOffset = 8
 const hardwareAddressAttribute = 1
 const linkNameAttribute = 3
 const familiesAttribute = 26
+const carrierChangesAttribute = 35
 const upFlag = 0x1
 const loopbackFlag = 0x8
 const runningFlag = 0x40
@@ -106,6 +109,7 @@ function interfaceIn(link: Uint8Array): NetworkInterface {
     hardwareAddress: Uint8Array.from({ length: 6 }, (_, index) => hardwareAddress[index] ?? 0),
     isRunning: (flags & upFlag) !== 0 && (flags & runningFlag) !== 0,
     isLoopback: (flags & loopbackFlag) !== 0,
+    carrierChanges: numberIn(attributes.get(carrierChangesAttribute)),
   }
 }
 
@@ -315,6 +319,14 @@ function hasOwnRoute(native: Native, on: NetworkInterface, { address, prefix }: 
   const neighbour = addressBytes(address).map((byte, index) => (index === 15 ? byte ^ 1 : byte))
   const route = routeTo(native, on, neighbour)
   return route?.prefix === prefix && route.gateway === undefined && route.metric !== markMetric
+}
+
+/** The default gateway behind this interface, for the family of `address`. Throws `NativeFailure`. */
+export function gatewayOf(native: Native, on: NetworkInterface, address: string): string | undefined {
+  // Addresses for documentation have no route of their own. Nothing is sent to them.
+  const anywhere = addressBytes(address.includes(":") ? "3fff::1" : "198.51.100.1")
+  const gateway = routeTo(native, on, anywhere)?.gateway
+  return gateway && addressText(gateway)
 }
 
 interface Route {

@@ -1,9 +1,10 @@
 /**
- * A floating address with no cluster behind it, for tests: `start`, `stop` and `monitor` by lines of standard input, one line
+ * A floating address with no cluster behind it, for tests: `start`, `stop`, `monitor` and `elsewhere` by lines of standard input, one line
  * of answer each. Started with the address, the prefix and, if one is configured, the device.
  */
 import "../keep-compiled.ts"
 import { createInterface } from "node:readline"
+import type { NodeStatus } from "../../../node-agent/core/status.ts"
 import { IpResource } from "../../../node-agent/host/control/resources/ip.ts"
 import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
 import { after, millis, serviceName } from "../../../protocol/units.ts"
@@ -42,8 +43,13 @@ async function obey(line: string): Promise<void> {
     const failure = await resource.start("0.0.1.1", deadline).failure
     say(failure === undefined ? `started ${Math.round(performance.now() - began)}` : `failed ${failure}`)
   } else if (word === "stop") say((await resource.stop().failure) ?? "stopped")
-  else if (word === "monitor") {
-    const finding = await resource.monitor().finding
+  else if (word === "elsewhere") {
+    // Only what the resource reads of a status in which another node runs the service.
+    const services = [{ name: "floating", state: "running", owner: "far", epoch: "0.0.1.0" }]
+    resource.see({ node: { name: "near" }, peers: [], services } as unknown as NodeStatus)
+    say("seen")
+  } else if (word === "monitor") {
+    const finding = await resource.monitor("0.0.1.1").finding
     say(finding.kind === "failed" ? `failed ${finding.reason}` : finding.kind)
   } else say(`unknown ${line}`)
 }

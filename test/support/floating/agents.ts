@@ -20,6 +20,8 @@ export interface FloatingPlan {
   readonly timings?: Readonly<Record<string, number>>
   /** Of the two of a site without a witness. */
   readonly tieBreaker?: string
+  /** The nodes get `eth1`, in a network that carries only their second link. */
+  readonly hasSecondLink?: boolean
   readonly environment?: Readonly<Record<string, string>>
 }
 
@@ -152,11 +154,18 @@ export class FloatingAgents {
   async prepare(): Promise<void> {
     const { nodes } = this.stage
     for (const node of nodes) mkdirSync(this.#folder(node), { recursive: true })
+    for (const node of nodes)
+      for (const link of this.#linksOf(node).slice(1)) this.stage.network.link(node, 1, [`${link}/24`])
     made(createRingKey(this.#ringKey, 1))
     const keys = nodes.map((node) => made(createNodeKey(join(this.#folder(node), "key"))))
     writeFileSync(this.#configFile, this.#toml(keys))
     const places = nodes.map((name) => ({ name, stateDirectory: join(this.#folder(name), "state") }))
     await writeFirstRecords(this.#configFile, places)
+  }
+
+  #linksOf(node: string): readonly string[] {
+    const first = this.stage.addressOf(node)
+    return this.#plan.hasSecondLink === true ? [first, first.replace("10.78.", "10.79.")] : [first]
   }
 
   #toml(keys: readonly string[]): string {
@@ -169,7 +178,7 @@ export class FloatingAgents {
 id = ${index + 1}
 name = "${name}"
 site = "site"
-links = ["${this.stage.addressOf(name)}"]
+links = ${JSON.stringify(this.#linksOf(name))}
 public_key = "${keys[index]}"
 `,
     )

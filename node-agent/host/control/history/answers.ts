@@ -11,11 +11,14 @@ export type Question =
   | { readonly kind: "doctor"; readonly only: readonly string[] }
   /** Why this node's site would not start the services of the ticket, one sentence each. */
   | { readonly kind: "ticket"; readonly ticket: string }
+  /** Whether the node reaches anybody through the interface of this link, counted from 1 (SPEC G8.6). */
+  | { readonly kind: "reach"; readonly link: number }
 
 export interface Answerer {
   readonly historySince: (from: WallTime) => Promise<readonly HistoryEntry[]>
   /** Returns the JSON that the command prints. */
   readonly doctor: (only: readonly string[]) => Promise<string>
+  readonly reaches: (link: number) => Promise<boolean>
   /** Undefined before the first status. */
   readonly ticketObstacles: (ticket: string) => readonly string[] | undefined
 }
@@ -30,6 +33,7 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("history"), since_ms: v.pipe(v.number(), v.finite()) }),
   v.object({ kind: v.literal("doctor"), only: v.array(v.pipe(v.string(), v.regex(/^[a-z][a-z-]*$/))) }),
   v.object({ kind: v.literal("ticket"), ticket: v.string() }),
+  v.object({ kind: v.literal("reach"), link: v.number() }),
 ])
 
 /** Less than the 250,000 characters of an answer, because the entries are in an object. */
@@ -41,6 +45,7 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (!question.success) return asciiJson({ error: "this agent does not know the question" })
   if (question.output.kind === "doctor")
     return asciiJson(parsed(await doctor(question.output.only)) ?? noAnswer)
+  if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
   if (question.output.kind === "ticket")
     return asciiJson(ticketObstacles(question.output.ticket) ?? { error: "the agent is starting" })
   return historyText(await historySince(wallTime(question.output.since_ms)))

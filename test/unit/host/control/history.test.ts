@@ -99,7 +99,11 @@ describe("[LN13] a question of another node", () => {
     },
   }))
 
-  const silent = { historySince: async () => [], ticketObstacles: () => undefined }
+  const silent = {
+    historySince: async () => [],
+    ticketObstacles: () => undefined,
+    reaches: async () => false,
+  }
 
   it("for the history is answered with the newest entries that fit", async () => {
     const text = await answerTo('{"kind":"history","since_ms":0}', {
