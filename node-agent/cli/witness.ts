@@ -118,6 +118,7 @@ const help = `Usage: quorumbeat witness --state-dir DIR --key FILE --credential-
        quorumbeat witness move --credential-file FILE [options]
        quorumbeat witness key-status --credential-file FILE [options]
        quorumbeat witness accept [--runtime-dir DIR]
+       quorumbeat witness reclaim [--yes] [--runtime-dir DIR]
 
 Without one of these words, the command runs a witness on this machine instead of on Cloudflare. The machine should
 share neither power nor network with the sites.
@@ -139,6 +140,9 @@ ${optionTable(keyStatusOptions)}
 accept: makes the cluster trust the present witness after it was restored or set up again. Make sure first that the
 previous one no longer runs.
 
+reclaim: makes the witness accept this node again after a copy of its machine has posted. Make sure first that no other
+copy runs, and confirm that with --yes.
+
 ${optionTable(agentOption)}
 
 Example: quorumbeat witness register --credential-file operator.credential
@@ -154,13 +158,14 @@ export const witness: Command = {
     move: "create the witness of a cluster again in another region",
     "key-status": "show which clusters still need the former key of the witness",
     accept: "make the cluster trust the present witness after it was restored or set up again",
+    reclaim: "make the witness accept this node again after a copy of its machine has posted",
   },
   async run(parameters) {
     const [word, ...rest] = parameters
     if (word === "register") return register(rest)
     if (word === "move") return move(rest)
     if (word === "key-status") return showKeyStatus(parseOptions(rest, keyStatusOptions).values)
-    if (word === "accept") return runAction("witness", witnessActions, parameters)
+    if (word === "accept" || word === "reclaim") return runAction("witness", witnessActions, parameters)
     return serve(parameters)
   },
 }

@@ -74,10 +74,13 @@ const table: readonly Row[] = [
 ]
 
 export function advance(step: ServiceStep): void {
-  for (const run of work) run(step)
+  for (const run of step.node.hold === undefined ? work : heldWork) run(step)
 }
 
 const work = table.map(({ run }) => run)
+
+/** A held node only stops what it finds running, and leaves when it is asked to (SPEC CP1). */
+const heldWork = [serviceDue.activations, serviceDue.leaving, serviceDue.watchdog].map(({ run }) => run)
 
 /** When `step` is to be called at the latest, if nothing happens before; undefined: never. */
 export function nextDeadline(node: NodeState): Instant | undefined {
@@ -103,7 +106,7 @@ function nextOf(...stages: readonly Stage[]): readonly Row["next"][] {
 }
 
 /** Nothing is done before the raised incarnation is on the disk; `persisted` begins it. */
-function stageOf({ durable, membership }: NodeState): Stage {
-  if (durable.written === 0) return "started"
+function stageOf({ durable, membership, hold }: NodeState): Stage {
+  if (durable.written === 0 || hold !== undefined) return "started"
   return membership.kind === "booting" ? "stored" : "booted"
 }

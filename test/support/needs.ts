@@ -20,6 +20,7 @@ export interface Need {
 
 const withNamespaces = [
   ...["address-changes", "dashboard", "docs", "floating-ip", "gate", "gate-forwarding", "haproxy", "hosts"],
+  "copies",
   "gate-translation",
   "interrupted-run",
   ...[

@@ -75,6 +75,8 @@ export const catalogue: Readonly<Record<string, CatalogueEntry>> = {
   // Nodes and sites.
   "node-down": opens("critical", "node", "is down"),
   "node-up": ends("node", "is up again", "node-down"),
+  "node-copied": opens("critical", "node", "runs twice: a copy of its machine posts to the witness"),
+  "node-copy-gone": ends("node", "no longer runs twice", "node-copied"),
   "site-silent": opens("critical", "site", "is silent: none of its nodes reaches the witness"),
   "site-back": ends("site", "reaches the witness again", "site-silent"),
   "site-unreachable": opens("warning", "site", "cannot be reached", { forMs: millis(30_000) }),

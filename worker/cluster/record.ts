@@ -19,10 +19,12 @@ import {
   isNoted,
   type LastDocument,
   leaseSummaries,
+  type Submission,
   submissionOf,
   wantsArbitration,
 } from "../arbiter/arbiter.ts"
 import { arbiterRules, type WitnessConfiguration } from "../arbiter/configuration.ts"
+import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../arbiter/copies.ts"
 import type { LeaseEntry } from "../arbiter/lease-rules.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
 import {
@@ -34,6 +36,7 @@ import {
   quotaPercent,
   reportedEventsPerDay,
 } from "./meter.ts"
+import { copyEvents } from "./watch/copies.ts"
 import { leaseEvents, rollbackEvents } from "./watch/leases.ts"
 import { checkSilence, emptyWatch, noteSummary, pictureOf, type Watch } from "./watch/sites.ts"
 
@@ -42,6 +45,8 @@ export interface WitnessRecord {
   readonly witness: string
   readonly leases: Readonly<Record<string, LeaseEntry>>
   readonly lastDocuments: Readonly<Record<string, LastDocument>>
+  /** Missing in records of earlier versions. */
+  readonly copies?: CopyWatch | undefined
   readonly watch: Watch
   readonly meter: Meter
   readonly storedAt: WallTime
@@ -96,27 +101,62 @@ export function receive(
   summaries: readonly Summary[],
   now: WallTime,
 ): Receipt {
-  const changed = registration(stored, record, summaries)
+  const screened = screenAll(stored, record, summaries, now)
+  const { copies, submissions } = screened
+  const admitted = summaries.filter((_, index) => submissions[index]?.barred === undefined)
+  const changed = registration(stored, record, admitted)
   const configuration = changed ?? stored
-  const before = arbiterState(configuration, record)
-  const arbitration = arbitrate(before, summaries.map(submissionOf))
+  const before = arbiterState(configuration, { ...record, lastDocuments: screened.lastDocuments })
+  const arbitration = arbitrate(before, submissions)
   const current = summaries.filter((_, index) => isNoted(arbitration.inadmissible[index]))
   const noted = noteAll(configuration, record, current, now)
   const { leases, lastDocuments } = arbitration.state
   const { watch, events: silences } = checkSilence(noted.watch, configuration, now)
-  const next = { ...record, leases, lastDocuments, watch, meter: noted.meter }
+  const next = { ...record, leases, lastDocuments, copies, watch, meter: noted.meter }
   const events = [
     ...leaseEvents(before, arbitration.state, now),
     ...current.flatMap((summary) => rollbackEvents(before, summary, now)),
+    ...copyEvents(record.copies ?? noCopies, copies, configuration, now),
     ...noted.events,
     ...silences,
   ]
-  const mustBe = changed !== undefined || mustStore(record, next, { arbitration, current, now })
+  const mustBe =
+    changed !== undefined || screened.isChanged || mustStore(record, next, { arbitration, current, now })
   const storing = mustBe ? "required" : "not-needed"
   const outcomes = summaries.map((summary, index) =>
     outcomeOf(configuration, next, { arbitration, summary, index, now }),
   )
   return { record: next, outcomes, events, storing, configuration: changed }
+}
+
+interface ScreenedAll extends Pick<WitnessRecord, "lastDocuments"> {
+  readonly copies: CopyWatch
+  readonly submissions: readonly Submission[]
+  readonly isChanged: boolean
+}
+
+/** Looks for copies of nodes among the senders (SPEC CP3). */
+function screenAll(
+  configuration: WitnessConfiguration,
+  record: WitnessRecord,
+  summaries: readonly Summary[],
+  now: WallTime,
+): ScreenedAll {
+  const before = record.copies ?? noCopies
+  let known = { state: arbiterState(configuration, record), watch: before }
+  const submissions = summaries.map((summary) => {
+    const site = record.watch.sites[summary.site]
+    // An object that woke up does not know of the signs of life that it did not store.
+    const siteHeardAt = site?.kind === "heard" || site?.kind === "silent" ? site.at : now
+    const at = { now, deadMan: configuration.dead_man_ms, siteHeardAt }
+    const { barred, ...next } = screen(known.state, known.watch, summary, at)
+    known = next
+    return { ...submissionOf(summary), barred }
+  })
+  const { lastDocuments } = known.state
+  const isChanged =
+    lastDocuments !== record.lastDocuments || JSON.stringify(known.watch) !== JSON.stringify(before)
+  return { lastDocuments, copies: known.watch, submissions, isChanged }
 }
 
 /** The configuration that the first of these documents registers, if one does. */
@@ -239,6 +279,8 @@ function outcomeOf(
 ): Outcome {
   if (arbitration.inadmissible[index] === "counter-not-rising")
     return { kind: "refused", reason: "counter-not-rising" }
+  const watch = record.copies ?? noCopies
+  const copies = copiedNodes(watch)
   const reply: Reply = {
     ...claimIdOf(summary),
     cluster: summary.cluster,
@@ -247,9 +289,11 @@ function outcomeOf(
     answers: arbitration.answers[index] ?? [],
     interval: postingInterval(configuration, record.meter, now),
     // A site counts as silent when three signs of life in a row are missing (SPEC A2).
-    quiet: millis(Math.floor(configuration.dead_man_ms / 3)),
+    quiet: millis(quietTime(watch, summary.site, now, Math.floor(configuration.dead_man_ms / 3))),
     quotaPercent: quotaPercent(record.meter),
     configuration: configurationInReply(configuration, summary),
+    ...(copies.length === 0 ? {} : { copies }),
+    ...(arbitration.inadmissible[index] === "node-runs-elsewhere" ? { barred: true } : {}),
   }
   return { kind: "reply", reply }
 }

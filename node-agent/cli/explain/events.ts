@@ -8,6 +8,8 @@ const acceptWitness =
 /** By kind. A test finds kinds that are missing. */
 export const eventAdvice: Readonly<Record<string, string>> = {
   "node-down": look,
+  "node-copied":
+    "Find the clone or restored copy of the machine and shut it down, then run `quorumbeat status`.",
   "site-silent": "Check the power and the network of the site.",
   "site-unreachable": "Check the network between the sites.",
   "wan-cut": "Check the network between the sites, and that UDP passes the firewalls.",

@@ -26,6 +26,8 @@ type Words<Reason extends string> = Reason extends string
 const register =
   "Run `quorumbeat witness register --credential-file FILE` with the cluster.toml that the nodes use."
 export const nothing = "Nothing is to be done."
+const reclaim =
+  "Make sure that no other copy of this machine runs, then run `quorumbeat witness reclaim --yes` here."
 const recordAnew = "correct its clock, stop its agent, remove its state.json, and start the agent again."
 
 /** Datagrams that were refused. `status --all` counts them after `dropped`. */
@@ -302,9 +304,7 @@ export const refusals = {
   },
   "counter-not-rising": {
     means: "The witness has already taken a newer document of this node.",
-    advice:
-      "Make sure that no copy of this machine runs. If it was restored, or has started without a record while its " +
-      `clock was behind: ${recordAnew}`,
+    advice: reclaim,
   },
   "version-not-supported": {
     means: "The witness is older than this agent and does not understand it.",
@@ -389,6 +389,12 @@ export const claims: Readonly<Record<RefusalReason, Explanation>> = {
   "counter-not-rising": {
     means: "A newer claim of this node was already decided.",
     advice: nothing,
+  },
+  "node-runs-elsewhere": {
+    means: "This agent has met no peer since its start, while its site reports the node as a member.",
+    advice:
+      "If this machine is a copy, shut it down; if the other nodes are off, wait up to 45 s or run " +
+      "`quorumbeat witness reclaim --yes`.",
   },
   "challenge-mismatch": {
     means: "The node trusts another witness than the one that answered.",

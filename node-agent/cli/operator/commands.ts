@@ -93,7 +93,7 @@ function onNode(kind: "node-standby" | "node-online", ...help: readonly string[]
 export const node = operatorCommand(
   "node",
   {
-    summary: "keep services off a node, or let them come back",
+    summary: "keep services off a node, let them come back, or move it to new hardware",
     about: "Decides whether a node may run services. NODE belongs to the site of the agent on this machine.",
     example: "standby a2",
     notes: `A node stays in standby when its agent restarts. Standby ends when all agents of the site have been stopped.
@@ -106,6 +106,15 @@ ${untilAllMembers}`,
       "The node still votes",
     ),
     online: onNode("node-online", "let the node run services again; this alone moves no service back"),
+    adopt: {
+      words: [],
+      help: [
+        "make this machine the node whose state it has, after its disk was moved to new hardware.",
+        "If the state comes from a backup, stop the agent and remove state.json first",
+      ],
+      command: () => ({ kind: "machine-adopt" }),
+      risk: () => "if the former machine of this node runs, now or later, services can run twice",
+    },
   },
 )
 
@@ -184,6 +193,12 @@ present start of the node's agent and not for later ones.`,
 /** Part of `quorumbeat witness`. */
 export const witnessActions: Actions = {
   accept: { words: [], help: [], command: () => ({ kind: "witness-accept" }) },
+  reclaim: {
+    words: [],
+    help: [],
+    command: () => ({ kind: "witness-reclaim" }),
+    risk: () => "if another copy of this node still runs, services will run twice",
+  },
 }
 
 export function findNode(status: NodeStatus, nameOrId: string): NodeId {

@@ -135,15 +135,22 @@ function waitingWrites({ name, writes_wait_for: count }: Status["services"][numb
 
 /** What would keep the witness's vote away when it is needed. */
 function witnessFaults({ witness, peers, node }: Status): readonly Problem[] {
-  const { state, uplink, reason = "", refused = [] } = witness
+  const { state, uplink, reason = "", refused = [], copies = [] } = witness
   if (state === "none") return []
   const others = peers.filter(
     (peer) => peer.site === node.site && peer.state === "alive" && peer.uplink === "failing",
   )
-  const refusal = /^refused:(.*)/.exec(reason)?.[1] ?? /^configuration-.*/.exec(reason)?.[0]
+  const refusal =
+    /^refused:(.*)/.exec(reason)?.[1] ?? /^(configuration-.*|node-runs-elsewhere)/.exec(reason)?.[0]
   const advice = witnessAdvice(reason)
   const there = "Run quorumbeat status there."
   return [
+    ...copies.map((name) =>
+      problem(
+        `node ${name} runs twice: a copy of its machine posts to the witness`,
+        "Find the clone or restored copy and shut it down. This ends 90 s after its last post.",
+      ),
+    ),
     ...(refusal !== undefined
       ? [problem(`the witness refuses this node: ${refusal}`, advice)]
       : // A witness that is not believed was reached, whatever the node's last try says.

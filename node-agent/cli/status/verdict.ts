@@ -2,6 +2,7 @@
  * Judges a status. It answers in this order: does everything run that should run; what else is wrong, and
  * what helps; would the next failure be survived?
  */
+import { type Hold, holdText } from "../../core/step/hold.ts"
 import type { StatusAnswer } from "../../host/control/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
 import { faultsIn } from "./faults.ts"
@@ -31,6 +32,13 @@ export interface Verdict {
 /** Age in ms from which the real-time process is considered to hang. A status arrives every second. */
 const ageMax = 5_000
 
+const holdAdvice: Readonly<Record<Hold["kind"], string>> = {
+  "other-machine":
+    "If this machine is a copy, stop its agent. If the node has moved here for good: quorumbeat node adopt --yes",
+  "no-ring-address":
+    "If this machine is a copy, stop its agent. Otherwise bring up one of the addresses; the agent then continues.",
+}
+
 export function judge(answer: StatusAnswer): Verdict {
   const { age_ms, status } = answer
   const nothing = { not_running: [], faults: [], threats: [], limits: [] }
@@ -38,12 +46,20 @@ export function judge(answer: StatusAnswer): Verdict {
     const text = `the real-time process has not reported for ${age_ms} ms`
     return { ...nothing, kind: "hangs", faults: [{ text, fix: "Read the agent's log, then restart it." }] }
   }
+  if (status.hold !== undefined) {
+    const fault = { text: holdText(status.hold), fix: holdAdvice[status.hold.kind] }
+    return { ...nothing, kind: "no-rights", faults: [fault] }
+  }
   if (status.membership !== "operational") {
     const text = `membership is ${status.membership}`
     return { ...nothing, kind: "no-rights", faults: [{ text, fix: undefined }, ...faultsIn(answer)] }
   }
   if (!status.rights.voice.held) {
-    const fix = "Start the other nodes of the site, or repair the way to them or to the witness."
+    // The refusal is a fault of its own, whose advice is the way out.
+    const isRefused = /counter-not-rising|node-runs-elsewhere/.test(status.witness.reason ?? "")
+    const fix = isRefused
+      ? undefined
+      : "Start the other nodes of the site, or repair the way to them or to the witness."
     const text = "this membership has no quorum, so nothing may run here"
     return { ...nothing, kind: "no-rights", faults: [{ text, fix }, ...faultsIn(answer)] }
   }

@@ -44,6 +44,7 @@ type ServiceEvent = Exclude<
       | "uplink-checked"
       | "health-sampled"
       | "file-compared"
+      | "hold-changed"
       | "question-answered"
       | "ring-keys-changed"
       | "ring-keys-failed"

@@ -115,6 +115,16 @@ export class Udp {
   }
 
   /**
+   * Whether an interface has the address. A socket that is bound to it proves less, because of
+   * `ip_nonlocal_bind`, so it counts only if the interfaces cannot be watched.
+   */
+  hasAddress(host: string): boolean {
+    if (host.startsWith("127.") || host === "::1") return true
+    if (this.#watch !== undefined) return this.#watch.has(host)
+    return [...this.#links.values()].some(({ address, socket }) => address.host === host && socket.isOpen)
+  }
+
+  /**
    * Sends immediately. Never throws: errors, and addresses that are not in the configuration, are counted.
    */
   send(to: NodeId, link: LinkId, bytes: Uint8Array): void {

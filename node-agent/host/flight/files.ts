@@ -11,8 +11,9 @@
 import { mkdirSync, type StatsFs, statfsSync, writeFileSync } from "node:fs"
 import { mkdir, readdir, rm, statfs, writeFile } from "node:fs/promises"
 import { join } from "node:path"
+import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed, type Instant, millis } from "../../../protocol/units.ts"
-import type { NodeEffect } from "../../core/step/effects.ts"
+import type { CommandResult, NodeEffect } from "../../core/step/effects.ts"
 import { wallNow } from "../kernel/clock.ts"
 import type { FlightRecorder } from "./recorder.ts"
 
@@ -57,7 +58,15 @@ export class FlightFiles {
     if (isLost) setTimeout(() => keep("node-down"), takeoverPatience).unref()
   }
 
-  /** Keeps a record because an operator asked for it. Rejects if the record cannot be written. */
+  /** Keeps a record because an operator asked for it. The answer has its path. */
+  keepAsked(): Promise<CommandResult> {
+    return this.keep(asked).then(
+      (path) => ({ kind: "done", message: path }),
+      (cause) => ({ kind: "refused", reason: "not-written", message: reasonOf(cause) }),
+    )
+  }
+
+  /** Rejects if the record cannot be written. */
   async keep(reason: string): Promise<string> {
     await mkdir(this.#directory, directoryMode)
     this.#requireRoom(await statfs(this.#directory))

@@ -76,6 +76,12 @@ export class InterfaceWatch {
     return entries.some(({ index }) => index !== loopback || device === "lo")
   }
 
+  /** Whether any interface has the address, also one without a carrier or the loopback interface. */
+  has(host: string): boolean {
+    const wanted = addressBytes(host.split("%")[0] ?? "")
+    return this.#entries.some(({ bytes }) => Buffer.compare(bytes, wanted) === 0)
+  }
+
   close(): void {
     this.#socket.close()
   }

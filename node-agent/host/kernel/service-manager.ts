@@ -6,6 +6,7 @@
  */
 import { elapsed, type Instant, type Millis, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
+import { holdText } from "../../core/step/hold.ts"
 import { attempt, type Native } from "./native.ts"
 
 /**
@@ -31,7 +32,10 @@ export class ServiceManager {
   see(status: NodeStatus, now: Instant): void {
     if (this.#send === undefined) return
     const isReady =
-      this.#isReady || status.membership === "operational" || elapsed(this.#from, now) >= readyPatience
+      this.#isReady ||
+      status.membership === "operational" ||
+      status.hold?.kind === "other-machine" ||
+      elapsed(this.#from, now) >= readyPatience
     this.tell(isReady, summaryOf(status))
   }
 
@@ -49,7 +53,8 @@ export class ServiceManager {
   }
 }
 
-function summaryOf({ node, membership, rights, peers, services }: NodeStatus): string {
+function summaryOf({ node, membership, rights, peers, services, hold }: NodeStatus): string {
+  if (hold !== undefined) return holdText(hold)
   const alive = peers.filter(({ state }) => state === "alive").length + 1
   const own = services.filter(({ owner, state }) => owner === node.name && state === "running")
   return [

@@ -40,6 +40,7 @@ export class Faults {
     this.#table = table
     this.#total = table.reduce((sum, [weight]) => sum + weight, 0)
     this.#sites = world.config.sites.map((site) => site.name)
+    if (table.some(([, kind]) => kind === "copy")) world.witness.lookForCopies()
     this.#mayRollBack = draw(random) < 0.25
   }
 
@@ -60,6 +61,7 @@ export class Faults {
     const world = this.#world
     this.#mended = true
     world.heal()
+    world.copies.end()
     world.network.faults = { loss: 0, duplicated: 0, corrupted: 0, replayed: 0, delayed: 0 }
     world.uplink.faults = { replyLost: 0, relayed: 0, late: 0 }
     world.uplink.slow = 0
@@ -185,6 +187,9 @@ export class Faults {
       case "leave-out-of-rotation":
         if (down.length > 0)
           world.command(anyone, { kind: "key-leave-out", node: this.#node(this.#pick(down)) })
+        break
+      case "copy":
+        this.#copy(world.host(anyone))
         break
       case "witness-flap":
         flapWitness(world, this.#random, () => this.#mended)
@@ -321,6 +326,21 @@ export class Faults {
         world.after(this.#pick([300, 3_000, 30_000]), () => world.fillLeaseDisk(id, false))
         break
     }
+  }
+
+  /** The witness can tell an identical copy only while the node's ring posts (SPEC CP3), so other posts are lost. */
+  #copy(original: Host): void {
+    const world = this.#world
+    const { id, site } = original
+    if (draw(this.#random) < 0.3) world.copies.end()
+    const [from, clock] = [world.now, world.witness.clockOffset]
+    const reaches = (): boolean => {
+      const { members = [], at = 0 } = world.witness.lastViews.get(site) ?? {}
+      const isSteady = world.witness.clockOffset === clock && world.now - Math.min(at, from) < 40_000
+      return isSteady && members.length > 1 && members.includes(id)
+    }
+    const likeness = this.#pick(["other-machine", "no-ring-address", "identical", "identical"] as const)
+    world.copies.start(original, likeness, { reaches })
   }
 
   #powerOff(id: number): void {

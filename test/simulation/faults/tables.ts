@@ -77,6 +77,9 @@ export const allFaults = [
 /** Those, and clusters of several sites get and lose tickets, sites and their witness. */
 export const siteFaults = [...allFaults, [5, "change-sites"]] as const
 
-export type FaultKind = (typeof siteFaults)[number][1]
+/** The harsh ones, and machines are cloned. */
+export const copyFaults = [...harshFaults, [12, "copy"]] as const
+
+export type FaultKind = (typeof siteFaults | typeof copyFaults)[number][1]
 
 export type FaultTable = readonly (readonly [weight: number, kind: FaultKind])[]

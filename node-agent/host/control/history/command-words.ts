@@ -13,6 +13,8 @@ export function commandWords(command: OperatorCommand, { nodes }: ClusterConfig)
     case "configure":
     case "key-rotate":
     case "witness-accept":
+    case "witness-reclaim":
+    case "machine-adopt":
       return command.kind
     case "ticket-move":
       return `${command.kind} ${command.ticket} ${command.to}`

@@ -23,7 +23,7 @@ describe("quorumbeat explain", () => {
     [["dropped", "forged"], "Compare the ring keys"],
     [["dropped forged"], "Compare the ring keys"],
     [["stale-incarnation"], "correct its clock, stop its agent, remove its state.json"],
-    [["refused:counter-not-rising"], "correct its clock, stop its agent, remove its state.json"],
+    [["refused:counter-not-rising"], "quorumbeat witness reclaim --yes"],
     [["set-back:voice:berlin"], "older state of a lease"],
     [["no", "mandate"], "Another site has the ticket"],
     [["in maintenance"], "quorumbeat maintenance off"],

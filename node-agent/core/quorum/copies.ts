@@ -1,0 +1,57 @@
+/**
+ * What a node tells the witness so that it can tell the node from a copy, and what the node learns of copies
+ * (SPEC CP3 to CP6).
+ */
+import type { NodeId } from "../../../protocol/units.ts"
+import { tellsOfCopies } from "../../../protocol/version.ts"
+import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
+import { peerIncarnation } from "../link/session.ts"
+import { order, ringVersion } from "../ring/token.ts"
+import type { CommandResult } from "../step/effects.ts"
+import type { QuorumState, QuorumStep } from "./state.ts"
+import { beginAct, endAct, isDriving, updateView } from "./view.ts"
+import { postSoon } from "./witness-state.ts"
+
+/** Which start of the agent posts, and whether any peer has answered it. */
+export function startOf({ startId, sessions, peers }: QuorumState): Pick<Summary, "start" | "alone"> {
+  if (startId === undefined) return {}
+  const isAlone = [...peers.keys()].every((id) => peerIncarnation(sessions, id) === undefined)
+  return isAlone ? { start: startId, alone: true } : { start: startId }
+}
+
+/** Only the coordinator posts often, so it tells the members. Older agents do not know the message. */
+export function noteCopies(step: QuorumStep, { copies = [] }: Reply): void {
+  const { node } = step
+  if (!isDriving(node) || copies.join() === (node.view?.copies ?? []).join()) return
+  if (ringVersion(node) < tellsOfCopies) onCopiesDelivered(node, copies)
+  else if (beginAct(node, "copies")) order(step, { kind: "copies", nodes: copies })
+}
+
+export function onCopiesDelivered(node: QuorumState, copies: readonly NodeId[]): void {
+  endAct(node, "copies")
+  updateView(node, () => ({ copies }))
+}
+
+/** The operator's request waits for the outcome of this post. */
+export function noteReclaim(node: QuorumState, request: number, post: number): void {
+  node.witness = { ...node.witness, reclaim: { request, post } }
+}
+
+/** Answers the operator if `post` was the one of `quorumbeat witness reclaim`. */
+export function endReclaim(step: QuorumStep, post: number, failure: string | undefined): void {
+  const { node } = step
+  const { reclaim } = node.witness
+  if (reclaim?.post !== post) return
+  node.witness = { ...node.witness, reclaim: undefined }
+  step.effects.push({ kind: "answer-operator", request: reclaim.request, result: resultOf(failure) })
+  if (failure === undefined) postSoon(node)
+}
+
+function resultOf(failure: string | undefined): CommandResult {
+  if (failure === undefined) return { kind: "done", message: "the witness accepts this node's posts" }
+  const message =
+    failure === "refused:counter-not-rising"
+      ? "the witness is too old for this command; deploy the new witness first"
+      : `the witness did not take the post: ${failure}; see quorumbeat status`
+  return { kind: "refused", reason: "not-reclaimed", message }
+}

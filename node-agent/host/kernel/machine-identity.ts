@@ -1,0 +1,100 @@
+/**
+ * What tells this machine from a copy of its disk (SPEC CP2), from the strongest evidence to the weakest:
+ *
+ *   firmware    the DMI product UUID, or the serial number in the device tree. A hypervisor gives a clone a
+ *               new one and keeps it in a migration.
+ *   MAC         the permanent addresses of the network cards, for boards without such a number.
+ *   machine-id  is on the disk, so it differs only where the tool that made the clone has reset it.
+ *
+ * A system container (LXC, systemd-nspawn) sees the hardware of its host, which changes in a migration, so
+ * only its machine-id counts. An application container (Docker, podman) has the machine-id of its image,
+ * which changes in an upgrade, so only the hardware counts.
+ */
+import { existsSync, readdirSync, readFileSync } from "node:fs"
+import { join } from "node:path"
+
+/** A part is missing if the machine does not have it, or the agent may not read it. */
+export interface MachineIdentity {
+  readonly firmware?: string | undefined
+  readonly macs?: readonly string[] | undefined
+  readonly machineId?: string | undefined
+}
+
+export function readMachineIdentity(root = "/"): MachineIdentity {
+  const machineId = /^[0-9a-f]{32}$/.exec(read(root, "etc/machine-id") ?? "")?.[0]
+  const hardware = { firmware: firmwareId(root), macs: permanentMacs(root) }
+  if ([".dockerenv", "run/.containerenv"].some((path) => existsSync(join(root, path)))) return hardware
+  return existsSync(join(root, "run/systemd/container")) ? { machineId } : { ...hardware, machineId }
+}
+
+/**
+ * Compares by the strongest evidence that both have. Returns the difference for people; `undefined` if there
+ * is none, or nothing to compare.
+ */
+export function machineDifference(stored: MachineIdentity, present: MachineIdentity): string | undefined {
+  if (stored.firmware !== undefined && present.firmware !== undefined) {
+    const isSame = [present.firmware, otherByteOrder(present.firmware)].includes(stored.firmware)
+    return isSame ? undefined : `firmware id ${stored.firmware}, here ${present.firmware}`
+  }
+  if (stored.macs !== undefined && present.macs !== undefined) {
+    const isSame = stored.macs.some((mac) => present.macs?.includes(mac))
+    return isSame ? undefined : `MAC address ${stored.macs[0]}, here ${present.macs[0]}`
+  }
+  if (stored.machineId === undefined || present.machineId === undefined) return undefined
+  if (stored.machineId === present.machineId) return undefined
+  return `machine-id ${stored.machineId.slice(0, 8)}..., here ${present.machineId.slice(0, 8)}...`
+}
+
+const firmwareFiles = [
+  "sys/class/dmi/id/product_uuid",
+  "sys/hypervisor/uuid",
+  "sys/firmware/devicetree/base/vm,uuid",
+  "sys/firmware/devicetree/base/serial-number",
+]
+
+/** Values that vendors leave in the firmware of a whole series. */
+const placeholders = [
+  "03000200-0400-0500-0006-000700080009",
+  "00020003-0004-0005-0006-000700080009",
+  "12345678-1234-5678-90ab-cddeefaabbcc",
+  "01234567-8910-1112-1314-151617181920",
+]
+
+function firmwareId(root: string): string | undefined {
+  return firmwareFiles.map((path) => read(root, path) ?? "").find(isUnique)
+}
+
+/** All zeros and all ones mean "not set" in SMBIOS, and variants of them have few different digits. */
+function isUnique(id: string): boolean {
+  const digits = new Set(id.replaceAll("-", ""))
+  return /^[0-9a-z-]{8,64}$/.test(id) && digits.size > 3 && !placeholders.includes(id)
+}
+
+/** SMBIOS 2.6 reversed the bytes of the first three fields, so an update of firmware or kernel may do so. */
+function otherByteOrder(uuid: string): string {
+  const reversed = (field: string) => field.match(/../g)?.reverse().join("") ?? field
+  const fields = uuid.split("-")
+  return fields.length === 5 ? fields.map((field, at) => (at < 3 ? reversed(field) : field)).join("-") : uuid
+}
+
+function permanentMacs(root: string): readonly string[] | undefined {
+  const folder = join(root, "sys/class/net")
+  const cards = existsSync(folder) ? readdirSync(folder) : []
+  const macs = cards.flatMap((name) => {
+    if (!existsSync(join(folder, name, "device"))) return []
+    // A bond gives its own address to its ports. Type 0 is an address that is neither random nor set.
+    const own = read(folder, `${name}/addr_assign_type`) === "0" ? read(folder, `${name}/address`) : undefined
+    const mac = read(folder, `${name}/bonding_slave/perm_hwaddr`) ?? own
+    return mac !== undefined && /[1-9a-f]/.test(mac) ? [mac] : []
+  })
+  return macs.length === 0 ? undefined : macs.toSorted()
+}
+
+function read(folder: string, path: string): string | undefined {
+  try {
+    return readFileSync(join(folder, path), "utf8").replaceAll("\0", "").trim().toLowerCase()
+  } catch {
+    // The machine has no such file, or only root may read it. Weaker evidence is used then.
+    return undefined
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Finds out whether this machine may be a copy of the node (SPEC CP1, CP2), and tells the core when the doubt
+ * is gone: a ring address has appeared, or an operator has moved the node to this machine.
+ */
+import { readFileSync, readlinkSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../protocol/result.ts"
+import type { NodeId } from "../../protocol/units.ts"
+import type { CommandResult, LogFields, LogLevel } from "../core/step/effects.ts"
+import type { Hold } from "../core/step/hold.ts"
+import { ownershipOf, storeMachine } from "./files/machine.ts"
+import { type MachineIdentity, readMachineIdentity } from "./kernel/machine-identity.ts"
+import { readBootId } from "./trace.ts"
+
+export interface StartGuardOptions {
+  readonly stateDirectory: string
+  readonly runtimeDirectory: string
+  /** One of these has to be on the machine. Empty if the node needs none. */
+  readonly ringAddresses: readonly string[]
+  readonly hasAddress: (host: string) => boolean
+  readonly changed: (hold: Hold | undefined) => void
+  readonly log: (level: LogLevel, event: string, fields: LogFields) => void
+}
+
+/** In the runtime directory: the boot in which the machine had a ring address. */
+const addressSeenFileName = "ring-address-seen"
+
+export class StartGuard {
+  readonly #options: StartGuardOptions
+  /** How the stored machine differs from this one. */
+  #difference: string | undefined
+  #hold: Hold | undefined
+
+  constructor(options: StartGuardOptions) {
+    this.#options = options
+    const ownership = ownershipOf(options.stateDirectory, readMachineIdentity())
+    if (ownership.kind === "other") this.#difference = ownership.detail
+    else if (ownership.identity !== undefined) this.#store(ownership.identity)
+    this.#hold = this.#reason()
+  }
+
+  get hold(): Hold | undefined {
+    return this.#hold
+  }
+
+  /** To be called about once a second. Does nothing once the node has begun. */
+  check(): void {
+    if (this.#hold === undefined) return
+    const hold = this.#reason()
+    if (hold?.kind === this.#hold.kind) return
+    this.#hold = hold
+    this.#options.changed(hold)
+  }
+
+  /** The write blocks, which delays nothing, because a held node has no lease. */
+  adopt(): CommandResult {
+    const problem = this.#store(readMachineIdentity())
+    if (problem !== undefined) return { kind: "refused", reason: "not-written", message: problem }
+    this.#difference = undefined
+    return { kind: "done", message: "the node belongs to this machine from now on" }
+  }
+
+  /** A full disk does not stop the start. The next start tries again. */
+  #store(identity: MachineIdentity): string | undefined {
+    try {
+      storeMachine(this.#options.stateDirectory, identity)
+      return undefined
+    } catch (cause) {
+      this.#options.log("warn", "machine-not-stored", { reason: reasonOf(cause) })
+      return reasonOf(cause)
+    }
+  }
+
+  #reason(): Hold | undefined {
+    if (this.#difference !== undefined) return { kind: "other-machine", detail: this.#difference }
+    const { ringAddresses: addresses } = this.#options
+    if (addresses.length === 0 || this.#hadAddress()) return undefined
+    return { kind: "no-ring-address", detail: addresses.join(", ") }
+  }
+
+  /**
+   * An address that the machine had earlier in this boot counts. With a direct cable, a network manager
+   * removes the survivor's address when its partner dies, and the survivor's agent may restart after that.
+   */
+  #hadAddress(): boolean {
+    const { ringAddresses: addresses, hasAddress, runtimeDirectory } = this.#options
+    const path = join(runtimeDirectory, addressSeenFileName)
+    const isThere = addresses.some(hasAddress)
+    try {
+      // Containers share the boot of their host.
+      const boot = `${readBootId()} ${readlinkSync("/proc/self/ns/net")}\n`
+      if (isThere) writeFileSync(path, boot, { mode: 0o600 })
+      return isThere || readFileSync(path, "utf8") === boot
+    } catch {
+      // No address was seen yet, or the directory is full. Only the present addresses count then.
+      return isThere
+    }
+  }
+}
+
+/**
+ * The addresses by which a machine shows that it is the node. Behind address translation that is `wan_bind`,
+ * and a wildcard there shows nothing. A node that is alone in its site does not use its links, so it needs an
+ * address only if it listens to other sites on a particular one.
+ */
+export function ringAddresses({ nodes }: ClusterConfig, self: NodeId): readonly string[] {
+  const node = nodes.find(({ id }) => id === self)
+  if (node === undefined) return []
+  const wan = (node.wanBind ?? node.wan)?.host
+  const particular = wan === undefined || /^[0.:]+$/.test(wan) ? [] : [wan]
+  const hasNeighbours = nodes.some(({ id, site }) => id !== self && site === node.site)
+  if (!hasNeighbours && (particular.length === 0 || nodes.length === 1)) return []
+  return [...new Set([...node.links.map(({ host }) => host), ...particular])]
+}

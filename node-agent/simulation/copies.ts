@@ -1,0 +1,109 @@
+/**
+ * Copies of machines (SPEC CP): a second agent starts from the disk of a node, in a network where it reaches
+ * the witness and no peer. A copy must never act, and one that is held must not even speak.
+ */
+import { nextDeadline, step } from "../core/node.ts"
+import { hasVoice } from "../core/quorum/rights.ts"
+import type { NodeEffect } from "../core/step/effects.ts"
+import type { NodeEvent } from "../core/step/events.ts"
+import type { Hold } from "../core/step/hold.ts"
+import type { Environment } from "./environment.ts"
+import { foundServices, type Host, localTime, trueTime } from "./machine.ts"
+import type { startProcess } from "./process.ts"
+import type { WorldWitness } from "./witness.ts"
+
+/** How its own agent can tell the copy. `identical`: it cannot, because address and firmware id are kept. */
+export type Likeness = Hold["kind"] | "identical"
+
+export interface CopyOptions {
+  /** The disk of an earlier time. Default: the present one. */
+  readonly disk?: Host["disk"]
+  /** A post is lost unless this holds. Default: none is lost. */
+  readonly reaches?: () => boolean
+}
+
+interface Parts {
+  readonly around: Environment
+  readonly witness: WorldWitness
+  readonly start: (host: Host, hold: Hold | undefined) => ReturnType<typeof startProcess>
+  readonly violated: (rule: string, what: string) => void
+}
+
+interface Copy extends Pick<CopyOptions, "reaches"> {
+  readonly host: Host
+  readonly likeness: Likeness
+}
+
+const acts: readonly NodeEffect["kind"][] = ["start-service", "fence-node"]
+const speaks: readonly NodeEffect["kind"][] = [...acts, "send", "post-summary", "replicate", "keep-clone"]
+
+export class WorldCopies {
+  readonly #parts: Parts
+  #running: readonly Copy[] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  start(original: Host, likeness: Likeness, { disk = original.disk, reaches }: CopyOptions = {}): Host {
+    const own = { running: new Map(), leases: new Map(), suspendedAt: undefined }
+    const host: Host = { ...original, ...own, disk, wakeAt: Number.POSITIVE_INFINITY }
+    const hold = likeness === "identical" ? undefined : { kind: likeness, detail: "a copy" }
+    const process = this.#parts.start(host, hold)
+    host.node = process?.node
+    const copy = { host, likeness, ...(reaches && { reaches }) }
+    this.#running = [...this.#running, copy]
+    this.#carryOut(copy, process?.effects ?? [])
+    this.#later(copy, 20, { kind: "control-connected", found: foundServices(host) })
+    return host
+  }
+
+  /** All copies are switched off. */
+  end(): void {
+    for (const { host } of this.#running) host.node = undefined
+    this.#running = []
+  }
+
+  #later(copy: Copy, delay: number, event: NodeEvent): void {
+    this.#parts.around.at(delay, () => this.#tell(copy, event))
+  }
+
+  #tell(copy: Copy, event: NodeEvent): void {
+    const { host } = copy
+    if (host.node === undefined) return
+    const now = localTime(host, this.#parts.around.now())
+    this.#carryOut(copy, step(host.node, event, now))
+    if (hasVoice(host.node, now)) this.#parts.violated("CP3", `a copy of node ${host.id} has quorum`)
+  }
+
+  #carryOut(copy: Copy, effects: readonly NodeEffect[]): void {
+    const { host, likeness, reaches = () => true } = copy
+    const { witness, violated } = this.#parts
+    for (const effect of effects) {
+      if ((likeness === "identical" ? acts : speaks).includes(effect.kind))
+        violated("CP1", `a copy of node ${host.id} (${likeness}) orders ${effect.kind}`)
+      if (effect.kind === "persist") this.#later(copy, 5, { kind: "persisted", write: effect.write })
+      if (effect.kind === "post-summary" && witness.up && reaches())
+        witness.receive(effect.summary, (reply) =>
+          this.#later(copy, 50, { kind: "witness-replied", post: effect.post, reply }),
+        )
+    }
+    this.#setTimer(copy)
+  }
+
+  /** A timer that was replaced by an earlier one does nothing. */
+  #setTimer(copy: Copy): void {
+    const { host } = copy
+    const { around } = this.#parts
+    const due = host.node && nextDeadline(host.node)
+    const at =
+      due === undefined ? Number.POSITIVE_INFINITY : Math.max(trueTime(host, due), around.now()) + 0.2
+    if (at >= host.wakeAt) return
+    host.wakeAt = at
+    around.at(at - around.now(), () => {
+      if (host.wakeAt !== at) return
+      host.wakeAt = Number.POSITIVE_INFINITY
+      this.#tell(copy, { kind: "deadline-reached" })
+    })
+  }
+}
