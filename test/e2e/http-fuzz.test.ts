@@ -80,7 +80,7 @@ const commands = [
   { kind: "ticket-move", ticket: "none", to: "a" },
 ]
 
-describe("damaged requests do no harm to", () => {
+describe("damaged requests do no harm to", { timeout: 300_000 }, () => {
   it("the agent's socket", async () => {
     const before = controlPids()
     const open = () => connect(apiSocketPath(lab.agent("a1").node.runtimeDirectory))

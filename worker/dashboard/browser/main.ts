@@ -2,6 +2,7 @@
  * Keeps a page up to date and carries out what its buttons ask for. The server has drawn the page already.
  * Buttons and forms say in `data-` attributes which request they make.
  */
+import { printable } from "../../../protocol/printable.ts"
 import { type Choices, draw } from "../pages/index.ts"
 import type { Answered, View } from "../view.ts"
 import { drawInto } from "./draw.ts"
@@ -123,7 +124,7 @@ async function ask(
 
 function say(text: string): void {
   const line = document.querySelector("#answer")
-  if (line !== null) line.textContent = text
+  if (line !== null) line.textContent = printable(text)
 }
 
 /** Asks in a dialog. Resolves with `false` if it is closed in another way. */
