@@ -209,7 +209,10 @@ app.get("/v1/clusters/:cluster/events", async (context) => {
 app.post("/v1/clusters/:cluster/move", async (context) => {
   const cluster = context.req.param("cluster")
   if (!reaches(context.get("scope"), "admin")) return refusal("scope-too-small", "it needs scope admin")
-  const moved = await moveCluster(context.env, cluster, context.req.query(), nearOf(context))
+  const moving = moveCluster(context.env, cluster, context.req.query(), nearOf(context))
+  // Cloudflare ends a request whose client has gone, and a move that ends half-way leaves no witness.
+  context.executionCtx.waitUntil(Promise.allSettled([moving]))
+  const moved = await moving
   if (moved.kind === "error") return refusal(moved.error.reason, moved.error.detail)
   const { location, jurisdiction, near } = moved.value
   return json(JSON.stringify({ cluster, moved: true, location, jurisdiction, near }))

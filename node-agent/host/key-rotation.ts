@@ -19,6 +19,7 @@ import {
   ringKeyName,
 } from "./files/cryptography.ts"
 import { loadNodeKey, type NodeKey } from "./files/key.ts"
+import { nodeKeyFiles } from "./files/node-key-files.ts"
 import {
   type OpenRequest,
   openCopy,
@@ -126,7 +127,7 @@ export class KeyRotation {
 
   async #write({ to, key, ...letter }: RingKeyLetter): Promise<string> {
     const { self, config, nodeKeyFile } = this.#options
-    const { privateKey: signing } = await ownKey(nodeKeyFile)
+    const { privateKey: signing } = await ownKey(nodeKeyFile, this.#publicKeyOf(self))
     const cluster = config().name
     if (letter.kind === "request") {
       // The copy for a request that was repeated may still be on its way.
@@ -151,7 +152,11 @@ export class KeyRotation {
   }
 }
 
-async function ownKey(file: string): Promise<NodeKey> {
+async function ownKey(file: string, publicKey: string): Promise<NodeKey> {
+  for (const each of nodeKeyFiles(file)) {
+    const key = await loadNodeKey(each)
+    if (key.kind === "ok" && key.value.publicKey === publicKey) return key.value
+  }
   const key = await loadNodeKey(file)
   if (key.kind === "error") throw new Error(key.error)
   return key.value

@@ -25,6 +25,8 @@ export const tokenIdentity = "new-node"
 
 /** What a new node learns before it joins. */
 export interface Welcome {
+  /** Public keys of the nodes by name, so that one can repeat its join. Nodes before 0.3.0 send none. */
+  readonly keys?: Readonly<Record<string, string>>
   readonly program: string
   readonly versions: VersionRange
   readonly now: number

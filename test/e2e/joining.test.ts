@@ -75,6 +75,20 @@ it("nobody answers on a network where no machine may be found", async () => {
   expect(output).toContain("dark: no carrier")
 })
 
+it.each([
+  ["C", "\\003"],
+  ["D", "\\004"],
+])("Ctrl-%s at a question of init ends it with a line of text, and leaves no file", async (_, key) => {
+  const typed = `until grep -qs Create asked; do sleep 0.1; done; printf '${key}'; until grep -qs quorumbeat: asked; do sleep 0.1; done`
+  const { status } = await machines.on(
+    "a1",
+    `rm -f asked; timeout 20 sh -c "${typed}" | script -qfec 'quorumbeat init' asked`,
+  )
+  expect(status).toBe(130)
+  expect(await machines.must("a1", "cat asked")).toContain("quorumbeat: interrupted; nothing has changed")
+  expect((await machines.on("a1", "ls /etc/quorumbeat/node.key")).status).not.toBe(0)
+})
+
 it("two hosts become a cluster with a floating address, with four commands and within a minute", async () => {
   const from = performance.now()
   const code = await codeOn("a2")
@@ -115,6 +129,13 @@ it("[M9] a lost machine is replaced by one without a record, and the service sta
   await machines.must("a2", installation)
   expect((await machines.on("a2", `quorumbeat join ${token} --node a4`)).output).toContain("with --node a2")
   await machines.must("a2", `quorumbeat join ${token}`)
+  // As if the command had ended before the answer: the cluster has the key, and the machine has no other file.
+  await machines.must("a2", "rm /etc/quorumbeat/cluster.toml /etc/quorumbeat/ring.key")
+  await machines.must("a1", "quorumbeat invite >again.log 2>&1 &")
+  const again = await waitFor({ what: "another token", limit: 10_000, interval: 100 }, async () => {
+    return /quorumbeat join (qb1[\w-]+)/.exec((await machines.on("a1", "cat again.log")).output)?.[1]
+  })
+  expect(await machines.must("a2", `quorumbeat join ${again}`)).toContain("a2 has the key of this machine")
   await machines.must("a2", startAgent)
   expect(await healthyService("a1", 2)).toBe(before)
 })
@@ -221,4 +242,33 @@ it("[LC9] the machines move to another network, one link at a time, and the serv
   expect(await healthyService("a3", 3)).toBe(before)
   const links = await machines.must("a1", "grep ^links /etc/quorumbeat/cluster.toml")
   expect(links.trim().split("\n")).toEqual(["1", "22", "3"].map((last) => `links = ["10.2.0.${last}"]`))
+})
+
+it("[LC23] a change to an address that does not work yet is named, and finished without its command", async () => {
+  const before = await healthyService("a1", 3)
+  for (const [name, last] of [
+    ["a1", 1],
+    ["a2", 2],
+  ] as const)
+    await machines.must(name, `ip address add 10.3.0.${last}/24 dev eth0`)
+  await machines.must(
+    "a1",
+    "quorumbeat link change 1 a1=10.3.0.1 a2=10.3.0.2 a3=10.3.0.3 --yes >change.log 2>&1 & echo $! >change.pid",
+  )
+  await waitFor(
+    { what: "the first step", limit: 20_000, interval: pace },
+    async () => (await machines.status("a2"))?.status.configuration.unfinished,
+  )
+  await machines.must("a1", "kill -9 $(cat change.pid)")
+  expect(await machines.on("a2", "quorumbeat status")).toMatchObject({
+    status: 1,
+    output: expect.stringContaining("quorumbeat config resume"),
+  })
+  expect((await machines.on("a2", "quorumbeat service add ip 10.0.0.52/24")).output).toContain(
+    "is unfinished",
+  )
+  await machines.must("a3", "ip address add 10.3.0.3/24 dev eth0")
+  expect(await healthyService("a2", 3)).toBe(before)
+  expect(await machines.must("a2", "cat /etc/quorumbeat/cluster.toml")).toContain('links = ["10.3.0.3"]')
+  expect(await machines.must("a2", "quorumbeat config resume")).toContain("no change is unfinished")
 })

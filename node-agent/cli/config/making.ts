@@ -106,11 +106,14 @@ function orderedElsewhere({ from, to, change }: Step): CommandFailure {
 }
 
 /** Says what is left to do after a later step has failed. */
-function unfinished({ from }: Step, cause: unknown): unknown {
+function unfinished({ from, change }: Step, cause: unknown): unknown {
   if (!(cause instanceof CommandFailure)) return cause
+  const givingUp = change.losesPaths
+    ? "remove the new link with quorumbeat link remove"
+    : "apply another file"
   return new CommandFailure(
     cause.status,
     `${cause.message}\nthe change is unfinished after version ${from.version}. The cluster goes on as soon as it can; ` +
-      "with agents before 0.3.0, repeat the command. To give the change up, make another one",
+      `with agents before 0.3.0, repeat the command. To give the change up, ${givingUp}`,
   )
 }

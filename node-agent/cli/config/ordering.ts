@@ -4,7 +4,7 @@ import type { NextStep } from "../../../protocol/configuration/cluster.ts"
 import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
-import { commandAgent, fetchStatus, Refusal } from "../agent-client.ts"
+import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import type { Step } from "./steps.ts"
 
@@ -39,8 +39,12 @@ export async function orderStep(order: Order): Promise<void> {
   const { events } = (await fetchStatus(runtimeDirectory)).status
   const deadline = performance.now() + timeout
   for (;;) {
-    const refusal = await refusalOf(commandAgent(runtimeDirectory, command))
-    if (refusal === undefined) return untilActive(order, events)
+    const result = await askCore(runtimeDirectory, command)
+    if (result.kind === "done") {
+      print(result.message)
+      return result.isPending ? untilActive(order, events) : undefined
+    }
+    const refusal = new Refusal(result)
     const status = await freshStatus(runtimeDirectory)
     if (announceActive(step, status)) return
     if (nextStep !== undefined && ofLength.includes(refusal.reason)) return orderAlone(order)
@@ -49,16 +53,6 @@ export async function orderStep(order: Order): Promise<void> {
     const isRejoining = refusal.reason === "no-quorum" && status.configuration.unfinished !== undefined
     if (!(passing.includes(refusal.reason) || isRejoining) || performance.now() > deadline) throw refusal
     await sleep(300)
-  }
-}
-
-async function refusalOf(answer: Promise<unknown>): Promise<Refusal | undefined> {
-  try {
-    await answer
-    return undefined
-  } catch (cause) {
-    if (cause instanceof Refusal) return cause
-    throw cause
   }
 }
 
@@ -80,15 +74,13 @@ async function afterStops(order: Order): Promise<void> {
 
 /** The agent answers before the change if services have to stop, and reports a failure as an event. */
 async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus["events"]): Promise<void> {
-  for (let isFirst = true; ; isFirst = false) {
+  for (;;) {
     const status = await freshStatus(runtimeDirectory)
-    const { version, changing, stops_services: stops } = status.configuration
-    if (isFirst && (stops === undefined || version >= step.to.version)) return
     if (announceActive(step, status)) return
     const abandoned = status.events.findLast(
       ({ kind, id }) => kind === "configuration-abandoned" && !before.some((each) => each.id === id),
     )
-    if (abandoned === undefined && changing !== undefined) continue
+    if (abandoned === undefined && status.configuration.changing !== undefined) continue
     const reason = abandoned?.detail ?? "the agent has started again"
     throw new CommandFailure(exitStatus.failed, `version ${step.to.version} is not active: ${reason}`)
   }

@@ -15,7 +15,7 @@ import { makeSteps } from "../config/making.ts"
 import { stepsTo } from "../config/steps.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { readInput, readSecretInput } from "../input.ts"
-import { currentFile } from "../operator/services.ts"
+import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { refusalOfMachine, refusalOfReplacement } from "./replacement.ts"
 
 export interface ClusterFiles {
@@ -56,8 +56,18 @@ export class RunningCluster {
   }
 
   async admit(node: NewNode): Promise<Result<Admission, string>> {
-    const { configFile, ringKeyFile, runtimeDirectory, replaced } = this.#files
+    const { configFile, runtimeDirectory, replaced } = this.#files
     const { text, active } = await currentFile(runtimeDirectory, configFile)
+    refuseUnfinished(active)
+    if (active.nodes.some(({ name, publicKey }) => name === node.name && publicKey === node.publicKey)) {
+      // An interrupted join has added the node, which lacks only its files.
+      const { status } = await fetchStatus(runtimeDirectory)
+      const isDown = status.peers.some(({ name, state }) => name === node.name && state === "down")
+      const refusal = isDown
+        ? refusalOfMachine(node, replaced ?? node.name, active)
+        : `the agent of ${node.name} runs on another machine`
+      return refusal === undefined ? ok(this.#admission(text)) : err(refusal)
+    }
     if (replaced !== undefined) {
       const { status } = await fetchStatus(runtimeDirectory)
       const refusal = refusalOfReplacement(replaced, status) ?? refusalOfMachine(node, replaced, active)
@@ -75,11 +85,16 @@ export class RunningCluster {
     } catch (cause) {
       return err(reasonOf(cause))
     }
+    return ok(this.#admission(steps.at(-1)?.text ?? next))
+  }
+
+  #admission(configuration: string): Admission {
+    const { ringKeyFile } = this.#files
     const companions = ringKeyCompanions
       .filter((name) => existsSync(`${ringKeyFile}.${name}`))
       .map((name) => [name, readSecretInput(`${ringKeyFile}.${name}`)] as const)
     const keys = { ringKey: readSecretInput(ringKeyFile), companions: Object.fromEntries(companions) }
-    return ok({ configuration: steps.at(-1)?.text ?? next, ...keys, isNew: false })
+    return { configuration, ...keys, isNew: false }
   }
 }
 

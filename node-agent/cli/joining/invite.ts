@@ -150,6 +150,7 @@ export async function admitOne(invite: Invite): Promise<number> {
     const host = {
       welcome: () => ({
         program: packageJson.version,
+        keys: Object.fromEntries(config.nodes.map(({ name, publicKey }) => [name, publicKey])),
         nodes: config.nodes.map(({ name }) => name).filter((name) => name !== replaced),
         sites: config.sites.map(({ name }) => name),
         node: self.name,

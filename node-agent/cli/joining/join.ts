@@ -7,6 +7,7 @@ import packageJson from "../../../package.json" with { type: "json" }
 import { formatUdpAddress } from "../../../protocol/configuration/address.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { commonVersion, protocolVersions } from "../../../protocol/version.ts"
+import { fileWithKey } from "../../host/files/node-key-files.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
 import { stateFileName } from "../../host/files/state.ts"
@@ -99,7 +100,7 @@ export const join: Command = {
         ? await beInvited(values["show-name"] ? name : undefined)
         : new Caller(invitation)
     const welcome = valueFrom(await caller.welcome())
-    checkWelcome(welcome, name)
+    checkWelcome(welcome, name, values.key)
     await checkReach(caller, welcome)
     const publicKey = prepareNodeKey(values.key)
     const admission = valueFrom(
@@ -146,18 +147,23 @@ function invitationOf(text: string): Invitation {
   )
 }
 
-function checkWelcome({ program, versions, now, node, nodes }: Welcome, name: string): void {
+function checkWelcome(
+  { program, versions, now, node, nodes, keys }: Welcome,
+  name: string,
+  keyFile: string,
+): void {
   if (commonVersion(versions, protocolVersions) === undefined)
     throw failure(
       `${node} runs quorumbeat ${program} and this machine ${packageJson.version}, which do not work together; install the same`,
     )
   print(`versions    ok: ${packageJson.version} here, ${program} on ${node}`)
-  if (nodes.includes(name))
+  const isRepeated = fileWithKey(keyFile, keys?.[name]) !== undefined
+  if (nodes.includes(name) && !isRepeated)
     throw failure(
       `the cluster has a node ${name}; choose another name with --node, or run ` +
         `\`quorumbeat invite --replace ${name}\` on ${node} if this machine takes the place of that node`,
     )
-  print(`name        ok: ${name} is free`)
+  print(`name        ok: ${name} ${isRepeated ? "has the key of this machine" : "is free"}`)
   const difference = Math.abs(wallNow() - now)
   // The first start of a node gets its number from the clock (SPEC D3). Too low a number would count as old.
   if (now - wallNow() > clockBehindMax)

@@ -1,7 +1,7 @@
 /** What `quorumbeat init` asks on a terminal, for the first node of a new cluster. */
 import { networkInterfaces } from "node:os"
-import { createInterface } from "node:readline/promises"
 import { print } from "../command.ts"
+import { onTerminal } from "../interruption.ts"
 
 /** Asks one question and returns the answer without white space around it. */
 export type Ask = (question: string) => Promise<string>
@@ -22,13 +22,8 @@ export interface OwnAddress {
 }
 
 /** Resolves with `undefined` if this is not the first node of a new cluster. */
-export async function askOnTerminal(): Promise<Answers | undefined> {
-  const terminal = createInterface({ input: process.stdin, output: process.stdout })
-  try {
-    return await askFor(async (question) => (await terminal.question(question)).trim(), ownAddresses())
-  } finally {
-    terminal.close()
-  }
+export function askOnTerminal(): Promise<Answers | undefined> {
+  return onTerminal((ask) => askFor(ask, ownAddresses()))
 }
 
 export async function askFor(ask: Ask, own: readonly OwnAddress[]): Promise<Answers | undefined> {

@@ -3,7 +3,6 @@
  * agent on this machine. Each command is a table of actions, from which its help text and the checks of its
  * words are made.
  */
-import { createInterface } from "node:readline/promises"
 import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
@@ -17,6 +16,7 @@ import {
   usageFailure,
 } from "../command.ts"
 import { optionTable, table } from "../help.ts"
+import { onTerminal } from "../interruption.ts"
 import { checkTargetSite } from "./target-site.ts"
 
 interface ActionText {
@@ -111,13 +111,8 @@ export async function runAction(
 /** Asks on a terminal. Elsewhere only `--yes` confirms. */
 export async function confirmed(risk: string): Promise<void> {
   if (!process.stdin.isTTY || !process.stdout.isTTY) throw usageFailure(`${risk}; make sure, then add --yes`)
-  const terminal = createInterface({ input: process.stdin, output: process.stdout })
-  try {
-    const answer = await terminal.question(`${printable(risk)}. Continue? [y/N] `)
-    if (!/^y(es)?$/i.test(answer.trim())) throw new CommandFailure(exitStatus.failed, "nothing has changed")
-  } finally {
-    terminal.close()
-  }
+  const answer = await onTerminal((ask) => ask(`${printable(risk)}. Continue? [y/N] `))
+  if (!/^y(es)?$/i.test(answer)) throw new CommandFailure(exitStatus.failed, "nothing has changed")
 }
 
 /** Refuses wrong words before anybody is asked to confirm. */

@@ -12,10 +12,10 @@ import {
   parseSpareLink,
 } from "../../../protocol/configuration/spare-links.ts"
 import { bracketed, withLinks } from "../../host/files/cluster-text.ts"
-import { fetchStatus } from "../agent-client.ts"
+import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { usageFailure } from "../command.ts"
 import { operatorCommand } from "./action.ts"
-import { applyFile, currentFile } from "./services.ts"
+import { applyFile, currentFile, refuseUnfinished } from "./services.ts"
 
 const addressWords = "NODE=ADDRESS..."
 
@@ -51,6 +51,7 @@ as a1=serial:/dev/ttyS0, and a shared disk as a1=disk:/dev/disk/by-id/wwn-0x5000
 )
 
 async function addLink(words: readonly string[], runtimeDirectory: string): Promise<number> {
+  refuseUnfinished(await fetchConfiguration(runtimeDirectory))
   const site = await siteHere(runtimeDirectory)
   const addresses = addressesIn(words, site.nodes, site.networks)
   checkOwnAddress(site, addresses)
@@ -64,6 +65,7 @@ async function changeLink(
   [word = "", ...words]: readonly string[],
   runtimeDirectory: string,
 ): Promise<number> {
+  refuseUnfinished(await fetchConfiguration(runtimeDirectory))
   const site = await siteHere(runtimeDirectory)
   const index = indexOf(word, site)
   const addresses = addressesIn(words, site.nodes, index)
@@ -74,6 +76,7 @@ async function changeLink(
   })
 }
 
+/** It also gives up an unfinished change to addresses that do not work. */
 async function removeLink([word = ""]: readonly string[], runtimeDirectory: string): Promise<number> {
   const site = await siteHere(runtimeDirectory)
   const index = indexOf(word, site)

@@ -9,24 +9,26 @@ import { readFileSync, rmSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
 import { withPublicKey } from "../../host/files/cluster-text.ts"
 import { createNodeKey, readNodeKey } from "../../host/files/key.ts"
+import { fileWithKey, nodeKeyFiles } from "../../host/files/node-key-files.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { decodeText } from "../../host/files/text.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
-import { applyFile } from "./services.ts"
+import { applyFile, refuseUnfinished } from "./services.ts"
 
 export async function rotateNodeKey(
   [file = defaultPaths.nodeKey]: readonly string[],
   runtimeDirectory: string,
 ): Promise<number> {
   const { node } = (await fetchStatus(runtimeDirectory)).status
-  const [previous, next] = [`${file}.previous`, `${file}.next`]
+  const [, previous, next] = nodeKeyFiles(file)
   const active = await fetchConfiguration(runtimeDirectory)
+  refuseUnfinished(active)
   const activeKey = ({ nodes }: typeof active) => nodes.find(({ id }) => id === node.id)?.publicKey
   const own = readNodeKey(file)
   if (own.kind === "error") throw new CommandFailure(exitStatus.failed, own.error)
-  const inUse = [file, previous, next].find((each) => hasKey(each, activeKey(active)))
+  const inUse = fileWithKey(file, activeKey(active))
   if (inUse === undefined)
     throw new CommandFailure(exitStatus.failed, `${file}: is not the key of ${node.name}`)
   if (inUse === previous) copyKey(file, next)
@@ -56,11 +58,6 @@ function nextKey(next: string, activeKey: string | undefined): string {
   const made = createNodeKey(next)
   if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
   return made.value
-}
-
-function hasKey(file: string, publicKey: string | undefined): boolean {
-  const key = readNodeKey(file)
-  return key.kind === "ok" && key.value.publicKey === publicKey
 }
 
 /** The copy survives a power failure. */

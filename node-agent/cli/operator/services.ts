@@ -23,6 +23,7 @@ export async function addAddress(
   if (kind !== "ip")
     throw usageFailure(`service add ${kind}: expected ip; add other services in ${defaultPaths.config}`)
   const { text, active } = await currentFile(runtimeDirectory)
+  refuseUnfinished(active)
   if (hasService(active, name)) throw usageFailure(`there is a service ${name} already`)
   return applyFile(withAddress(text, name, address, active.version + 1), runtimeDirectory)
 }
@@ -32,12 +33,25 @@ export async function removeService(
   runtimeDirectory: string,
 ): Promise<number> {
   const { text, active } = await currentFile(runtimeDirectory)
+  refuseUnfinished(active)
   if (!hasService(active, name)) throw usageFailure(`there is no service ${name}`)
   return applyFile(withoutService(text, name, active.version + 1), runtimeDirectory)
 }
 
 function hasService({ services, clones = [] }: ClusterConfig, name: string): boolean {
   return [...services, ...clones].some((each) => each.name === name)
+}
+
+/**
+ * An edit of one step would drop the steps after it, and with them a service that they bring back (SPEC
+ * LC23).
+ */
+export function refuseUnfinished({ nextStep }: ClusterConfig): void {
+  if (nextStep !== undefined)
+    throw new CommandFailure(
+      exitStatus.failed,
+      "a change of the configuration is unfinished: run quorumbeat config resume first",
+    )
 }
 
 /** Applies a changed text of this node's `cluster.toml`. */

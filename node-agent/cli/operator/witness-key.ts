@@ -3,11 +3,12 @@ import { withWitnessKey } from "../../host/files/cluster-text.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { witnessKeysOf } from "../config/witness-key.ts"
-import { applyFile } from "./services.ts"
+import { applyFile, refuseUnfinished } from "./services.ts"
 
 export async function rotateWitnessKey(_words: readonly string[], runtimeDirectory: string): Promise<number> {
   const active = await fetchConfiguration(runtimeDirectory)
   const { status } = await fetchStatus(runtimeDirectory)
+  refuseUnfinished(active)
   const former = active.witness?.publicKey
   if (former === undefined) throw new CommandFailure(exitStatus.failed, "this cluster has no witness")
   const { all, newest: next } = await witnessKeysOf(active, status.node.site)

@@ -8,12 +8,15 @@ import type { Problem } from "./verdict.ts"
 
 type Status = StatusAnswer["status"]
 
-export function faultsIn({ status, host }: StatusAnswer): readonly Problem[] {
+export function faultsIn({ status, host, unaccepted_key: keyFile }: StatusAnswer): readonly Problem[] {
   const { services, configuration, clock_problems = [], file_problems = [] } = status
   return [
     ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
     ...unacceptedFiles(status),
     ...openChanges(status),
+    ...(keyFile === undefined
+      ? []
+      : [problem("the change of this node's key is unfinished", `quorumbeat key rotate-node ${keyFile}`)]),
     ...witnessFaults(status),
     ...clock_problems.map((text) => problem(text, "quorumbeat explain clock-rate-off")),
     ...file_problems.map((text) => problem(text, "Free some space, or repair the disk.")),
@@ -72,11 +75,8 @@ function neighbourFaults({ peers, sites }: Status): readonly Problem[] {
   const away = peers.filter(({ state, site }) => state !== "alive" && !isSilent(site))
   const present = peers.filter(({ state }) => state === "alive")
   return [
-    ...away.map(({ name, state }) =>
-      problem(
-        `node ${name} is ${state}`,
-        state === "down" ? `Start ${name} and its agent (systemctl start quorumbeat).` : undefined,
-      ),
+    ...away.map((peer) =>
+      problem(`node ${peer.name} is ${peer.state}`, peer.state === "down" ? downAdvice(peer) : undefined),
     ),
     ...present.flatMap(({ name, links }) =>
       links
@@ -94,6 +94,13 @@ function neighbourFaults({ peers, sites }: Status): readonly Problem[] {
       problem(`site ${name} is silent`, "Check its power and the network between the sites."),
     ),
   ]
+}
+
+/** A node that this agent has never heard may lack its files. */
+function downAdvice({ name, heard_ms: heard }: Status["peers"][number]): string {
+  const joining =
+    heard === undefined ? " If its join was interrupted, repeat quorumbeat invite and join." : ""
+  return `Start ${name} and its agent (systemctl start quorumbeat).${joining}`
 }
 
 function maintenanceIn({ maintenance, services }: Status): readonly Problem[] {

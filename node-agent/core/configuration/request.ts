@@ -55,7 +55,7 @@ export function onConfigure(
     const stops = { services, by: after(notBefore, stopTimeout(node, services)), ring: "" }
     setRequest(node, { ...asked, request: undefined, stops })
     const message = `stopping ${services.join(", ")} for version ${version}; the cluster goes on without this command`
-    answer(step, request, { kind: "done", message })
+    answer(step, request, { kind: "done", message, isPending: true })
   }
   report(step, "info", "configuration-proposed", `version ${version}`, checksum.slice(0, 8))
   askRing(step)

@@ -1,0 +1,25 @@
+/**
+ * The files of a node's key while `quorumbeat key rotate-node` replaces it (SPEC LC15). The agent uses the
+ * one that the configuration has, so it starts wherever the command was interrupted.
+ */
+import { existsSync } from "node:fs"
+import { readNodeKey } from "./key.ts"
+
+/** The key file itself, and the copies of the old and the new key. */
+export function nodeKeyFiles(file: string): readonly [file: string, previous: string, next: string] {
+  return [file, `${file}.previous`, `${file}.next`]
+}
+
+/** The first of these files that has the key. Undefined if none has it. */
+export function fileWithKey(file: string, publicKey: string | undefined): string | undefined {
+  return nodeKeyFiles(file).find((each) => {
+    const key = readNodeKey(each)
+    return key.kind === "ok" && key.value.publicKey === publicKey
+  })
+}
+
+/** Whether the key file has a new key that the cluster has not accepted. */
+export function isKeyChangeOpen(file: string, publicKey: string | undefined): boolean {
+  const [, previous] = nodeKeyFiles(file)
+  return existsSync(previous) && fileWithKey(file, publicKey) === previous
+}
