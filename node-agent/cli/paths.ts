@@ -9,6 +9,7 @@ export const defaultPaths = {
   runtime: "/run/quorumbeat",
   qnetd: "/etc/quorumbeat/qnetd",
   qnetdState: "/var/lib/quorumbeat/qnetd",
+  qnetdStatusSocket: "/run/quorumbeat-qnetd/status.sock",
   /** Where corosync-qnetd-tool asks. */
   qnetdSocket: "/run/corosync-qnetd/corosync-qnetd.sock",
 } as const

@@ -2,6 +2,7 @@
 // device is removed from the running cluster and added again.
 
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
 import { CorosyncMachines } from "../support/corosync/machines.ts"
 import { type ThirdVote, witnessVote } from "../support/corosync/third-vote.ts"
@@ -74,6 +75,17 @@ it("corosync-qnetd-tool shows it", () => {
   expect(tool("-l", "-c", "other")).toBe("")
 })
 
+it("the status says that a device with the port of corosync-qnetd and without a witness is unsafe", () => {
+  expect(() => quorumbeat("qnetd", "status")).toThrow(
+    expect.objectContaining({
+      status: 1,
+      stdout: expect.stringMatching(
+        /has the vote.*! unsafe: the device has port 5403.*does not name the witness/s,
+      ),
+    }),
+  )
+})
+
 it("the witness is asked about the cluster without a cluster.toml", () => {
   expect(quorumbeat("alerts", "list", "--credential-file", machines.file("credential"))).toMatch(
     /no .*incidents/,
@@ -87,6 +99,17 @@ it("the device is removed and added while the nodes run", async () => {
     machines.run("n1", ["corosync-cfgtool", "-R"])
     await together(machines, votes)
   }
+})
+
+it("[QD13] the device that was added is safe once corosync-qdevice has started again", async () => {
+  await machines.child("n1", "qdevice").kill()
+  machines.startDevice("n1")
+  const status = [process.execPath, workplace.program, "qnetd", "status"]
+  await waitFor(
+    { what: "a healthy status", limit: 30_000 },
+    () => machines.succeeds("n1", status) || undefined,
+  )
+  expect(machines.run("n1", status)).toContain("members 1,2; nodelist 1,2 config_version 3; ffsplit")
 })
 
 function quorumbeat(...parameters: readonly string[]): string {

@@ -34,6 +34,7 @@ const withNamespaces = [
     "spare-links",
     "virtual-ips",
   ],
+  "qnetd-setup",
 ]
 
 export const needs: readonly Need[] = [
@@ -101,9 +102,9 @@ export const needs: readonly Need[] = [
     package: undefined,
     tests: ["npm-install"],
   },
-  program("corosync", "corosync", ["qnetd", "qnetd-heuristics", "qnetd-tls"]),
-  program("corosync-qdevice", "corosync-qdevice", ["qnetd", "qnetd-heuristics", "qnetd-tls"]),
-  program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-tls"]),
+  program("corosync", "corosync", ["qnetd", "qnetd-heuristics", "qnetd-setup", "qnetd-tls"]),
+  program("corosync-qdevice", "corosync-qdevice", ["qnetd", "qnetd-heuristics", "qnetd-setup", "qnetd-tls"]),
+  program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-setup", "qnetd-tls"]),
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),
   program("lintian", "lintian", ["debian-package"]),
   program("zsh", "zsh", ["completions"]),

@@ -60,6 +60,8 @@ const configurationSchema = v.object({
   interval_ms: v.optional(duration(100, 60_000), intervalDefault),
   arbitration_window_ms: v.optional(duration(0, 1_000), arbitrationWindowDefault),
   dead_man_ms: v.optional(duration(5_000, 3_600_000), deadManDefault),
+  /** The `nodelist` of a Corosync cluster has changed since its first registration (SPEC QD12). */
+  nodelist_changed: v.optional(v.boolean()),
   /** The complete document of a live change, for nodes that missed the change. */
   document: v.optional(v.pipe(v.string(), v.maxLength(configurationDocumentMax))),
   receivers: v.optional(v.never("receivers belong in the alert rules: quorumbeat alerts rules apply FILE")),
@@ -100,6 +102,7 @@ export function arbiterRules(configuration: WitnessConfiguration): ArbiterRules 
     sites,
     tickets,
     nodes,
+    ...(configuration.nodelist_changed ? { isNodelistChanged: true } : {}),
     preferredNodes: configuration.preferred_nodes,
     rho,
     voiceTtl: configuration.voice_ttl_ms,

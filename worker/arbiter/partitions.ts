@@ -2,9 +2,10 @@
  * Partitions of Corosync clusters, whose members claim the quorum lease each for itself (SPEC QD3, QD6).
  * Pure.
  */
-import { sameRing } from "../../protocol/units.ts"
+import { type NodeId, sameRing } from "../../protocol/units.ts"
 import type { LeaseClaim, LeaseHolder } from "../../protocol/witness/lease.ts"
 import { sameHolder } from "../../protocol/witness/lease.ts"
+import type { Summary } from "../../protocol/witness/summaries.ts"
 import type { ClaimOf, LeaseEntry, MemberRenewal } from "./lease-rules.ts"
 
 type MemberClaim = ClaimOf<"voice">
@@ -35,6 +36,26 @@ export function nextRenewals(
   if (!isMember(claim)) return undefined
   const former = sameHolder(grant?.holder, holder) ? renewals : undefined
   return { ...former, [renewal.claim.node]: renewal }
+}
+
+/**
+ * The `nodelist` that a service of 0.2.0 or earlier reports; empty in the first seconds of a ring.
+ * Later services name the `active` version, and claim under it only if their list is not older (SPEC QD10).
+ */
+export function uncheckedNodelist({ state, configuration }: Summary): readonly NodeId[] | undefined {
+  const isUnchecked = state.posting === "each" && configuration.active === undefined
+  return isUnchecked ? state.nodes.map(({ node }) => node) : undefined
+}
+
+interface RegisteredNodes {
+  readonly nodes: readonly { readonly node: NodeId }[]
+  readonly isNodelistChanged?: boolean
+}
+
+/** After the `nodelist` has changed, such a service must show that it has the new one (SPEC QD12). */
+export function mayBeStale(rules: RegisteredNodes, nodelist: readonly NodeId[] | undefined): boolean {
+  if (nodelist === undefined || !rules.isNodelistChanged) return false
+  return nodelist.length !== rules.nodes.length || !rules.nodes.every(({ node }) => nodelist.includes(node))
 }
 
 function isMember(claim: LeaseClaim): claim is MemberClaim {

@@ -5,7 +5,7 @@ import { defaultPaths } from "../paths.ts"
 
 /** Proxmox copies its file to every node, and from there to Corosync's own place. */
 const proxmoxFile = "/etc/pve/corosync.conf"
-const corosyncFile = "/etc/corosync/corosync.conf"
+export const corosyncFile = "/etc/corosync/corosync.conf"
 
 export function corosyncFileOf(option: string | undefined): {
   readonly path: string

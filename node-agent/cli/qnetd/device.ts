@@ -1,31 +1,109 @@
-/** `quorumbeat qnetd device`: adds the quorum device to Corosync's configuration, or removes it. */
-import { reasonOf } from "../../../protocol/result.ts"
+/** `quorumbeat qnetd device`: adds the quorum device to Corosync's configuration, updates or removes it. */
+import { spawnSync } from "node:child_process"
+import { err, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
-import { withDevice, withoutDevice } from "../../qnetd/host/corosync-conf.ts"
+import {
+  type CorosyncConfiguration,
+  type DeviceSection,
+  readCorosyncConf,
+  withDevice,
+  withoutDevice,
+  withUpdatedDevice,
+} from "../../qnetd/host/corosync-conf.ts"
+import { readEnrolments } from "../../qnetd/host/enrolment.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { readInput } from "../input.ts"
 import { corosyncFileOf } from "./corosync-file.ts"
 
 interface DeviceValues {
   readonly algorithm: string
+  readonly replace?: boolean | undefined
   readonly "corosync-conf"?: string | undefined
+  readonly "config-dir": string
 }
+
+const outcomes = { add: "added", update: "updated", remove: "removed" } as const
 
 export function changeDevice(word: string, values: DeviceValues): number {
   const { algorithm } = values
-  if (word !== "add" && word !== "remove") throw usageFailure(`device ${word}: expected add or remove`)
+  if (word !== "add" && word !== "update" && word !== "remove")
+    throw usageFailure(`device ${word}: expected add or remove, or update`)
   if (algorithm !== "ffsplit" && algorithm !== "lms")
     throw usageFailure(`--algorithm ${algorithm}: expected ffsplit or lms`)
   const { path, isProxmox } = corosyncFileOf(values["corosync-conf"])
   const before = readInput(path)
-  const changed = word === "add" ? withDevice(before, { algorithm }) : withoutDevice(before)
+  const changed = {
+    add: () => added(before, algorithm, values["config-dir"]),
+    update: () => updated(before, values),
+    remove: () => withoutDevice(before),
+  }[word]()
   if (changed.kind === "error") throw new CommandFailure(exitStatus.failed, `${path}: ${changed.error}`)
+  if (changed.value === before) {
+    print(`${path}: quorum device is up to date; \`quorumbeat qnetd status\` on each node shows what is left`)
+    return exitStatus.done
+  }
   try {
     replaceFileNow(path, changed.value, { mode: 0o644, survives: "content" })
   } catch (cause) {
     throw new CommandFailure(exitStatus.failed, `${path}: cannot be written: ${reasonOf(cause)}`)
   }
-  print(`${path}: ${word === "add" ? "quorum device added" : "quorum device removed"}`)
+  print(`${path}: quorum device ${outcomes[word]}`)
   if (!isProxmox) print("copy the file to all other nodes, then run this on one of them: corosync-cfgtool -R")
+  if (word === "update")
+    print("while all nodes are online, run this on one after the other: systemctl restart corosync-qdevice")
   return exitStatus.done
+}
+
+function added(
+  text: string,
+  algorithm: DeviceSection["algorithm"],
+  directory: string,
+): Result<string, string> {
+  const corosync = readCorosyncConf(text)
+  const witness = corosync.kind === "ok" ? witnessOf(corosync.value, directory) : undefined
+  const changed = withDevice(text, { algorithm, witness })
+  if (changed.kind === "ok" && witness === undefined)
+    print(
+      "this node knows no witness yet; run `quorumbeat qnetd device update` once the cluster is registered",
+    )
+  return changed
+}
+
+function updated(text: string, values: DeviceValues): Result<string, string> {
+  const corosync = readCorosyncConf(text)
+  if (corosync.kind === "error") return corosync
+  const { cluster, device } = corosync.value
+  if (device === undefined) return err("quorum has no device; run `quorumbeat qnetd device add`")
+  const witness = witnessOf(corosync.value, values["config-dir"])
+  if (witness === undefined)
+    return err(`this node knows no witness for ${cluster}; run \`quorumbeat qnetd install\` first`)
+  if ((device.witness ?? witness) === witness) return withUpdatedDevice(text, device, witness)
+  if (!values.replace)
+    return err(
+      `names the witness ${device.witness}, but this node has ${witness}. To keep the first, run ` +
+        "`quorumbeat qnetd install` with its token. To move the cluster to the second, add --replace",
+    )
+  // An absent node would not learn of the new witness, and could get the vote of the old one.
+  const absent = absentNodes(corosync.value)
+  return absent.length === 0
+    ? withUpdatedDevice(text, device, witness)
+    : err(`all nodes must be online to change the witness, but Corosync does not report ${absent.join(", ")}`)
+}
+
+function witnessOf({ cluster }: CorosyncConfiguration, directory: string): string | undefined {
+  const enrolments = readEnrolments(directory)
+  if (enrolments.kind === "error") throw new CommandFailure(exitStatus.failed, enrolments.error)
+  return enrolments.value.find((each) => each.corosync_cluster === cluster)?.witness
+}
+
+/** The names of the nodes that are no members of this node's ring; all, if Corosync does not answer. */
+function absentNodes({ nodes }: CorosyncConfiguration): readonly string[] {
+  const { stdout } = spawnSync("corosync-cmapctl", ["runtime.members."], {
+    encoding: "utf8",
+    timeout: 10_000,
+  })
+  const lines = (stdout ?? "").split("\n")
+  return nodes
+    .filter(({ id }) => !lines.includes(`runtime.members.${id}.status (str) = joined`))
+    .map(({ id, name }) => name || `node ${id}`)
 }

@@ -1,11 +1,14 @@
 /** `quorumbeat qnetd`: the witness as the quorum device of a Corosync cluster. */
+import { ownPort, stockPort } from "../../qnetd/host/corosync-conf.ts"
 import { type Command, type Options, parseOptions } from "../command.ts"
 import { optionTable } from "../help.ts"
 import { defaultPaths } from "../paths.ts"
 import { authorityOption } from "../witness-authority.ts"
+import { corosyncFile } from "./corosync-file.ts"
 import { changeDevice } from "./device.ts"
 import { serve } from "./serve.ts"
 import { install, register } from "./setup.ts"
+import { showStatus } from "./status.ts"
 
 const directoryOption = {
   "config-dir": {
@@ -25,12 +28,34 @@ const corosyncOption = {
   },
 } as const satisfies Options
 
+const socketOption = {
+  "status-socket": {
+    type: "string",
+    value: "FILE",
+    default: defaultPaths.qnetdStatusSocket,
+    about: "socket of the service for `quorumbeat qnetd status`",
+  },
+} as const satisfies Options
+
+const statusOptions = {
+  json: { type: "boolean", about: "print JSON" },
+  ...socketOption,
+} as const satisfies Options
+
 const serveOptions = {
   listen: {
     type: "string",
     value: "HOST:PORT",
-    default: "127.0.0.1:5403",
-    about: "address for the corosync-qdevice of this machine",
+    about:
+      `address for the corosync-qdevice of this machine (default: 127.0.0.1:${ownPort}, and port ${stockPort} ` +
+      "too as long as Corosync's configuration has that one)",
+  },
+  "corosync-conf": {
+    type: "string",
+    value: "FILE",
+    multiple: true,
+    default: [corosyncFile],
+    about: "configuration that Corosync runs with; once for each cluster",
   },
   ...directoryOption,
   "state-dir": {
@@ -39,11 +64,12 @@ const serveOptions = {
     default: defaultPaths.qnetdState,
     about: "directory for its data",
   },
+  ...socketOption,
   "tool-socket": {
     type: "string",
     value: "FILE",
     default: defaultPaths.qnetdSocket,
-    about: "socket for corosync-qnetd-tool",
+    about: "socket for corosync-qnetd-tool, unless a corosync-qnetd has it",
   },
   ...authorityOption,
 } as const satisfies Options
@@ -58,14 +84,15 @@ const registerOptions = {
   name: {
     type: "string",
     value: "NAME",
-    about: "name at the witness (default: the name in Corosync's configuration)",
+    about: "name at the witness (default: the present one, or the name in Corosync's configuration)",
   },
+  replace: { type: "boolean", about: "replace the cluster's witness, or a newer nodelist at the witness" },
   ...corosyncOption,
   ...directoryOption,
   ...authorityOption,
 } as const satisfies Options
 
-const installOptions = { ...directoryOption } as const satisfies Options
+const installOptions = { ...corosyncOption, ...directoryOption } as const satisfies Options
 
 const deviceOptions = {
   algorithm: {
@@ -76,30 +103,37 @@ const deviceOptions = {
       "ffsplit: half of the nodes continue with the vote. lms: even a single node does, so take it for more than two " +
       "nodes only if each of them can carry everything",
   },
+  replace: { type: "boolean", about: "update: name this node's witness instead of another one" },
   ...corosyncOption,
+  ...directoryOption,
 } as const satisfies Options
 
 const help = `Usage: quorumbeat qnetd register --url URL --credential-file FILE [options]
-       quorumbeat qnetd device add|remove [options]
-       quorumbeat qnetd install TOKEN
+       quorumbeat qnetd device add|update|remove [options]
+       quorumbeat qnetd install TOKEN [options]
+       quorumbeat qnetd status [options]
        quorumbeat qnetd [options]
 
 Gives a Corosync cluster, for example of Proxmox, the vote of a witness. Corosync and corosync-qdevice stay as they are:
 on each node this service takes the place of a corosync-qnetd. It needs neither a cluster.toml nor an agent.
 
-register: tells the witness about the cluster. Run it on one node, and again when nodes were added. It prints the next
-commands.
+register: tells the witness about the cluster. Run it on one node. It prints the next commands, and a token for the
+other nodes.
 
 ${optionTable(registerOptions)}
 
-device add, device remove: changes the section quorum.device in Corosync's configuration. On Proxmox the file reaches all
-nodes by itself.
+device: changes the section quorum.device in Corosync's configuration. On Proxmox the file reaches all nodes by itself.
+update names this node's witness there, and replaces the port of corosync-qnetd and the algorithm 2nodelms.
 
 ${optionTable(deviceOptions)}
 
 install: keeps what the token says and starts the service. Run it on every node.
 
 ${optionTable(installOptions)}
+
+status: shows the vote of this node, when the witness answered, and what is unsafe or wrong.
+
+${optionTable(statusOptions)}
 
 Without one of these words, the command is the service. It stays in the foreground and logs JSON lines to standard error.
 For a corosync-qdevice that uses TLS, the directory of --config-dir has server.pem, a certificate with its key, and
@@ -109,16 +143,18 @@ ${optionTable(serveOptions)}
 
 Example: quorumbeat qnetd register --url https://witness.example --credential-file operator.credential
 
-Exit status: 0 done; 1 failed, with the reason; 2 wrong use.`
+Exit status: 0 done; 1 failed, with the reason; 2 wrong use. Of status: 0 the node has the vote and all is well; 1 it
+has not, or something is wrong; 3 the service does not answer.`
 
 export const qnetd: Command = {
   summary: "give a Corosync or Proxmox cluster the vote of a witness",
   help,
-  options: { ...serveOptions, ...registerOptions, ...deviceOptions },
+  options: { ...serveOptions, ...registerOptions, ...deviceOptions, ...statusOptions },
   actions: {
     register: "tell the witness about a Corosync cluster",
-    device: "add or remove the quorum device in Corosync's configuration",
+    device: "add, update or remove the quorum device in Corosync's configuration",
     install: "start the service on this node",
+    status: "show the vote of this node, and what is unsafe",
   },
   async run(parameters) {
     const [word, ...rest] = parameters
@@ -129,8 +165,9 @@ export const qnetd: Command = {
     }
     if (word === "install") {
       const { values, positionals } = parseOptions(rest, installOptions, { words: ["TOKEN"], max: 1 })
-      return install(positionals[0] ?? "", values["config-dir"])
+      return install(positionals[0] ?? "", values)
     }
+    if (word === "status") return showStatus(parseOptions(rest, statusOptions).values)
     return serve(parseOptions(parameters, serveOptions).values)
   },
 }

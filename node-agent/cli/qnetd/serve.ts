@@ -9,7 +9,9 @@ import { RightsClock, rawClock } from "../../host/kernel/clock.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { ServiceManager } from "../../host/kernel/service-manager.ts"
 import type { ServerCertificate } from "../../qnetd/host/connection.ts"
+import { ownPort } from "../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, readEnrolments } from "../../qnetd/host/enrolment.ts"
+import { summaryOf } from "../../qnetd/host/report.ts"
 import { QuorumServer } from "../../qnetd/host/server.ts"
 import { openToolSocket } from "../../qnetd/host/tool-socket.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
@@ -17,7 +19,9 @@ import { readInput } from "../input.ts"
 import { authorityFile } from "../witness-authority.ts"
 
 interface ServeValues {
-  readonly listen: string
+  readonly listen?: string | undefined
+  readonly "corosync-conf": readonly string[]
+  readonly "status-socket": string
   readonly "config-dir": string
   readonly "state-dir": string
   readonly "tool-socket": string
@@ -33,7 +37,8 @@ export async function serve(values: ServeValues): Promise<number> {
       `${directory}: has no file of a cluster; run \`quorumbeat qnetd install\` with a token first`,
     )
   checkNames(directory, enrolments.value)
-  const { host, port } = addressIn(values.listen)
+  const { listen = `127.0.0.1:${ownPort}` } = values
+  const { host, port } = addressIn(listen)
   const certificate = readCertificate(directory)
   const native = await loadNative()
   const library = native.kind === "ok" ? native.value : undefined
@@ -42,22 +47,28 @@ export async function serve(values: ServeValues): Promise<number> {
   const manager = new ServiceManager(library, clock.now())
   const server = new QuorumServer({
     ...{ enrolments: enrolments.value, host, port, certificate, clock, log },
+    servesStockPort: values.listen === undefined,
+    corosyncFiles: values["corosync-conf"],
     stateDirectory: values["state-dir"],
     authorityFile: authorityFile(values["witness-ca"]),
-    changed: () => manager.tell(true, server.summary),
+    changed: () => manager.tell(true, summaryOf(server.reports)),
   })
   try {
     await server.listen()
   } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${values.listen}: cannot listen: ${reasonOf(cause)}`)
+    throw new CommandFailure(exitStatus.failed, `${listen}: cannot listen: ${reasonOf(cause)}`)
   }
-  // Votes do not depend on the tool.
-  const tool = await openToolSocket(values["tool-socket"], () => server.listing()).catch((cause) => {
-    log("warn", "tool-socket-unusable", { reason: reasonOf(cause) })
-  })
-  manager.tell(true, server.summary)
+  // Votes do not depend on the tools.
+  const open = (path: string, answer: (query: string) => string) =>
+    openToolSocket(path, answer).catch((cause) =>
+      log("warn", "tool-socket-unusable", { reason: reasonOf(cause) }),
+    )
+  const tools = [
+    await open(values["status-socket"], () => JSON.stringify({ clusters: server.reports })),
+    await open(values["tool-socket"], (query) => server.answerTool(query)),
+  ]
   await Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")])
-  tool?.close()
+  for (const tool of tools) tool?.close()
   server.close()
   return exitStatus.done
 }
@@ -75,7 +86,7 @@ function addressIn(text: string): { readonly host: string; readonly port: number
   const number = Number(port)
   if (host !== "" && number > 0 && number < 65_536)
     return { host: host.replace(/^\[|\]$/g, ""), port: number }
-  throw usageFailure(`--listen ${text}: expected an address and a port, for example 127.0.0.1:5403`)
+  throw usageFailure(`--listen ${text}: expected an address and a port, for example 127.0.0.1:${ownPort}`)
 }
 
 /** For corosync-qdevice with TLS. Most need none, because the connection stays on this machine. */

@@ -4,9 +4,16 @@ import { existsSync } from "node:fs"
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
-import { readEnrolments, readToken, writeEnrolment, writeToken } from "../../qnetd/host/enrolment.ts"
-import { registerCorosync } from "../../qnetd/host/registration.ts"
+import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
+import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
+import {
+  type Enrolment,
+  readEnrolments,
+  readToken,
+  writeEnrolment,
+  writeToken,
+} from "../../qnetd/host/enrolment.ts"
+import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { readInput, readSecretInput, required } from "../input.ts"
 import { trustAuthority } from "../witness-authority.ts"
@@ -15,6 +22,7 @@ import { corosyncFileOf } from "./corosync-file.ts"
 interface RegisterValues {
   readonly url?: string | undefined
   readonly "credential-file"?: string | undefined
+  readonly replace?: boolean | undefined
   readonly name?: string | undefined
   readonly "corosync-conf"?: string | undefined
   readonly "config-dir": string
@@ -26,32 +34,59 @@ export async function register(values: RegisterValues): Promise<number> {
   const credential = readSecretInput(required("--credential-file", values["credential-file"]))
   trustAuthority(values["witness-ca"])
   const { path } = corosyncFileOf(values["corosync-conf"])
-  const corosync = readCorosyncConf(readInput(path))
-  if (corosync.kind === "error") throw usageFailure(`${path}: ${corosync.error}`)
-  const cluster = values.name ?? corosync.value.cluster
+  const read = readCorosyncConf(readInput(path))
+  if (read.kind === "error") throw usageFailure(`${path}: ${read.error}`)
+  const corosync = read.value
   const directory = values["config-dir"]
   const enrolments = needed(readEnrolments(directory))
-  const enrolment = needed(
-    await registerCorosync({
-      api: { url, cluster, credential },
-      corosync: corosync.value,
-      version: Math.floor(wallNow() / 1_000),
-      known: enrolments.find((each) => each.cluster === cluster && each.url === url),
-    }),
-  )
-  needed(writeEnrolment(directory, enrolment))
-  const names = corosync.value.nodes.map(({ name }) => name).join(", ")
-  print(`the witness knows the cluster ${cluster} with the nodes ${names}
-
-Now add the quorum device on one node, unless the cluster has it already:
-
-  quorumbeat qnetd device add
-
-Then start the service on every node, this one too. The token is secret:
+  const former = enrolments.find((each) => each.corosync_cluster === corosync.cluster)
+  const api = { url, cluster: values.name ?? former?.cluster ?? corosync.cluster, credential }
+  const present = needed(await lookUp(api))
+  const known = enrolments.find((each) => each.cluster === api.cluster && each.witness === present?.witness)
+  if (known === undefined) checkReplacement(path, corosync, former, values)
+  if (present !== undefined && isAhead(present, corosync) && !values.replace)
+    throw failure(
+      `${path} is older than what the witness has (${present.configuration.checksum}); run the command on a ` +
+        "node with the current file, or add --replace if this one is right",
+    )
+  const version = Math.floor(wallNow() / 1_000)
+  const enrolment = needed(await registerCorosync({ api, corosync, version, present, known }))
+  needed(writeEnrolment(directory, enrolment, former))
+  const names = corosync.nodes.map(({ name }) => name).join(", ")
+  print(`the witness knows the cluster ${api.cluster} with the nodes ${names}; its id is ${enrolment.witness}
+${deviceStep(corosync, enrolment)}
+Start the service on every node, this one too. The token is secret:
 
   quorumbeat qnetd install ${writeToken(enrolment)}
 `)
   return exitStatus.done
+}
+
+/** A cluster leaves its witness only on request, and only if all nodes will notice (SPEC QD13). */
+function checkReplacement(
+  path: string,
+  { device }: CorosyncConfiguration,
+  former: Enrolment | undefined,
+  { replace }: RegisterValues,
+): void {
+  const witness = former === undefined ? device?.witness : `${former.witness} at ${former.url}`
+  if (witness === undefined) return
+  if (!replace)
+    throw failure(
+      `the cluster has the witness ${witness}, and nodes with different witnesses can both be quorate. To ` +
+        "move it to another witness, or to one that has lost it, add --replace",
+    )
+  if (device !== undefined && device.witness === undefined)
+    throw failure(`${path} does not name the witness yet; run \`quorumbeat qnetd device update\` first`)
+}
+
+function deviceStep({ device }: CorosyncConfiguration, { witness }: Enrolment): string {
+  if (device?.witness === witness) return ""
+  const [what, action] =
+    device === undefined
+      ? ["add the quorum device", "add"]
+      : ["name this witness in corosync.conf", device.witness === undefined ? "update" : "update --replace"]
+  return `\nFirst ${what}, on this node while all nodes are online:\n\n  quorumbeat qnetd device ${action}\n`
 }
 
 function urlIn(text: string): string {
@@ -62,10 +97,25 @@ function urlIn(text: string): string {
 
 const services = ["quorumbeat-qnetd", "corosync-qdevice"]
 
-export function install(token: string, directory: string): number {
-  const enrolment = readToken(token)
-  if (enrolment.kind === "error") throw usageFailure(enrolment.error)
-  print(`${needed(writeEnrolment(directory, enrolment.value))}: written`)
+interface InstallValues {
+  readonly "corosync-conf"?: string | undefined
+  readonly "config-dir": string
+}
+
+export function install(token: string, values: InstallValues): number {
+  const read = readToken(token)
+  if (read.kind === "error") throw usageFailure(read.error)
+  const enrolment = read.value
+  const directory = values["config-dir"]
+  // This command is also how a damaged file is repaired.
+  const enrolments = readEnrolments(directory)
+  const former = (enrolments.kind === "ok" ? enrolments.value : []).find(
+    (each) => each.corosync_cluster === enrolment.corosync_cluster,
+  )
+  checkWitness(corosyncFileOf(values["corosync-conf"]).path, enrolment, former)
+  print(`${needed(writeEnrolment(directory, enrolment, former))}: written`)
+  if (former !== undefined && former.witness !== enrolment.witness)
+    print(`the witness at ${enrolment.url} replaces ${former.witness} at ${former.url}`)
   if (!existsSync("/run/systemd/system")) {
     print(`systemd does not run here; start ${services.join(" and ")} in another way`)
     return exitStatus.done
@@ -85,6 +135,21 @@ export function install(token: string, directory: string): number {
   return exitStatus.done
 }
 
+/** corosync.conf says which witness the cluster has, because all nodes share it (SPEC QD13). */
+function checkWitness(path: string, enrolment: Enrolment, former: Enrolment | undefined): void {
+  const found = corosyncConfAt(path)
+  const corosync = found?.cluster === enrolment.corosync_cluster ? found : undefined
+  if (corosync !== undefined && corosync.device === undefined) return
+  const named = corosync?.device?.witness
+  if ((named ?? former?.witness ?? enrolment.witness) === enrolment.witness) return
+  const holder = named === undefined ? `this node has ${former?.witness}` : `${path} names ${named}`
+  throw failure(
+    `the token is for the witness ${enrolment.witness}, but ${holder}. Nothing was changed. To move the cluster, ` +
+      "first run `quorumbeat qnetd device update --replace` where the token was made, and bring its " +
+      "corosync.conf to all nodes",
+  )
+}
+
 function adviceFor(service: string): string {
   return service === "corosync-qdevice"
     ? "; it needs the package corosync-qdevice, and the quorum device (`quorumbeat qnetd device add`)"
@@ -93,5 +158,9 @@ function adviceFor(service: string): string {
 
 function needed<T>(result: Result<T, string>): T {
   if (result.kind === "ok") return result.value
-  throw new CommandFailure(exitStatus.failed, result.error)
+  throw failure(result.error)
+}
+
+function failure(message: string): CommandFailure {
+  return new CommandFailure(exitStatus.failed, message)
 }

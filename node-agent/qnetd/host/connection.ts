@@ -51,6 +51,8 @@ const unsentBytesMax = 65_536
 
 export class Connection {
   readonly peer: string
+  /** The port of this service that the client has called. */
+  readonly port: number
   readonly #options: ConnectionOptions
   readonly #frames = new FrameReader()
   #socket: Socket
@@ -60,6 +62,7 @@ export class Connection {
 
   constructor(socket: Socket, options: ConnectionOptions) {
     this.peer = `${socket.remoteAddress}:${socket.remotePort}`
+    this.port = socket.localPort ?? 0
     this.#socket = socket
     this.#options = options
     socket.setNoDelay(true)

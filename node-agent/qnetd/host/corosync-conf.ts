@@ -1,8 +1,15 @@
 /**
- * Reads what a registration needs from corosync.conf: the cluster's name and its nodes. The file has sections
+ * Reads and edits corosync.conf: the cluster's name, its nodes and its quorum device. The file has sections
  * in braces with lines `key: value`; comments begin with #.
  */
 import { err, ok, type Result } from "../../../protocol/result.ts"
+
+/** The port of this service. No corosync-qnetd listens there, so none can answer in its place. */
+export const ownPort = 5423
+/** The port of corosync-qnetd, and the default of corosync-qdevice. */
+export const stockPort = 5403
+/** Names the witness in `quorum.device.net` (SPEC QD13). Corosync ignores keys that it does not know. */
+export const witnessKey = "quorumbeat_witness"
 
 export interface CorosyncNode {
   readonly id: number
@@ -13,12 +20,22 @@ export interface CorosyncNode {
 export interface CorosyncConfiguration {
   readonly cluster: string
   readonly nodes: readonly CorosyncNode[]
+  /** `totem.config_version`. */
+  readonly version: bigint | undefined
+  readonly waitsForAll: boolean
+  readonly device: ConfiguredDevice | undefined
+}
+
+export interface ConfiguredDevice {
+  readonly port: number
+  readonly algorithm: string
+  readonly witness: string | undefined
 }
 
 export function readCorosyncConf(text: string): Result<CorosyncConfiguration, string> {
   const sections: string[] = []
   const nodes: Map<string, string>[] = []
-  let cluster: string | undefined
+  const values = new Map<string, string>()
   for (const line of text.split("\n").map((each) => each.trim())) {
     const [, opened] = /^(\w+)\s*\{$/.exec(line) ?? []
     const [, key = "", value = ""] = /^([\w.]+)\s*:\s*(.*)$/.exec(line) ?? []
@@ -27,39 +44,94 @@ export function readCorosyncConf(text: string): Result<CorosyncConfiguration, st
       sections.push(opened)
       if (sections.join(".") === "nodelist.node") nodes.push(new Map())
     } else if (line === "}") sections.pop()
-    else if (path === "totem" && key === "cluster_name") cluster = value
     else if (path === "nodelist.node") nodes.at(-1)?.set(key, value)
+    else values.set(`${path}.${key}`, value)
   }
+  const cluster = values.get("totem.cluster_name")
   if (cluster === undefined) return err("totem has no cluster_name, which corosync-qdevice needs")
-  if (nodes.length < 2) return err(`found ${nodes.length} nodes in nodelist, expected at least two`)
+  if (nodes.length === 0) return err("found no node in nodelist, expected at least one")
   const described = nodes.map((node) => ({
     id: Number(node.get("nodeid")),
     name: node.get("name") ?? node.get("ring0_addr") ?? "",
   }))
   const wrong = described.find(({ id }) => !Number.isInteger(id) || id < 1 || id > 65_535)
   if (wrong !== undefined) return err(`node ${wrong.name} needs a nodeid from 1 to 65535`)
-  return ok({ cluster, nodes: described })
+  const version = values.get("totem.config_version") ?? ""
+  return ok({
+    cluster,
+    nodes: described,
+    version: /^\d+$/.test(version) ? BigInt(version) : undefined,
+    waitsForAll: Number(values.get("quorum.wait_for_all") ?? 0) !== 0,
+    device: configuredDevice(values),
+  })
+}
+
+function configuredDevice(values: ReadonlyMap<string, string>): ConfiguredDevice | undefined {
+  if (!values.has("quorum.device.model")) return undefined
+  const net = (key: string): string | undefined => values.get(`quorum.device.net.${key}`)
+  return {
+    port: Number(net("port") ?? stockPort),
+    algorithm: net("algorithm") ?? "ffsplit",
+    witness: net(witnessKey),
+  }
 }
 
 export interface DeviceSection {
   readonly algorithm: "ffsplit" | "lms"
+  /** Undefined if this node knows no witness yet. */
+  readonly witness: string | undefined
 }
 
 /**
  * Adds the quorum device, whose server is `quorumbeat qnetd` on each node, and raises `config_version`.
  * `two_node`, which corosync refuses beside a device, becomes a comment.
  */
-export function withDevice(text: string, { algorithm }: DeviceSection): Result<string, string> {
+export function withDevice(text: string, { algorithm, witness }: DeviceSection): Result<string, string> {
   const quorum = sectionIn(text, "quorum")
   if (quorum === undefined) return err("there is no section quorum")
   if (deviceIn(text) !== undefined) return err("quorum has a device already; remove it first")
   // With lms, one node and the device have a majority, so the device has one vote less than the nodes.
   const votes = algorithm === "ffsplit" ? "    votes: 1\n" : ""
-  const net = `    net {\n      host: 127.0.0.1\n      algorithm: ${algorithm}\n      tls: off\n    }\n`
-  const lineEnd = text.includes("\r\n") ? "\r\n" : "\n"
-  const device = `  device {\n    model: net\n${votes}${net}  }\n`.replaceAll("\n", lineEnd)
+  const named = witness === undefined ? [] : [`${witnessKey}: ${witness}`]
+  const lines = ["host: 127.0.0.1", `port: ${ownPort}`, `algorithm: ${algorithm}`, "tls: off", ...named]
+  const net = `    net {\n${lines.map((line) => `      ${line}\n`).join("")}    }\n`
+  const device = `  device {\n    model: net\n${votes}${net}  }\n`.replaceAll("\n", lineEndOf(text))
   const body = text.slice(quorum.from, quorum.to).replace(/^([ \t]*)(?=two_node:)/gm, "$1# ")
   return ok(raisedVersion(`${text.slice(0, quorum.from)}${body}${device}${text.slice(quorum.to)}`))
+}
+
+/**
+ * Makes an existing device safe: it names the witness, leaves the port of corosync-qnetd, and has `ffsplit`
+ * instead of `2nodelms`. Everything else stays. `config_version` rises if something changes.
+ */
+export function withUpdatedDevice(
+  text: string,
+  { port, algorithm }: ConfiguredDevice,
+  witness: string,
+): Result<string, string> {
+  const device = deviceIn(text)
+  const opening = device && /^([ \t]*)net\s*\{.*\r?\n/m.exec(text.slice(device.from, device.to))
+  if (!device || !opening) return err("quorum has no device of the model net")
+  const from = device.from + opening.index + opening[0].length
+  const to = endOfSection(text, from) ?? from
+  const before = text.slice(from, to)
+  const indent = /^[ \t]*(?=\w)/m.exec(before)?.[0] ?? `${opening[1]}  `
+  const withLine = (body: string, key: string, value: string | number): string => {
+    const line = new RegExp(`^([ \\t]*)${key}[ \\t]*:.*$`, "gm")
+    return line.test(body)
+      ? body.replace(line, `$1${key}: ${value}`)
+      : `${body}${indent}${key}: ${value}${lineEndOf(text)}`
+  }
+  let body = port === stockPort ? withLine(before, "port", ownPort) : before
+  if (algorithm === "2nodelms") body = withLine(body, "algorithm", "ffsplit")
+  body = withLine(body, witnessKey, witness)
+  if (body === before) return ok(text)
+  // ffsplit needs `votes: 1`, which is what a device of two nodes has without that line.
+  const head = text.slice(0, from)
+  const needsVotes = algorithm === "2nodelms" && !/^\s*votes\s*:/m.test(text.slice(device.from, device.to))
+  const start = device.from + opening.index
+  const votes = needsVotes ? `${opening[1]}votes: 1${lineEndOf(text)}` : ""
+  return ok(raisedVersion(`${head.slice(0, start)}${votes}${head.slice(start)}${body}${text.slice(to)}`))
 }
 
 /** Takes back what `withDevice` has done, and raises `config_version` again. */
@@ -68,6 +140,10 @@ export function withoutDevice(text: string): Result<string, string> {
   if (device === undefined) return err("quorum has no device")
   const rest = text.slice(0, device.from) + text.slice(device.to)
   return ok(raisedVersion(rest.replace(/^([ \t]*)# (?=two_node:)/gm, "$1")))
+}
+
+function lineEndOf(text: string): string {
+  return text.includes("\r\n") ? "\r\n" : "\n"
 }
 
 interface Range {

@@ -6,7 +6,7 @@
  * witness knows the keys of all nodes after one registration.
  */
 import { createHash, createPrivateKey, hkdfSync } from "node:crypto"
-import { mkdirSync, readdirSync } from "node:fs"
+import { mkdirSync, readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
@@ -52,12 +52,19 @@ export function readEnrolments(directory: string): Result<readonly Enrolment[], 
   return ok(enrolments)
 }
 
-export function writeEnrolment(directory: string, enrolment: Enrolment): Result<string, string> {
+/** `replaced` is the earlier file of the same Corosync cluster, which may have another name. */
+export function writeEnrolment(
+  directory: string,
+  enrolment: Enrolment,
+  replaced?: Enrolment,
+): Result<string, string> {
   const path = join(directory, `${enrolment.cluster}${ending}`)
   try {
     mkdirSync(directory, { recursive: true, mode: 0o755 })
     const text = `${JSON.stringify(enrolment, null, 2)}\n`
     replaceFileNow(path, text, { mode: 0o400, survives: "replacement" })
+    if (replaced !== undefined && replaced.cluster !== enrolment.cluster)
+      rmSync(join(directory, `${replaced.cluster}${ending}`))
     return ok(path)
   } catch (cause) {
     return err(`${path}: cannot be written: ${reasonOf(cause)}`)

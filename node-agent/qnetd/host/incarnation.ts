@@ -7,11 +7,12 @@ import { wallNow } from "../../host/kernel/clock.ts"
 
 /**
  * Returns a number that no earlier start had, after it was stored. It is at least the time in seconds, so it
- * also rises if the file was lost. Throws the error of `node:fs` if it cannot be stored.
+ * also rises if the file was lost. It is at least `step` above the last one. Throws the error of
+ * `node:fs` if it cannot be stored.
  */
-export function raiseIncarnation(directory: string, cluster: string, node: number): number {
+export function raiseIncarnation(directory: string, cluster: string, node: number, step = 1): number {
   const path = join(directory, `${cluster}-${node}.starts`)
-  const next = Math.max(storedIn(path) + 1, Math.floor(wallNow() / 1_000))
+  const next = Math.max(storedIn(path) + step, Math.floor(wallNow() / 1_000))
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   replaceFileNow(path, `${next}\n`, { mode: 0o600, survives: "replacement" })
   return next

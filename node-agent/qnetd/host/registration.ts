@@ -1,13 +1,16 @@
 /** Registers a Corosync cluster with a witness: its nodes, each with the key that follows from the secret. */
-import { createHash, randomBytes } from "node:crypto"
+import { randomBytes } from "node:crypto"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
+import { nameSchema } from "../../../protocol/witness/schemas.ts"
+import type { Registration } from "../../../protocol/witness/summaries.ts"
 import { askWitness, refusalOf, type WitnessApi } from "../../host/witness/api.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { putRegistration } from "../../host/witness/registration.ts"
+import { checksumOf, nodelistIn, nodelistOf, type Proposal } from "../vote/nodelist.ts"
 import { registeredSettings } from "../vote/state.ts"
-import type { CorosyncConfiguration } from "./corosync-conf.ts"
+import type { CorosyncConfiguration, CorosyncNode } from "./corosync-conf.ts"
 import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 
 /** All nodes are in one site, because one partition of them may have the vote. */
@@ -17,10 +20,12 @@ export const rho = 0.001
 
 export interface CorosyncRegistration {
   readonly api: WitnessApi
-  readonly corosync: CorosyncConfiguration
-  /** Wall time in seconds. It is the version of the registration, so that a later one replaces this one. */
+  readonly corosync: Pick<CorosyncConfiguration, "cluster" | "nodes" | "version">
+  /** Wall time in seconds. It is the lowest version of the registration. */
   readonly version: number
-  /** The file of an earlier registration, whose secret the other nodes know. */
+  /** What `lookUp` has found. */
+  readonly present: Registered | undefined
+  /** The file of the present registration, whose secret the other nodes know. */
   readonly known: Enrolment | undefined
 }
 
@@ -30,18 +35,21 @@ const answerSchema = v.object({ witness: v.string(), public_key: v.string() })
 export async function registerCorosync(
   registration: CorosyncRegistration,
 ): Promise<Result<Enrolment, string>> {
-  const { api, corosync, version, known } = registration
+  const { api, corosync, present, known } = registration
   const { cluster, url } = api
-  if (known === undefined) {
-    const free = await nameIsFree(api)
-    if (free.kind === "error") return free
-  }
+  // A registration replaces an earlier one of the same name, so no other cluster may have the name.
+  if (present !== undefined && known === undefined)
+    return err(
+      `the witness knows a cluster ${cluster} already. If it is this one, run the command on a node where ` +
+        "`quorumbeat qnetd install` was run; otherwise choose another name with --name",
+    )
   const secret = known?.secret ?? randomBytes(32).toString("base64url")
-  const nodes = corosync.nodes.map(({ id, name }) => {
-    return { node: id, name, site, public_key: nodeKeyOf({ secret, cluster }, id).publicKey, votes: 1 }
-  })
-  const checksum = createHash("sha256").update(JSON.stringify(nodes)).digest("hex")
-  const settings = { rho, ...registeredSettings }
+  const nodes = entriesOf({ secret, cluster }, corosync.nodes)
+  const version = Math.max(registration.version, (present?.configuration.version ?? 0) + 1)
+  const checksum = checksumOf(nodelistOf(idsOf(corosync), corosync.version))
+  const isChanged =
+    present !== undefined && (present.configuration.nodelist_changed || differ(present, corosync))
+  const settings = { rho, ...registeredSettings, ...(isChanged ? { nodelist_changed: true } : {}) }
   const content = { version, checksum, sites: [site], tickets: [], nodes, ...settings }
   const put = await putRegistration(api, content, {})
   if (put.kind === "error") return put
@@ -55,17 +63,67 @@ export async function registerCorosync(
   return ok({ format: 1, ...names, public_key, witness, version, checksum, secret })
 }
 
-/** A registration replaces an earlier one of the same name, so no other cluster may have the name. */
-async function nameIsFree(api: WitnessApi): Promise<Result<undefined, string>> {
+const registeredSchema = v.object({
+  witness: v.string(),
+  configuration: v.object({
+    version: v.number(),
+    checksum: v.string(),
+    nodes: v.array(v.object({ node: v.number() })),
+    nodelist_changed: v.optional(v.boolean()),
+  }),
+})
+
+export type Registered = v.InferOutput<typeof registeredSchema>
+
+/** What the witness has under the cluster's name; undefined if the name is free. */
+export async function lookUp(api: WitnessApi): Promise<Result<Registered | undefined, string>> {
   const answer = await askWitness(api, { method: "GET", path: "" })
   if (answer.kind === "error") return answer
-  if (answer.value.status === 404) return ok(undefined)
-  if (!answer.value.isOk)
-    return err(`${api.url}: refused: ${refusalOf(answer.value.status, answer.value.text)}`)
-  return err(
-    `the witness knows a cluster ${api.cluster} already. If it is this one, run the command on a node where ` +
-      "`quorumbeat qnetd install` was run; otherwise choose another name with --name",
-  )
+  const { status, isOk, text } = answer.value
+  if (status === 404) return ok(undefined)
+  if (!isOk) return err(`${api.url}: refused: ${refusalOf(status, text)}`)
+  const registered = v.safeParse(registeredSchema, objectOf(text))
+  return registered.success
+    ? ok(registered.output)
+    : err(`${api.url}: expected the answer of a witness, found ${text.slice(0, 100)}`)
+}
+
+/** Whether the witness has other nodes, from a file with a higher `config_version`. */
+export function isAhead(present: Registered, corosync: CorosyncRegistration["corosync"]): boolean {
+  const version = nodelistIn(present.configuration.checksum)?.version
+  return version !== undefined && version > (corosync.version ?? version) && differ(present, corosync)
+}
+
+function differ({ configuration }: Registered, corosync: CorosyncRegistration["corosync"]): boolean {
+  return nodelistOf(configuration.nodes.map(({ node }) => node)).ids !== nodelistOf(idsOf(corosync)).ids
+}
+
+function idsOf({ nodes }: CorosyncRegistration["corosync"]): readonly number[] {
+  return nodes.map(({ id }) => id)
+}
+
+/** What a node registers by itself (SPEC QD10). `named` are the nodes of its corosync.conf, if it has one. */
+export function registrationFor(
+  enrolment: Enrolment,
+  { version, checksum, nodes: ids, changesNodes, majorityAlone }: Proposal,
+  named: readonly CorosyncNode[] | undefined,
+): Registration {
+  const listed = ids.map((id) => ({ id, name: named?.find((each) => each.id === id)?.name ?? "" }))
+  // The witness keeps what a registration leaves out, so the names that it has are not lost without need.
+  const nodes = changesNodes || named !== undefined ? entriesOf(enrolment, listed) : undefined
+  const text = JSON.stringify({ version, checksum, nodes, nodelist_changed: changesNodes || undefined })
+  return { text, document: "", majorityAlone }
+}
+
+function entriesOf(keys: Pick<Enrolment, "secret" | "cluster">, nodes: readonly CorosyncNode[]): object[] {
+  return nodes.map(({ id, name }) => ({
+    node: id,
+    // An IPv6 address is no name for the witness. Alerts have the node's id then.
+    name: v.is(nameSchema, name) ? name : undefined,
+    site,
+    public_key: nodeKeyOf(keys, id).publicKey,
+    votes: 1,
+  }))
 }
 
 function objectOf(text: string): unknown {

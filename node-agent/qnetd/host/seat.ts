@@ -6,12 +6,10 @@ import type { Log } from "../../host/control/log-writer.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
 import type { Device } from "../session/session.ts"
 import type { ClosedReason, Connection } from "./connection.ts"
+import type { SeatView } from "./report.ts"
 import { Voter, type VoterOptions } from "./voter.ts"
 
-export interface SeatOptions extends Omit<VoterOptions, "heartbeat" | "answer"> {
-  /** Something changed that people may want to see. */
-  readonly changed: () => void
-}
+export type SeatOptions = Omit<VoterOptions, "heartbeat" | "answer">
 
 export class Seat {
   readonly #options: SeatOptions
@@ -46,6 +44,12 @@ export class Seat {
     this.#voter?.reported(device)
   }
 
+  /** corosync.conf has changed. */
+  reconsider(): void {
+    const device = this.#connection?.device
+    if (device !== undefined && device.configured.length > 0) this.reported(device)
+  }
+
   quorate(isQuorate: boolean): void {
     this.#voter?.quorate(isQuorate)
     this.#log("info", isQuorate ? "quorum-gained" : "quorum-lost", {})
@@ -64,16 +68,9 @@ export class Seat {
     this.#voter?.close()
   }
 
-  /** One line for people. */
-  get summary(): string {
-    const vote = { ack: "has the vote", nack: "does not have the vote", undecided: "asks for the vote" }
-    const state =
-      this.#connection === undefined
-        ? "corosync-qdevice is not connected"
-        : vote[this.#voter?.decision ?? "undecided"]
-    const { trouble } = this.#voter ?? {}
-    const problem = trouble === undefined ? "" : `; the witness does not answer: ${trouble}`
-    return `${this.#options.enrolment.corosync_cluster}: ${state}${problem}`
+  get view(): SeatView {
+    const { enrolment, node } = this.#options
+    return { enrolment, node, port: this.#connection?.port, state: this.#voter?.state }
   }
 
   #answer(ring: CorosyncRing, vote: "ack" | "nack"): void {

@@ -2,21 +2,28 @@
  * `quorumbeat qnetd`: listens for the corosync-qdevice of this node, which takes it for a corosync-qnetd, and
  * gets the votes from the witness.
  */
+import { once } from "node:events"
 import { createServer, type Server, type Socket } from "node:net"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { Log } from "../../host/control/log-writer.ts"
 import type { RightsClock } from "../../host/kernel/clock.ts"
 import { messageBytesMax } from "../protocol/answers.ts"
-import type { Listing } from "../session/listing.ts"
+import { answerQuery, type Listing } from "../session/listing.ts"
 import type { Device } from "../session/session.ts"
 import { type ClosedReason, Connection, type ServerCertificate } from "./connection.ts"
+import { stockPort } from "./corosync-conf.ts"
+import { CorosyncFiles } from "./corosync-files.ts"
 import type { Enrolment } from "./enrolment.ts"
+import { type ClusterReport, reportOf } from "./report.ts"
 import { Seat } from "./seat.ts"
 
 export interface ServerOptions {
   readonly enrolments: readonly Enrolment[]
   readonly host: string
   readonly port: number
+  /** Also listens on the port of corosync-qnetd, as long as a device may be configured with it. */
+  readonly servesStockPort: boolean
+  readonly corosyncFiles: readonly string[]
   readonly certificate: ServerCertificate | undefined
   readonly stateDirectory: string
   readonly authorityFile: string | undefined
@@ -28,10 +35,18 @@ export interface ServerOptions {
 
 /** A node has one corosync-qdevice. More are for several clusters in containers. */
 const connectionsMax = 64
+/** Time between two readings of corosync.conf, in milliseconds. */
+const readingPeriod = 2_000
 
 export class QuorumServer {
   readonly #options: ServerOptions
   readonly #server: Server
+  readonly #stockServer: Server
+  #isStockPortTaken = false
+  readonly #files: CorosyncFiles
+  #timer: NodeJS.Timeout | undefined
+  /** The problems that were logged and have not ended, by cluster and kind. */
+  #logged: ReadonlySet<string> = new Set()
   readonly #connections = new Set<Connection>()
   /** By cluster and node. */
   readonly #seats = new Map<string, Seat>()
@@ -40,14 +55,27 @@ export class QuorumServer {
 
   constructor(options: ServerOptions) {
     this.#options = options
-    this.#server = createServer((socket) => this.#accept(socket))
-    this.#server.maxConnections = connectionsMax
+    this.#files = new CorosyncFiles(options.corosyncFiles)
+    this.#server = this.#createServer()
+    this.#stockServer = this.#createServer()
   }
 
-  /** The line that `systemctl status` shows. */
-  get summary(): string {
-    const seats = [...this.#seats.values()]
-    return seats.length === 0 ? "waits for corosync-qdevice" : seats.map(({ summary }) => summary).join("; ")
+  get reports(): readonly ClusterReport[] {
+    const { enrolments, clock, port, servesStockPort } = this.#options
+    const ports = servesStockPort ? [port, stockPort] : [port]
+    const views = [...this.#seats.values()].map(({ view }) => view)
+    return enrolments.map((enrolment) => {
+      const corosync = this.#files.of(enrolment.corosync_cluster)
+      const seats = views.filter((seat) => seat.enrolment === enrolment)
+      return reportOf(
+        { enrolment, corosync, seats, ports, isStockPortTaken: this.#isStockPortTaken },
+        clock.now(),
+      )
+    })
+  }
+
+  answerTool(query: string): string {
+    return answerQuery(query, this.listing())
   }
 
   /** What corosync-qnetd-tool shows. */
@@ -67,28 +95,74 @@ export class QuorumServer {
   }
 
   /** Rejects with the error of `node:net`, for example if another program has the port. */
-  listen(): Promise<void> {
+  async listen(): Promise<void> {
     const { host, port } = this.#options
-    return new Promise((resolve, reject) => {
-      this.#server.once("error", reject)
-      this.#server.listen({ host, port }, () => {
-        this.#server.off("error", reject)
-        this.#server.on("error", (cause) =>
-          this.#options.log("warn", "accept-failed", { reason: cause.message }),
-        )
-        resolve()
-      })
-    })
+    await once(this.#server.listen({ host, port }), "listening")
+    await this.#follow()
+    this.#timer = setInterval(() => void this.#follow(), readingPeriod)
   }
 
   close(): void {
+    clearInterval(this.#timer)
     this.#server.close()
+    this.#stockServer.close()
     for (const seat of this.#seats.values()) seat.close()
     for (const connection of this.#connections) connection.close("ended")
   }
 
+  #createServer(): Server {
+    const server = createServer((socket) => this.#accept(socket))
+    server.maxConnections = connectionsMax
+    return server.on("error", (cause) => {
+      if (server.listening) this.#options.log("warn", "accept-failed", { reason: cause.message })
+    })
+  }
+
+  /** Follows corosync.conf, whose device section can change without a message of corosync-qdevice. */
+  async #follow(): Promise<void> {
+    this.#files.read()
+    for (const seat of this.#seats.values()) seat.reconsider()
+    if (this.#options.servesStockPort) await this.#followStockPort()
+    this.#changed()
+  }
+
+  /** No corosync-qnetd can listen on its port while this service does. */
+  async #followStockPort(): Promise<void> {
+    const { enrolments, host, port } = this.#options
+    const isNeeded = enrolments.some(({ corosync_cluster: cluster }) => {
+      const corosync = this.#files.of(cluster)
+      return corosync === undefined || corosync.device?.port === stockPort
+    })
+    const server = this.#stockServer
+    if (isNeeded && !server.listening) {
+      const listening = once(server.listen({ host, port: stockPort }), "listening")
+      this.#isStockPortTaken = await listening.then(
+        () => false,
+        () => true,
+      )
+    }
+    // A corosync-qdevice reads its port only when it starts.
+    const ports = [...this.#seats.values()].map(({ view }) => view.port)
+    const haveMoved = ports.length > 0 && ports.every((each) => each === port)
+    if (!isNeeded && server.listening && haveMoved) server.close()
+  }
+
+  #changed(): void {
+    const found = new Set<string>()
+    for (const { cluster, problems } of this.reports) {
+      for (const { kind, text } of problems) {
+        const key = `${cluster} ${kind}`
+        if (!this.#logged.has(key)) this.#options.log("warn", kind, { cluster, message: text })
+        found.add(key)
+      }
+    }
+    this.#logged = found
+    this.#options.changed()
+  }
+
   #accept(socket: Socket): void {
     const { enrolments, certificate } = this.#options
+    this.#files.read()
     let seat: Seat | undefined
     const connection: Connection = new Connection(socket, {
       clusters: new Set(enrolments.map((each) => each.corosync_cluster)),
@@ -105,7 +179,10 @@ export class QuorumServer {
           connection.close("state-not-stored")
         }
       },
-      reported: (device) => seat?.reported(device),
+      reported: (device) => {
+        this.#files.read()
+        seat?.reported(device)
+      },
       quorate: (isQuorate) => seat?.quorate(isQuorate),
       closed: (reason) => {
         this.#connections.delete(connection)
@@ -117,13 +194,15 @@ export class QuorumServer {
   }
 
   #seatOf({ cluster, node }: Device): Seat | undefined {
-    const { enrolments, stateDirectory, authorityFile, clock, log, changed } = this.#options
+    const { enrolments, stateDirectory, authorityFile, clock, log } = this.#options
     const key = `${cluster} ${node}`
     const enrolment = enrolments.find((each) => each.corosync_cluster === cluster)
     if (enrolment === undefined) return undefined
+    const corosync = () => this.#files.of(cluster)
+    const changed = (): void => this.#changed()
     const seat =
       this.#seats.get(key) ??
-      new Seat({ enrolment, node, stateDirectory, authorityFile, clock, log, changed })
+      new Seat({ enrolment, node, stateDirectory, authorityFile, clock, log, corosync, changed })
     this.#seats.set(key, seat)
     return seat
   }

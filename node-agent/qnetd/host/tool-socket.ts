@@ -1,15 +1,19 @@
-/** The socket where corosync-qnetd-tool asks: one line, one answer, and the connection ends. */
+/**
+ * A socket for tools: one line, one answer, and the connection ends. `quorumbeat qnetd status` has one, and
+ * corosync-qnetd-tool another.
+ */
+import { once } from "node:events"
 import { mkdirSync, rmSync } from "node:fs"
-import { createServer, type Server } from "node:net"
+import { connect, createServer, type Server } from "node:net"
 import { dirname } from "node:path"
-import { answerQuery, type Listing } from "../session/listing.ts"
 
 const queryBytesMax = 4_096
 /** In milliseconds. */
 const patience = 2_000
 
-/** Rejects with the error of Node. A socket that an earlier process left is replaced. */
-export async function openToolSocket(path: string, listing: () => Listing): Promise<Server> {
+/** Rejects with the error of Node. A socket is replaced only if no program listens on it. */
+export async function openToolSocket(path: string, answer: (query: string) => string): Promise<Server> {
+  if (await isInUse(path)) throw new Error(`${path}: another program listens there`)
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let query = ""
     socket.setEncoding("utf8")
@@ -20,7 +24,7 @@ export async function openToolSocket(path: string, listing: () => Listing): Prom
     socket.on("data", (text: string) => {
       query += text
       if (query.length > queryBytesMax) socket.destroy()
-      else if (query.includes("\n")) socket.end(answerQuery(query, listing()))
+      else if (query.includes("\n")) socket.end(answer(query))
     })
   })
   server.maxConnections = 16
@@ -30,4 +34,14 @@ export async function openToolSocket(path: string, listing: () => Listing): Prom
     server.once("error", reject)
     server.listen(path, () => resolve(server))
   })
+}
+
+async function isInUse(path: string): Promise<boolean> {
+  const socket = connect(path)
+  const isConnected = await once(socket, "connect").then(
+    () => true,
+    () => false,
+  )
+  socket.destroy()
+  return isConnected
 }

@@ -2,6 +2,7 @@
  * Runs the decision about the vote for one node of a Corosync cluster: posts to the witness, keeps the timer
  * and says the vote. `vote/` decides, and this class only carries out.
  */
+import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed, incarnation, type Millis, millis, nodeId } from "../../../protocol/units.ts"
 import type { Log } from "../../host/control/log-writer.ts"
 import type { ControlEvent } from "../../host/control/messages.ts"
@@ -9,10 +10,13 @@ import { WitnessClient } from "../../host/control/witness-client.ts"
 import type { RightsClock } from "../../host/kernel/clock.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
 import type { Device } from "../session/session.ts"
+import type { Post } from "../vote/posts.ts"
 import { nextDeadline, startVote, step, type VoteEvent, type VoteState } from "../vote/vote.ts"
+import { readAgreement, storeAgreement } from "./agreement.ts"
+import type { CorosyncConfiguration } from "./corosync-conf.ts"
 import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 import { raiseIncarnation } from "./incarnation.ts"
-import { rho, site } from "./registration.ts"
+import { registrationFor, rho, site } from "./registration.ts"
 
 export interface VoterOptions {
   readonly enrolment: Enrolment
@@ -23,6 +27,10 @@ export interface VoterOptions {
   readonly authorityFile: string | undefined
   readonly clock: RightsClock
   readonly log: Log
+  /** The cluster's corosync.conf as it is now; undefined if this service has none. */
+  readonly corosync: () => CorosyncConfiguration | undefined
+  /** Something changed that people may want to see. */
+  readonly changed: () => void
   /** Corosync has to hear this at once. */
   readonly answer: (ring: CorosyncRing, vote: "ack" | "nack") => void
 }
@@ -31,6 +39,12 @@ export interface VoterOptions {
 const timerMin = 1
 const timerMax = 1_000
 
+/**
+ * In seconds: an hour, a day, a month, a year, and more. The number of a start is a time, and an earlier
+ * start may have had a clock that was so far ahead (SPEC QD15).
+ */
+const leaps = [3_600, 86_400, 2_700_000, 32_000_000, 1_000_000_000, 300_000_000_000]
+
 export class Voter {
   readonly heartbeat: number
   readonly #options: VoterOptions
@@ -38,6 +52,8 @@ export class Voter {
   #state: VoteState
   #timer: NodeJS.Timeout | undefined
   #isClosed = false
+  /** How many of `leaps` this start has taken. */
+  #leaps = 0
 
   /** Throws if the number of this start cannot be stored. */
   constructor(options: VoterOptions) {
@@ -63,7 +79,7 @@ export class Voter {
         node: nodeId(node),
         incarnation: incarnation(raiseIncarnation(stateDirectory, enrolment.cluster, node)),
         witness: enrolment.witness,
-        configuration: { version: enrolment.version, checksum: enrolment.checksum },
+        ...readAgreement(options),
         rho,
         unheard: unheardOf(heartbeat),
       },
@@ -72,18 +88,23 @@ export class Voter {
     this.#handle({ kind: "deadline-reached" })
   }
 
-  get decision(): VoteState["decision"] {
-    return this.#state.decision
+  get state(): VoteState {
+    return this.#state
   }
 
-  /** Why the witness did not answer the last post; `undefined` if it did. */
-  get trouble(): string | undefined {
-    return this.#state.trouble
-  }
-
+  /** Also called when corosync.conf has changed. */
   reported(device: Device): void {
     const { members } = device
-    if (members !== undefined) this.#handle({ kind: "partition-reported", partition: { ...device, members } })
+    if (members === undefined) return
+    const corosync = this.#options.corosync()
+    const { witness } = this.#options.enrolment
+    const isOtherWitness = (corosync?.device?.witness ?? witness) !== witness
+    // Without the file, `wait_for_all` cannot be ruled out.
+    const waitsForAll = corosync?.waitsForAll ?? true
+    this.#handle({
+      kind: "partition-reported",
+      partition: { ...device, members, isOtherWitness, waitsForAll },
+    })
   }
 
   quorate(quorate: boolean): void {
@@ -101,7 +122,42 @@ export class Voter {
   }
 
   #hear(event: ControlEvent): void {
-    if (event.kind === "witness-replied" || event.kind === "witness-failed") this.#handle(event)
+    if (event.kind !== "witness-replied" && event.kind !== "witness-failed") return
+    const isNewest = event.post === this.#state.outstanding?.post
+    this.#handle(event)
+    if (isNewest && event.kind === "witness-failed" && event.reason === "refused:counter-not-rising")
+      this.#leap()
+  }
+
+  /**
+   * Only a start that the witness has never answered overtakes other starts. Otherwise two copies of a node
+   * would overtake each other without end, and both would renew the lease.
+   */
+  #leap(): void {
+    const { enrolment, node, stateDirectory, log } = this.#options
+    const leap = leaps[this.#leaps]
+    if (this.#isClosed || leap === undefined || this.#state.answeredAt !== undefined) return
+    this.#leaps += 1
+    this.#storing(() => {
+      const raised = incarnation(raiseIncarnation(stateDirectory, enrolment.cluster, node, leap))
+      log("warn", "incarnation-raised", { incarnation: raised })
+      this.#handle({ kind: "incarnation-raised", incarnation: raised })
+    })
+  }
+
+  #storing(store: () => void): void {
+    try {
+      store()
+    } catch (cause) {
+      this.#options.log("error", "state-not-stored", { reason: reasonOf(cause) })
+    }
+  }
+
+  #post({ post, summary, proposal, timeout }: Post): void {
+    const { enrolment, corosync, clock } = this.#options
+    const registration = proposal && registrationFor(enrolment, proposal, corosync()?.nodes)
+    const effect = { post, summary: { ...summary, registration }, timeout: clock.handedOver(timeout) }
+    void this.#client.post({ kind: "post-summary", ...effect })
   }
 
   #handle(event: VoteEvent): void {
@@ -118,8 +174,11 @@ export class Voter {
     }
     for (const effect of effects) {
       if (effect.kind === "answer") answer(effect.ring, effect.vote)
-      else void this.#client.post({ ...effect, timeout: clock.handedOver(effect.timeout) })
+      else this.#post(effect)
     }
+    if (state.agreed !== before.agreed || state.configuration.version !== before.configuration.version)
+      this.#storing(() => storeAgreement(this.#options, state))
+    if (event.kind !== "deadline-reached") this.#options.changed()
     this.#arm()
   }
 

@@ -1,7 +1,7 @@
 /** Whether corosync gets the vote now (SPEC QD2, QD4, QD5). Pure. */
 
 import { after, earliest, type Instant, stretched } from "../../../protocol/units.ts"
-import { standingOf } from "./partition.ts"
+import { standingIn } from "./nodelist.ts"
 import { type Decision, patience, type VoteState } from "./state.ts"
 
 export function decide(state: VoteState, now: Instant): VoteState {
@@ -12,7 +12,7 @@ export function decide(state: VoteState, now: Instant): VoteState {
 function decisionAt(state: VoteState, now: Instant): Decision {
   const { partition, ringSince, isRefused } = state
   if (partition === undefined) return "undecided"
-  const standing = standingOf(partition)
+  const standing = standingIn(state, partition)
   if (standing !== "rival") return standing === "majority" ? "ack" : "nack"
   if (isHolding(state, now)) return now >= mayActFrom(state) ? "ack" : "undecided"
   return isRefused || now >= after(ringSince, patience) ? "nack" : "undecided"
@@ -30,7 +30,7 @@ function mayActFrom({ ringSince, options }: VoteState): Instant {
 /** When the decision changes by itself. */
 export function decisionFrom(state: VoteState): Instant | undefined {
   const { partition, decision, ringSince, leaseUntil } = state
-  if (partition === undefined || standingOf(partition) !== "rival") return undefined
+  if (partition === undefined || standingIn(state, partition) !== "rival") return undefined
   if (decision === "ack") return leaseUntil
   if (leaseUntil !== undefined)
     return decision === "nack" ? undefined : earliest(mayActFrom(state), leaseUntil)

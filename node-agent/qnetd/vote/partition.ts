@@ -14,6 +14,12 @@ export interface Partition {
   readonly members: readonly number[]
   /** All nodes of the `nodelist` in corosync.conf. */
   readonly configured: readonly number[]
+  /** `totem.config_version`, if corosync.conf has one. */
+  readonly version?: bigint | undefined
+  /** corosync.conf names another witness than the one that this node asks (SPEC QD13). */
+  readonly isOtherWitness?: boolean
+  /** corosync.conf has `wait_for_all`. */
+  readonly waitsForAll?: boolean
   readonly algorithm: "ffsplit" | "lms" | "2nodelms"
   readonly tieBreaker:
     | { readonly kind: "lowest" | "highest" }
@@ -41,6 +47,16 @@ export function standingOf({ algorithm, members, configured }: Partition): Stand
     default:
       return never(algorithm)
   }
+}
+
+/** Whether the partition is quorate without the vote, because it has all nodes. A single node is not. */
+export function isWhole({ members, configured }: Partition): boolean {
+  return configured.length > 1 && configured.every((node) => members.includes(node))
+}
+
+/** Whether corosync-qdevice keeps casting the vote when it has lost its server (SPEC QD14). */
+export function keepsVote({ algorithm, waitsForAll }: Pick<Partition, "algorithm" | "waitsForAll">): boolean {
+  return algorithm === "2nodelms" || (algorithm === "lms" && waitsForAll === true)
 }
 
 /** Whether the partition has the node that decides between equal partitions. */

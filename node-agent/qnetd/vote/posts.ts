@@ -12,6 +12,7 @@ import {
   type Millis,
   millis,
   nodeId,
+  sameRing,
   stretched,
 } from "../../../protocol/units.ts"
 import {
@@ -25,7 +26,8 @@ import {
 } from "../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
 import { isHolding } from "./decision.ts"
-import { hasTieBreaker, type Partition, standingOf } from "./partition.ts"
+import { ageOf, needsLease, noteAgreement, type Proposal, proposalOf, standingIn } from "./nodelist.ts"
+import { hasTieBreaker, keepsVote, type Partition } from "./partition.ts"
 import {
   postingNow,
   quietDefault,
@@ -50,22 +52,30 @@ export function postAt({ outstanding, nextPost }: VoteState): Instant {
   return outstanding?.timeout ?? nextPost
 }
 
-export function post(
-  state: VoteState,
-  now: Instant,
-): {
-  readonly state: VoteState
-  readonly effect: { readonly post: number; readonly summary: Summary; readonly timeout: Instant }
-} {
+export interface Post {
+  readonly post: number
+  readonly summary: Summary
+  /** The host adds it to the summary as a registration, because that needs the keys of the nodes. */
+  readonly proposal: Proposal | undefined
+  readonly timeout: Instant
+}
+
+export function post(state: VoteState, now: Instant): { readonly state: VoteState; readonly effect: Post } {
   const number = state.counter + 1
   const claim = claimOf(state, now)
+  const proposal = proposalOf(state)
   const claimed = claim?.kind === "voice" ? state.partition?.ring : undefined
   const timeout = after(now, state.decision === "undecided" ? urgentTimeout : usualTimeout)
   const sent = new Map([...state.sent].slice(1 - sentMax))
-  sent.set(number, { at: now, claimed, isRelease: claim?.kind === "release" })
+  sent.set(number, {
+    at: now,
+    claimed,
+    isRelease: claim?.kind === "release",
+    isProposal: proposal !== undefined,
+  })
   return {
     state: { ...state, counter: number, sent, outstanding: { post: number, timeout } },
-    effect: { post: number, summary: summaryOf(state, number, claim, now), timeout },
+    effect: { post: number, summary: summaryOf(state, number, { claim, proposal }, now), proposal, timeout },
   }
 }
 
@@ -84,15 +94,20 @@ export function noteReply(state: VoteState, reply: Reply, now: Instant): VoteSta
   const [answer] = reply.answers
   const noted = noteAnswer(noteLease(state, document, reply, now), document, answer)
   const { configuration = state.configuration, quiet = quietDefault } = reply
-  const answered = { ...noted, configuration, quiet }
-  if (state.outstanding?.post !== reply.counter) return answered
-  if (answer?.kind === "refused" && !isFinal(answer.reason))
-    return noteFailure(answered, reply.counter, answer.reason, now)
+  const heard = { ...noted, quiet, answeredAt: now }
+  if (state.outstanding?.post !== reply.counter) return heard
+  const answered = noteAgreement({ ...heard, configuration })
+  const isOtherVersion = configuration.version !== state.configuration.version
+  const isFailure = answer?.kind === "refused" && !isFinal(answer.reason)
+  if (isFailure && !isOtherVersion) return noteFailure(answered, reply.counter, answer.reason, now)
   const next = { ...answered, outstanding: undefined, failures: 0, trouble: undefined }
   const isToRelease = !document.isRelease && releaseOf(next) !== undefined
+  const isToPropose = !document.isProposal && proposalOf(next) !== undefined
+  // What the node may claim depends on the witness's `nodelist`.
+  const isToClaim = isOtherVersion && (isFailure || answer === undefined) && claimOf(next, now) !== undefined
   // The witness repeated what an earlier start of this service had. A claim with the tag gets its own lease.
   const isToRepeat = answer?.kind === "repeated" && !isHolding(next, now)
-  return isToRelease || isToRepeat
+  return isToRelease || isToRepeat || isToPropose || isToClaim
     ? postingNow(next, now)
     : { ...next, nextPost: after(now, intervalOf(next, now)) }
 }
@@ -139,7 +154,7 @@ function noteAnswer(state: VoteState, document: SentDocument, answer: LeaseAnswe
 /** Time from an answered post to the next one. */
 function intervalOf(state: VoteState, now: Instant): Millis {
   const { partition, options, seen, quiet } = state
-  if (partition === undefined || standingOf(partition) !== "rival") return quiet
+  if (partition === undefined || !needsLease(state, partition)) return quiet
   if (isHolding(state, now)) return millis((voteTtl - options.unheard) / 3)
   // The witness is watched, so that the tag is known when its holder disappears.
   const watching = after(now, millis(voteTtl / 3))
@@ -157,7 +172,8 @@ function outlasting({ options }: VoteState, { ttl }: LeaseSummary): Millis {
 function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
   const { partition, claimFrom, seen, options } = state
   if (partition === undefined) return undefined
-  if (standingOf(partition) !== "rival") return releaseOf(state)
+  if (ageOf(state, partition) === "older") return undefined
+  if (!needsLease(state, partition)) return releaseOf(state)
   if (claimFrom !== undefined && now < claimFrom && !isHolding(state, now)) return undefined
   return {
     kind: "voice",
@@ -168,7 +184,7 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
     ownsService: false,
     ttl: voteTtl,
     seen: seen && { epoch: seen.epoch, seq: seen.seq },
-    waited: seen && { epoch: seen.epoch, seq: seen.seq, waited: elapsed(seen.since, now) },
+    waited: seen && { epoch: seen.epoch, seq: seen.seq, waited: waitedFor(partition, seen.since, now) },
     memo: undefined,
     partition: {
       heuristics: partition.heuristics,
@@ -178,20 +194,37 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
   }
 }
 
-/** A partition that needs no vote gives back what a former ring of this node has (SPEC VL7). */
-function releaseOf({ partition, seen, options }: VoteState): LeaseClaim | undefined {
-  if (partition === undefined || seen?.holder?.kind !== "view" || standingOf(partition) !== "majority")
-    return undefined
+/** Where a holder keeps the vote without its service, no wait proves that the vote has ended (SPEC QD14). */
+function waitedFor(partition: Partition, since: Instant, now: Instant): Millis {
+  return keepsVote(partition) ? millis(0) : elapsed(since, now)
+}
+
+/**
+ * A partition that needs no vote gives back what a former ring of this node has (SPEC VL7), and what its own
+ * ring has taken to register its `nodelist`.
+ */
+function releaseOf(state: VoteState): LeaseClaim | undefined {
+  const { partition, seen, options } = state
+  if (partition === undefined || seen?.holder?.kind !== "view") return undefined
+  const age = ageOf(state, partition)
+  if (standingIn(state, partition) !== "majority" || age === "older" || age === "newer") return undefined
   const ring = ringIdOf(partition.ring)
   const { holder } = seen
-  if (!holder.members.includes(options.node) || holder.ring.sequence >= ring.sequence) return undefined
+  const isOwn = holder.ring.sequence < ring.sequence || sameRing(holder.ring, ring)
+  if (!holder.members.includes(options.node) || !isOwn) return undefined
   const by = { kind: "view", ring, members: partition.members.map(nodeId), majorityAlone: true } as const
   return { kind: "release", name: voiceLease(options.site), epoch: seen.epoch, by, stopped: false }
 }
 
-function summaryOf(state: VoteState, counter: number, claim: LeaseClaim | undefined, now: Instant): Summary {
+interface Content {
+  readonly claim: LeaseClaim | undefined
+  readonly proposal: Proposal | undefined
+}
+
+function summaryOf(state: VoteState, counter: number, { claim, proposal }: Content, now: Instant): Summary {
   const { options, partition, seen, quorate, configuration, decision } = state
   const { cluster, node, incarnation, witness, site } = options
+  const { version, checksum } = proposal ?? configuration
   return {
     cluster,
     node,
@@ -199,7 +232,7 @@ function summaryOf(state: VoteState, counter: number, claim: LeaseClaim | undefi
     counter,
     challenge: witness,
     site,
-    configuration: { version: configuration.version, checksum: configuration.checksum },
+    configuration: { version, checksum, active: configuration.version },
     view: partition && { ring: ringIdOf(partition.ring), members: partition.members.map(nodeId) },
     state: {
       // Corosync calls a node quorate as before until the node has an answer for its new ring.

@@ -19,6 +19,8 @@ export interface VoteOptions {
   /** Incarnation of the witness object. No other object is believed. */
   readonly witness: string
   readonly configuration: RegisteredConfiguration
+  /** As an earlier start has stored it. */
+  readonly agreed?: VoteState["agreed"]
   /** Largest error of a clock's rate, as a fraction. */
   readonly rho: number
   /**
@@ -53,6 +55,7 @@ export interface SentDocument {
   /** The ring that the document claims the vote for. */
   readonly claimed: Partition["ring"] | undefined
   readonly isRelease: boolean
+  readonly isProposal: boolean
 }
 
 export interface VoteState {
@@ -72,7 +75,12 @@ export interface VoteState {
   readonly seen: (LeaseSummary & { readonly since: Instant }) | undefined
   /** The witness has forgotten leases. They end before this instant, and nothing is claimed until then. */
   readonly claimFrom: Instant | undefined
+  /** What the witness has. Its checksum names the registered `nodelist`. */
   readonly configuration: RegisteredConfiguration
+  /** The last `nodelist` that this node and the witness both had (SPEC QD11). The host stores it. */
+  readonly agreed: readonly number[] | undefined
+  /** When the witness last answered this start of the service. */
+  readonly answeredAt: Instant | undefined
   readonly counter: number
   /** First sending of each document that may still be answered. */
   readonly sent: ReadonlyMap<number, SentDocument>
@@ -98,6 +106,8 @@ export function initialVote(options: VoteOptions, now: Instant): VoteState {
     seen: undefined,
     claimFrom: undefined,
     configuration: options.configuration,
+    agreed: options.agreed,
+    answeredAt: undefined,
     counter: 0,
     sent: new Map(),
     outstanding: undefined,

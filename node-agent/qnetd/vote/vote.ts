@@ -11,12 +11,13 @@
  *   any       -- any other new ring ------------------------> ack or nack, at once
  */
 import { assert, never } from "../../../protocol/assert.ts"
-import type { Instant } from "../../../protocol/units.ts"
+import type { Incarnation, Instant } from "../../../protocol/units.ts"
 import { earliest } from "../../../protocol/units.ts"
-import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
+import type { Reply } from "../../../protocol/witness/summaries.ts"
 import { decide, decisionFrom } from "./decision.ts"
+import { checksumOf, needsLease, nodelistOf } from "./nodelist.ts"
 import type { Partition } from "./partition.ts"
-import { noteFailure, noteReply, post, postAt } from "./posts.ts"
+import { noteFailure, noteReply, type Post, post, postAt } from "./posts.ts"
 import { initialVote, postingNow, sameCorosyncRing, type VoteOptions, type VoteState } from "./state.ts"
 
 export type { Decision, VoteOptions, VoteState } from "./state.ts"
@@ -33,16 +34,13 @@ export type VoteEvent =
   | { readonly kind: "device-lost" }
   | { readonly kind: "witness-replied"; readonly post: number; readonly reply: Reply }
   | { readonly kind: "witness-failed"; readonly post: number; readonly reason: string }
+  /** The host has stored a higher number for this start (SPEC QD15). */
+  | { readonly kind: "incarnation-raised"; readonly incarnation: Incarnation }
   | { readonly kind: "deadline-reached" }
 
 export type VoteEffect =
   /** Exactly one event has to follow: `witness-replied` or `witness-failed`, at the latest at `timeout`. */
-  | {
-      readonly kind: "post-summary"
-      readonly post: number
-      readonly summary: Summary
-      readonly timeout: Instant
-    }
+  | ({ readonly kind: "post-summary" } & Post)
   /** Corosync has to hear this at once. It follows each new ring, and each later change. */
   | { readonly kind: "answer"; readonly ring: Partition["ring"]; readonly vote: "ack" | "nack" }
 
@@ -56,7 +54,7 @@ export function startVote(options: VoteOptions, now: Instant): VoteState {
 }
 
 export function step(before: VoteState, event: VoteEvent, now: Instant): VoteStep {
-  const decided = decide(noted(before, event, now), now)
+  const decided = decide(withoutSpareLease(noted(before, event, now)), now)
   // People are told at once which partition continues.
   const isWinner = decided.decision === "ack" && before.decision !== "ack"
   const state = isWinner ? postingNow(decided, now) : decided
@@ -85,6 +83,10 @@ function noted(state: VoteState, event: VoteEvent, now: Instant): VoteState {
       return noteReply(state, event.reply, now)
     case "witness-failed":
       return noteFailure(state, event.post, event.reason, now)
+    case "incarnation-raised": {
+      const options = { ...state.options, incarnation: event.incarnation }
+      return postingNow({ ...state, options, failures: 0 }, now)
+    }
     case "deadline-reached":
       return state
     default:
@@ -92,15 +94,27 @@ function noted(state: VoteState, event: VoteEvent, now: Instant): VoteState {
   }
 }
 
+/** A lease that the partition does not need is released, perhaps by another member. */
+function withoutSpareLease(state: VoteState): VoteState {
+  const { partition, leaseUntil } = state
+  const isSpare = leaseUntil !== undefined && partition !== undefined && !needsLease(state, partition)
+  return isSpare ? { ...state, leaseUntil: undefined } : state
+}
+
 function notePartition(state: VoteState, partition: Partition, now: Instant): VoteState {
   assert(partition.members.includes(partition.node), "a node is a member of its own partition")
   const reported = { ...state, partition }
   if (state.ring !== undefined && sameCorosyncRing(state.ring, partition.ring))
-    return state.partition === undefined ? postingNow(reported, now) : reported
+    return state.partition && isSameSetup(state.partition, partition) ? reported : postingNow(reported, now)
   // A new ring has no lease yet, and nothing that was said about the former one counts for it.
   const { ring } = partition
   const renewed = { ring, ringSince: now, leaseUntil: undefined, isRefused: false, failures: 0 }
   return postingNow({ ...reported, ...renewed }, now)
+}
+
+function isSameSetup(a: Partition, b: Partition): boolean {
+  const listOf = ({ configured, version }: Partition): string => checksumOf(nodelistOf(configured, version))
+  return listOf(a) === listOf(b) && a.isOtherWitness === b.isOtherWitness
 }
 
 function isNews(before: VoteState, { partition, decision }: VoteState): boolean {

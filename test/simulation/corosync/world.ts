@@ -5,6 +5,7 @@
  */
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
+import { checksumOf, nodelistOf } from "../../../node-agent/qnetd/vote/nodelist.ts"
 import type { Partition } from "../../../node-agent/qnetd/vote/partition.ts"
 import { registeredSettings } from "../../../node-agent/qnetd/vote/state.ts"
 import {
@@ -89,7 +90,8 @@ export class CorosyncWorld {
   constructor(options: ClusterOptions) {
     this.#options = options
     this.#random = createRandom(options.seed)
-    this.#config = configOf(`1x${options.nodes}`)
+    const config = configOf(`1x${options.nodes}`)
+    this.#config = { ...config, checksum: checksumOf(nodelistOf(config.nodes.map(({ id }) => id))) }
     this.witness = new WorldWitness(
       this.#config,
       (delay, run) => this.after(delay, run),
@@ -189,6 +191,7 @@ export class CorosyncWorld {
       incarnation: machine.life as VoteState["options"]["incarnation"],
       witness: this.witness.state.witness,
       configuration: { version, checksum },
+      agreed: this.machines.map(({ id }) => id),
       rho: timings.rho,
       unheard: millis(unheard),
     }

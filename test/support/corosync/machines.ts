@@ -94,6 +94,8 @@ export class CorosyncMachines {
       await waitFor({ what: `mounts of ${machine}`, limit: 10_000 }, () =>
         holder.lastWords().includes("ready") ? true : undefined,
       )
+    for (const node of this.nodes)
+      this.run(node, ["ln", "-sf", this.file(node, "corosync.conf"), "/etc/corosync/corosync.conf"])
   }
 
   file(...parts: readonly string[]): string {

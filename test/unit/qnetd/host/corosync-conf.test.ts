@@ -3,6 +3,7 @@ import {
   readCorosyncConf,
   withDevice,
   withoutDevice,
+  withUpdatedDevice,
 } from "../../../../node-agent/qnetd/host/corosync-conf.ts"
 
 /** As Proxmox writes it, with a `two_node` that it never sets. */
@@ -48,19 +49,22 @@ describe("corosync.conf", () => {
       { id: 1, name: "pve1" },
       { id: 2, name: "192.0.2.12" },
     ]
-    expect(readCorosyncConf(proxmox)).toEqual({ kind: "ok", value: { cluster: "office", nodes } })
+    expect(readCorosyncConf(proxmox)).toEqual({
+      kind: "ok",
+      value: { cluster: "office", nodes, version: 2n, waitsForAll: false },
+    })
   })
 
   it.each([
     ["", "totem has no cluster_name, which corosync-qdevice needs"],
     [proxmox.replace("nodeid: 2", ""), "node 192.0.2.12 needs a nodeid from 1 to 65535"],
-    ["totem {\n cluster_name: a\n}", "found 0 nodes in nodelist, expected at least two"],
+    ["totem {\n cluster_name: a\n}", "found no node in nodelist, expected at least one"],
   ])("that is not enough is refused", (text, error) => {
     expect(readCorosyncConf(text)).toEqual({ kind: "error", error })
   })
 
   it("gets the device, and a higher version", () => {
-    const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit" }))
+    const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit", witness: "w-1" }))
     expect(changed).toContain(`quorum {
   provider: corosync_votequorum
   # two_node: 1
@@ -69,8 +73,10 @@ describe("corosync.conf", () => {
     votes: 1
     net {
       host: 127.0.0.1
+      port: 5423
       algorithm: ffsplit
       tls: off
+      quorumbeat_witness: w-1
     }
   }
 }
@@ -80,22 +86,50 @@ describe("corosync.conf", () => {
 
   it("is as before without the device, at a higher version", () => {
     for (const algorithm of ["ffsplit", "lms"] as const) {
-      const removed = textOf(withoutDevice(textOf(withDevice(proxmox, { algorithm }))))
+      const removed = textOf(withoutDevice(textOf(withDevice(proxmox, { algorithm, witness: "w-1" }))))
       expect(removed).toBe(proxmox.replace("config_version: 2", "config_version: 4"))
     }
   })
 
   it("with CR LF is read and edited alike, and keeps its line ends", () => {
     const crlf = (text: string): string => text.replaceAll("\n", "\r\n")
-    const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit" }))
+    const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit", witness: "w-1" }))
     expect(readCorosyncConf(crlf(proxmox))).toEqual(readCorosyncConf(proxmox))
-    expect(textOf(withDevice(crlf(proxmox), { algorithm: "ffsplit" }))).toBe(crlf(changed))
+    expect(textOf(withDevice(crlf(proxmox), { algorithm: "ffsplit", witness: "w-1" }))).toBe(crlf(changed))
     expect(textOf(withoutDevice(crlf(changed)))).toBe(crlf(textOf(withoutDevice(changed))))
   })
 
+  it.each([
+    { before: "", after: "", net: "algorithm: ffsplit", updated: "algorithm: ffsplit\n\t\tport: 5423" },
+    {
+      before: "",
+      after: "",
+      net: "port: 5403\n\t\talgorithm: lms",
+      updated: "port: 5423\n\t\talgorithm: lms",
+    },
+    { before: "", after: "", net: "port: 6000\n\t\tquorumbeat_witness: old", updated: "port: 6000" },
+    ...["", "\tvotes: 1\n"].map((before) => {
+      const [net, updated] = ["port: 1\n\t\talgorithm: 2nodelms", "port: 1\n\t\talgorithm: ffsplit"]
+      return { before, after: "\tvotes: 1\n", net, updated }
+    }),
+  ])("with $net is updated, and everything else stays", ({ before, after, net, updated }) => {
+    const file = (votes: string, lines: string): string =>
+      proxmox.replace("  two_node: 1\n", `device {\n\tmodel: net\n${votes}\tnet {\n\t\t${lines}\n\t}\n}\n`)
+    const update = (text: string): string => {
+      const read = readCorosyncConf(text)
+      if (read.kind === "error" || read.value.device === undefined) throw new Error("no device")
+      return textOf(withUpdatedDevice(text, read.value.device, "w-1"))
+    }
+    const changed = update(file(before, net))
+    const expected = file(after, `${updated}\n\t\tquorumbeat_witness: w-1`)
+    expect(changed).toBe(expected.replace("config_version: 2", "config_version: 3"))
+    expect(update(changed)).toBe(changed)
+    expect(update(file(before, net).replaceAll("\n", "\r\n"))).toBe(changed.replaceAll("\n", "\r\n"))
+  })
+
   it("has one device at most", () => {
-    const changed = textOf(withDevice(proxmox, { algorithm: "lms" }))
-    expect(withDevice(changed, { algorithm: "lms" }).kind).toBe("error")
+    const changed = textOf(withDevice(proxmox, { algorithm: "lms", witness: undefined }))
+    expect(withDevice(changed, { algorithm: "lms", witness: undefined }).kind).toBe("error")
     expect(withoutDevice(proxmox)).toEqual({ kind: "error", error: "quorum has no device" })
   })
 })

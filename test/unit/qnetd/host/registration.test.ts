@@ -39,9 +39,9 @@ it("[W20] takes the next key of a witness that is being given another one, if th
   const registered = { witness: "w".repeat(32), public_key: former.publicKey }
   const registeredWith = async (keys: readonly string[]) => {
     const url = await witness({ registered, keys: { public_key: former.publicKey, keys } })
-    const corosync = { cluster: "office", nodes: [{ id: 1, name: "n1" }] }
+    const corosync = { cluster: "office", nodes: [{ id: 1, name: "n1" }], version: undefined }
     const api = { url, cluster: "office", credential: "credential" }
-    return registerCorosync({ api, corosync, version: 1, known: undefined })
+    return registerCorosync({ api, corosync, version: 1, present: undefined, known: undefined })
   }
   const taken = { kind: "ok", value: { public_key: next.publicKey } }
   expect(await registeredWith([await signed(former)])).toMatchObject(taken)

@@ -48,6 +48,8 @@ it("serves several clusters, and refuses one that is not registered", async () =
     ...{
       stateDirectory: temporaryDirectory(),
       authorityFile: undefined,
+      servesStockPort: false,
+      corosyncFiles: [],
       clock: new RightsClock(rawClock(undefined)),
     },
     ...{ log: () => undefined, changed: () => undefined },

@@ -1,0 +1,64 @@
+/** `quorumbeat qnetd status`: what the service on this node knows, and what is wrong. */
+import { connect } from "node:net"
+import { text } from "node:stream/consumers"
+import { reasonOf } from "../../../protocol/result.ts"
+import { type ClusterReport, type NodeReport, voteTexts } from "../../qnetd/host/report.ts"
+import { CommandFailure, exitStatus, print, printJson } from "../command.ts"
+
+interface StatusValues {
+  readonly "status-socket": string
+  readonly json?: boolean | undefined
+}
+
+/** In milliseconds. */
+const timeout = 5_000
+
+export async function showStatus(values: StatusValues): Promise<number> {
+  const clusters = await ask(values["status-socket"])
+  if (values.json) printJson({ clusters }, 2)
+  else for (const line of clusters.flatMap(linesOf)) print(line)
+  return clusters.every(isHealthy) ? exitStatus.done : exitStatus.failed
+}
+
+async function ask(path: string): Promise<readonly ClusterReport[]> {
+  const socket = connect(path)
+  socket.setTimeout(timeout, () => socket.destroy(new Error("no answer in time")))
+  socket.write("status\n")
+  try {
+    return JSON.parse(await text(socket)).clusters
+  } catch (cause) {
+    throw new CommandFailure(
+      exitStatus.unreachable,
+      `the service does not answer (${reasonOf(cause)}); run this as root, and see ` +
+        "`systemctl status quorumbeat-qnetd`",
+    )
+  }
+}
+
+function isHealthy({ nodes, problems }: ClusterReport): boolean {
+  const isServed = (node: NodeReport): boolean =>
+    node.vote === "ack" && node.witness_answered_ms_ago !== undefined && node.witness_failure === undefined
+  return problems.length === 0 && nodes.length > 0 && nodes.every(isServed)
+}
+
+function linesOf({ cluster, url, witness, nodes, problems }: ClusterReport): readonly string[] {
+  return [
+    `cluster ${cluster}, witness ${witness} at ${url}`,
+    ...(nodes.length === 0 ? [`  ${voteTexts["not-connected"]}`] : nodes.flatMap(nodeLines)),
+    ...problems.map((problem) => `  ! ${problem.text}`),
+  ]
+}
+
+function nodeLines(report: NodeReport): readonly string[] {
+  const { node, vote, algorithm, members, nodelist, witness_nodelist: registered } = report
+  const { witness_answered_ms_ago: ago, witness_failure: failure } = report
+  const answered = ago === undefined ? "has not answered yet" : `answered ${Math.round(ago / 1_000)} s ago`
+  return [
+    `  node ${node}: ${voteTexts[vote]}`,
+    ...(members === undefined
+      ? []
+      : [`    corosync: members ${members.join(",")}; ${nodelist}; ${algorithm}`]),
+    `    witness:  ${answered}; ${registered ?? "no nodelist"}`,
+    ...(failure === undefined ? [] : [`  ! the witness does not answer: ${failure}`]),
+  ]
+}

@@ -1,0 +1,52 @@
+/** Stores what a node knows about the witness's `nodelist`, for a start without the witness (SPEC QD11). */
+import { readFileSync } from "node:fs"
+import { join } from "node:path"
+import * as v from "valibot"
+import { replaceFileNow } from "../../host/files/replace.ts"
+import type { VoteState } from "../vote/state.ts"
+import type { Enrolment } from "./enrolment.ts"
+
+export type Agreement = Pick<VoteState, "configuration" | "agreed">
+
+export interface AgreementPlace {
+  readonly stateDirectory: string
+  readonly enrolment: Enrolment
+  readonly node: number
+}
+
+const fileSchema = v.object({
+  witness: v.string(),
+  version: v.number(),
+  checksum: v.string(),
+  agreed: v.optional(v.array(v.number())),
+})
+
+/** The configuration is the newer one of the stored one and the token's. */
+export function readAgreement(place: AgreementPlace): Agreement {
+  const { enrolment } = place
+  const file = storedIn(pathOf(place))
+  const stored = file?.witness === enrolment.witness ? file : undefined
+  const { version, checksum } =
+    stored !== undefined && stored.version >= enrolment.version ? stored : enrolment
+  return { configuration: { version, checksum }, agreed: stored?.agreed }
+}
+
+/** Throws the error of `node:fs`. */
+export function storeAgreement(place: AgreementPlace, { configuration, agreed }: Agreement): void {
+  const { version, checksum } = configuration
+  const text = JSON.stringify({ witness: place.enrolment.witness, version, checksum, agreed })
+  replaceFileNow(pathOf(place), `${text}\n`, { mode: 0o600, survives: "replacement" })
+}
+
+function pathOf({ stateDirectory, enrolment, node }: AgreementPlace): string {
+  return join(stateDirectory, `${enrolment.cluster}-${node}.nodelist`)
+}
+
+function storedIn(path: string): v.InferOutput<typeof fileSchema> | undefined {
+  try {
+    return v.parse(fileSchema, JSON.parse(readFileSync(path, "utf8")))
+  } catch {
+    // Missing or damaged. The node then agrees on nothing until the witness has answered.
+    return undefined
+  }
+}
