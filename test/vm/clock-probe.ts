@@ -92,8 +92,10 @@ const gate = new Gate({
   addresses: new Map([[service, [address]]]),
   ports: new Map(),
   nodes: [],
+  own: [],
   native,
   changed: () => undefined,
+  removed: () => undefined,
 })
 if (gate.state.kind !== "ready") throw new Error(JSON.stringify(gate.state))
 

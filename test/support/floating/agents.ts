@@ -1,5 +1,5 @@
 /** Quorumbeat on a stage: one site, one service, the floating addresses and nothing else. */
-import { mkdirSync, writeFileSync } from "node:fs"
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { fetchStatus } from "../../../node-agent/cli/agent-client.ts"
 import { CommandFailure } from "../../../node-agent/cli/command.ts"
@@ -43,7 +43,7 @@ export class FloatingAgents {
     await this.whole(20_000)
   }
 
-  startOne(node: string, environment = this.#plan.environment): void {
+  startOne(node: string, environment = this.#plan.environment, flags: readonly string[] = []): void {
     const folder = this.#folder(node)
     const program = [
       ...[process.execPath, this.#plan.program, "agent", "--config", this.#configFile, "--node", node],
@@ -55,7 +55,7 @@ export class FloatingAgents {
         "--key",
         join(folder, "key"),
       ],
-      ...["--ring-key", this.#ringKey, "--trace", this.traceFile(node)],
+      ...["--ring-key", this.#ringKey, "--trace", this.traceFile(node), ...flags],
     ]
     this.#agents.set(node, this.stage.spawn(node, "agent", program, environment))
   }
@@ -136,6 +136,12 @@ export class FloatingAgents {
         [...(each.status.ring?.members ?? [])].sort().join() === names &&
         each.age_ms < 2_000,
     )
+  }
+
+  /** Replaces the services in the file of all nodes, and whatever follows them. */
+  writeServices(tables: string): void {
+    const [before] = readFileSync(this.#configFile, "utf8").split(/^(?=\[\[service\]\]|# services$)/m)
+    writeFileSync(this.#configFile, `${before}# services\n${tables}`)
   }
 
   get #configFile(): string {

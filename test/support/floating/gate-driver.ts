@@ -11,7 +11,8 @@
  *   lose        from now on `nft` cannot be run
  *   configure ADDRESS ...   what a live change does
  *
- * In a list of addresses, those after `/` belong to a second service, which never gets a lease.
+ * In a list of addresses, those after `/` belong to a second service, which never gets a lease. Without addresses the
+ * node has no service.
  */
 import "../keep-compiled.ts"
 import { createInterface } from "node:readline"
@@ -65,6 +66,7 @@ function nativeOf(): Native | string {
 }
 
 function servicesOf(list: readonly string[]): GatedServices {
+  if (list.length === 0) return { addresses: new Map(), ports: new Map(), nodes: [], own: [] }
   const end = list.includes("/") ? list.indexOf("/") : list.length
   return {
     addresses: new Map([
@@ -73,6 +75,7 @@ function servicesOf(list: readonly string[]): GatedServices {
     ]),
     ports: new Map([[service, databasePort]]),
     nodes: [otherNode],
+    own: [],
   }
 }
 
@@ -82,6 +85,7 @@ const gate = new Gate({
   native: nativeOf(),
   owns: mode !== "unowned",
   changed: (missing) => say(missing === undefined ? "ready again" : `missing: ${missing}`),
+  removed: () => undefined,
   read: () => {
     const wall = wallTime(wallNow() + ahead)
     return { wall, monotonic: monotonicNow() }

@@ -1,0 +1,113 @@
+// An agent is killed with its virtual IPs on the machine, and the next one starts with a file that does not give them to it.
+
+import { generateKeyPairSync } from "node:crypto"
+import { mkdtempSync } from "node:fs"
+import { join } from "node:path"
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
+import { endAll } from "../support/cluster/child.ts"
+import { pace, waitFor } from "../support/cluster/waiting.ts"
+import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
+import { FloatingAgents } from "../support/floating/agents.ts"
+import { Stage } from "../support/floating/stage.ts"
+import { isLongRun } from "../support/long-run.ts"
+import { useRelease } from "./release.ts"
+
+const limit = 40_000
+const releases = { "0.1.0": useRelease("0.1.0"), "0.2.0": useRelease("0.2.0") }
+let workplace: Workplace
+
+beforeAll(async () => {
+  workplace = await createWorkplace("former-addresses")
+})
+afterAll(async () => {
+  endAll()
+  await removeWorkplace(workplace)
+})
+
+const service = (name: string, address: string, keys = "") =>
+  `[[service]]\nname = "${name}"\n${keys}\n[[service.resource]]\nkind = "ip"\nname = "ip"\naddress = "${address}/24"\n`
+const publicKey = () => generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }).x
+const node = (id: number) =>
+  `[[node]]\nid = ${id}\nname = "a${id}"\nsite = "site"\nlinks = ["10.78.21.${id}"]\npublic_key = "${publicKey()}"\n`
+
+const changes = {
+  "the service is replaced by another": { tables: service("other", "10.78.21.101"), flags: [] },
+  "the address is changed, with --take-file": {
+    tables: service("address", "10.78.21.101"),
+    flags: ["--take-file"],
+  },
+  "the service is for another node": {
+    tables: `${service("address", "10.78.21.100", 'nodes = ["a2"]')}${node(2)}${node(3)}`,
+    flags: ["--take-file"],
+  },
+  "no service is left": { tables: "", flags: [] },
+} as const
+
+/** A short run has each change and each release once. */
+const killed = ["this version", "0.2.0", "0.1.0", "this version"] as const
+const cases = Object.entries(changes).flatMap(([title, change], index) =>
+  [...new Set(isLongRun ? killed : killed.slice(index, index + 1))].map((by) => ({ title, by, ...change })),
+)
+
+it.each(cases)("[G10] left by $by: $title", async ({ by, tables, flags }) => {
+  const { stage, agents } = await withKilledAgent(by)
+  const { network, floating } = stage
+  agents.writeServices(tables)
+  agents.startOne("a1", undefined, flags)
+  await waitFor({ what: "the agent answers", limit, interval: pace }, () => agents.status("a1"))
+  for (const address of Object.values(floating)) {
+    expect(network.run("a1", "ip", ["-o", "addr"])).not.toContain(`${address}/`)
+    // The node translates the address, and a client still sends it there.
+    const [family, own] = address.includes(":") ? ["ip6", "fd78:21::1"] : ["ip", "10.78.21.1"]
+    const chain = `type nat hook prerouting priority -100; ${family} daddr ${address} dnat to ${own};`
+    network.run("a1", "nft", ["-f", "-"], `table ${family} theirs {\nchain c { ${chain} }\n}\n`)
+    network.run("client", "ip", ["route", "add", address, "via", own])
+    expect(answers(stage, own, 10)).toBe(true)
+    expect(answers(stage, address, 0.3)).toBe(false)
+  }
+})
+
+it.each(["0.2.0", "this version"] as const)(
+  "[G10] a ring address that the tables of %s name stays, and passes",
+  async (by) => {
+    const { stage, agents } = await withKilledAgent(by)
+    const ring = stage.addressOf("a1")
+    for (const family of ["inet", "arp"])
+      stage.network.run("a1", "nft", [`add element ${family} quorumbeat gated4 { ${ring} }`])
+    expect(answers(stage, ring, 0.3)).toBe(false)
+    agents.writeServices(by === "0.2.0" ? "" : service("other", "10.78.21.101"))
+    agents.startOne("a1")
+    await waitFor({ what: "the agent answers", limit, interval: pace }, () => agents.status("a1"))
+    expect(answers(stage, ring, 10)).toBe(true)
+  },
+)
+
+function answers({ network }: Stage, address: string, seconds: number): boolean {
+  return network.succeeds("client", "ping", ["-c", "1", seconds < 1 ? "-W" : "-w", `${seconds}`, address])
+}
+
+/** A node whose agent was killed while it had both virtual IPs, and whose gate has closed. */
+async function withKilledAgent(by: (typeof killed)[number]) {
+  const directory = mkdtempSync(join(workplace.directory, "stage-"))
+  const stage = new Stage({ label: "fad", number: 21, nodes: ["a1"], directory })
+  onTestFinished(() => stage.close())
+  const plan = { program: workplace.program, profile: "industrial" } as const
+  const before = new FloatingAgents(stage, by === "this version" ? plan : { ...plan, program: releases[by] })
+  await before.prepare()
+  before.startOne("a1")
+  const addresses = Object.values(stage.floating)
+  await waitFor({ what: "the node has the addresses", limit, interval: pace }, () => {
+    const listed = stage.network.run("a1", "ip", ["-o", "addr"])
+    return addresses.every((address) => listed.includes(`${address}/`)) || undefined
+  })
+  for (const signal of ["SIGSTOP", "SIGKILL"] as const)
+    for (const pid of stage.processesOf("a1")) process.kill(pid, signal)
+  await waitFor({ what: "the leases end", limit, interval: pace }, () => {
+    return (
+      !stage.network.run("a1", "nft", ["list", "table", "inet", "quorumbeat"]).includes("expires") ||
+      undefined
+    )
+  })
+  expect(stage.network.run("a1", "ip", ["-o", "addr"])).toContain(`${stage.floating.ipv4}/`)
+  return { stage, agents: new FloatingAgents(stage, plan) }
+}
