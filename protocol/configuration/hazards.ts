@@ -8,6 +8,7 @@
  */
 import type { ClusterConfig, FenceDevice } from "./cluster.ts"
 import { reservedAddressHazards } from "./reserved-addresses.ts"
+import { gateTimingHazards } from "./timings.ts"
 import { unfencingHazards } from "./unfencing.ts"
 
 export interface Hazard {
@@ -31,6 +32,7 @@ export interface Disabled {
 const rules: readonly ((config: ClusterConfig) => readonly Hazard[])[] = [
   reservedAddressHazards,
   unfencingHazards,
+  gateTimingHazards,
 ]
 
 const known = new WeakMap<ClusterConfig, readonly Hazard[]>()

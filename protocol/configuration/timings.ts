@@ -5,13 +5,16 @@
  * - T6 to T11: one lost message or one failed node costs no right.
  * - T12 to T15: alerts come, and sites act, in a sensible order.
  * - T16 bounds each figure alone (`keys.ts`). T17 ties the pass to the number of nodes.
+ * - T19: the gate of a healthy node stays open. Earlier releases did not ask for it, so it is a hazard (C20).
  *
  * Exclusivity needs none of them, because it rests on deadlines and on a true `rho`. They let a cluster make
  * progress.
  */
 
+import { restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, stretched } from "../units.ts"
-import type { Timings } from "./cluster.ts"
+import type { ClusterConfig, Timings } from "./cluster.ts"
+import type { Hazard } from "./hazards.ts"
 
 type Written = { readonly [Name in keyof Timings]?: Timings[Name] | undefined }
 
@@ -187,6 +190,24 @@ export function brokenTimingRules(timings: Timings): readonly BrokenTimingRule[]
   return timingProofs(timings)
     .filter(({ holds }) => !holds)
     .map(({ rule, figures }) => ({ rule, message: `[${rule.id}] ${rule.text}: ${figures} is false` }))
+}
+
+/** T19: whether a renewal comes before the gate closes. Only virtual IPs and databases have a gate. */
+export function gateTimingHazards({ timings, services }: ClusterConfig): readonly Hazard[] {
+  const isGated = services.some(({ resources }) =>
+    resources.some(({ kind }) => kind === "ip" || kind === "postgresql"),
+  )
+  const { lease, heartbeat, pass, lateness } = timings
+  const share = 1 - slowdownMax
+  const needed = Math.ceil((heartbeat + 2 * pass + lateness + restMax) / share)
+  if (!isGated || lease >= needed) return []
+  const rule = `${share} * lease_ms - ${restMax} >= heartbeat_ms + 2 * pass_ms + lateness_ms`
+  const figures = `${share} * ${lease} - ${restMax} >= ${heartbeat} + ${2 * pass} + ${lateness}`
+  return [
+    {
+      message: `[T19] ${rule}: ${figures} is false, so the gate may close between two renewals and drop the traffic of a healthy service; set lease_ms = ${needed} or more`,
+    },
+  ]
 }
 
 /** Hops in a millisecond that `pass_ms` allows for. */

@@ -30,6 +30,49 @@ const withSecondLink = (first: string, others: (id: number) => string): Plain =>
     oneSite(),
   )
 
+describe("timings with which the gate of a healthy node closes", () => {
+  const shortest = {
+    heartbeat_ms: 10,
+    retransmit_ms: 10,
+    misses: 2,
+    pass_ms: 1,
+    lateness_ms: 1,
+    gather_wait_ms: 11,
+  }
+  const withLease = (lease_ms: number, version = 1) => ({
+    ...oneSite(),
+    version,
+    timings: { ...shortest, lease_ms },
+  })
+  const gated = (lease: number, version = 1) => withIps(withLease(lease, version), "10.0.0.50/24")
+  const found = (config: ReturnType<typeof gated>) =>
+    warningsOf(config).filter((line) => line.includes("[T19]"))
+
+  test("[T19] are a warning that names the shortest lease that is enough, and disable nothing", () => {
+    expect(found(gated(33))).toEqual([
+      "[T19] 0.899 * lease_ms - 40 >= heartbeat_ms + 2 * pass_ms + lateness_ms: 0.899 * 33 - 40 >= 10 + 2 + 1 is false, so the gate may close between two renewals and drop the traffic of a healthy service; set lease_ms = 59 or more",
+    ])
+    expect(whyDisabled(gated(33), "service", "web")).toBeUndefined()
+    expect(found(gated(58))).toHaveLength(1)
+    expect(found(gated(59))).toEqual([])
+  })
+
+  test.each(["industrial", "energy", "relaxed"])("[T19] are not those of profile %s", (profile) => {
+    expect(found(withIps({ ...oneSite(), profile }, "10.0.0.50/24"))).toEqual([])
+  })
+
+  test("[T19] are refused if a change brings them or the first virtual IP, and block no other change", () => {
+    const isRefused = (from: ReturnType<typeof gated>, to: ReturnType<typeof gated>) =>
+      JSON.stringify(configChange(from, to)).includes("[T19]")
+    const withoutGate = accepted(parse(withLease(33)))
+    expect(found(withoutGate)).toEqual([])
+    expect(isRefused(gated(59), gated(33, 2))).toBe(true)
+    expect(isRefused(withoutGate, gated(33, 2))).toBe(true)
+    expect(isRefused(gated(33), withIps(withLease(33, 2), "10.0.0.51/24"))).toBe(false)
+    expect(isRefused(gated(33), gated(59, 2))).toBe(false)
+  })
+})
+
 describe("a virtual IP", () => {
   test.each([
     ["10.0.0.3/24", "10.0.0.3 is the link address of node n3"],
