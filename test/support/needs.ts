@@ -19,6 +19,7 @@ export interface Need {
 }
 
 const withNamespaces = [
+  ...["former-addresses", "gate-podman", "many-addresses"],
   ...["address-changes", "dashboard", "docs", "floating-ip", "gate", "gate-forwarding", "haproxy", "hosts"],
   "copies",
   "gate-translation",
@@ -53,7 +54,14 @@ export const needs: readonly Need[] = [
   ]),
   program("nft", "nftables", [...withNamespaces, "watchdog"]),
   program("sysctl", "procps", [...withNamespaces, "fence-devices"]),
-  program("ping", "iputils-ping", ["gate", "gate-forwarding", "gate-translation", "virtual-ips"]),
+  program("ping", "iputils-ping", [
+    "former-addresses",
+    "many-addresses",
+    "gate",
+    "gate-forwarding",
+    "gate-translation",
+    "virtual-ips",
+  ]),
   program("arping", "arping", ["gate", "ip-resource"]),
   program("fence_ipmilan", "fence-agents", ["fence-devices"]),
   program("ipmi_sim", "openipmi", ["fence-devices"]),
@@ -80,7 +88,7 @@ export const needs: readonly Need[] = [
     tests: ["postgresql", "postgresql-cluster"],
   },
   program("haproxy", "haproxy", ["haproxy"]),
-  program("socat", "socat", ["spare-links"]),
+  program("socat", "socat", ["gate-podman", "spare-links"]),
   program("chromium-headless-shell", "chromium-headless-shell", ["dashboard"]),
   program("redis-server", "redis-server", ["redis"]),
   program("cc", "gcc", ["adjusted-clocks"]),
@@ -93,7 +101,10 @@ export const needs: readonly Need[] = [
   program("prometheus-alertmanager", "prometheus-alertmanager", ["alertmanager"]),
   program("prometheus", "prometheus", ["monitoring"]),
   program("qemu-system-x86_64", "qemu-system-x86", ["watchdog"]),
-  program("busybox", "busybox-static", ["watchdog"]),
+  program("busybox", "busybox-static", ["gate-podman", "watchdog"]),
+  program("podman", "podman", ["gate-podman"]),
+  program("crun", "crun", ["gate-podman"]),
+  program("iptables", "iptables", ["gate-podman"]),
   program("cpio", "cpio", ["watchdog"]),
   program("xz", "xz-utils", ["watchdog"]),
   {
