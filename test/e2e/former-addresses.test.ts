@@ -1,7 +1,7 @@
 // An agent is killed with its virtual IPs on the machine, and the next one starts with a file that does not give them to it.
 
 import { generateKeyPairSync } from "node:crypto"
-import { mkdtempSync } from "node:fs"
+import { mkdtempSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { endAll } from "../support/cluster/child.ts"
@@ -55,6 +55,13 @@ it.each(cases)("[G10] left by $by: $title", async ({ by, tables, flags }) => {
   agents.writeServices(tables)
   agents.startOne("a1", undefined, flags)
   await waitFor({ what: "the agent answers", limit, interval: pace }, () => agents.status("a1"))
+  if (by === "this version")
+    await waitFor({ what: "the log names the removal", limit, interval: pace }, () => {
+      return (
+        readFileSync(join(stage.directory, "a1-agent.log"), "utf8").includes("former-address-removed") ||
+        undefined
+      )
+    })
   for (const address of Object.values(floating)) {
     expect(network.run("a1", "ip", ["-o", "addr"])).not.toContain(`${address}/`)
     // The node translates the address, and a client still sends it there.

@@ -95,7 +95,7 @@ const gate = new Gate({
   own: [],
   native,
   changed: () => undefined,
-  removed: () => undefined,
+  log: () => undefined,
 })
 if (gate.state.kind !== "ready") throw new Error(JSON.stringify(gate.state))
 

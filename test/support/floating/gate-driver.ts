@@ -85,7 +85,7 @@ const gate = new Gate({
   native: nativeOf(),
   owns: mode !== "unowned",
   changed: (missing) => say(missing === undefined ? "ready again" : `missing: ${missing}`),
-  removed: () => undefined,
+  log: () => undefined,
   read: () => {
     const wall = wallTime(wallNow() + ahead)
     return { wall, monotonic: monotonicNow() }

@@ -6,19 +6,19 @@ import { addressText } from "../../../../protocol/configuration/address.ts"
 import { addressEntries, dropWaiting, type Holder, holdersOf, removeAddress } from "../interface.ts"
 import { attempt, type Native } from "../native.ts"
 
-/** `failure` is the reason why the address is still there. */
-export type RemovalListener = (address: string, device: string, failure: string | undefined) => void
+export type GateLog = (level: "warn" | "error", event: string, fields: Record<string, string>) => void
 
 export class FormerAddresses {
   readonly #native: Native
-  readonly #removed: RemovalListener
+  readonly #log: GateLog
   readonly #addresses = new Set<string>()
   /** Each failure is reported once. */
   readonly #failed = new Set<string>()
 
-  constructor(native: Native, removed: RemovalListener) {
+  constructor(native: Native, log: GateLog) {
     this.#native = native
-    this.#removed = removed
+    // The agent creates the gate before its log.
+    this.#log = (...line) => queueMicrotask(() => log(...line))
   }
 
   get list(): readonly string[] {
@@ -55,12 +55,14 @@ export class FormerAddresses {
   }
 
   #removeFrom({ on, prefix }: Holder, address: string): void {
-    const failure = attempt(() => {
+    const reason = attempt(() => {
       removeAddress(this.#native, on, { address, prefix })
       dropWaiting(this.#native, on, address)
     })
-    if (failure === undefined || !this.#failed.has(address)) this.#removed(address, on.name, failure)
-    if (failure !== undefined) this.#failed.add(address)
+    const fields = { address, device: on.name }
+    if (reason === undefined) this.#log("warn", "former-address-removed", fields)
+    else if (!this.#failed.has(address)) this.#log("error", "address-not-removed", { ...fields, reason })
+    if (reason !== undefined) this.#failed.add(address)
   }
 
   #marked(): readonly string[] {
