@@ -107,6 +107,7 @@ function remedyFor({ name, state, reason = "", failures, unable = [] }: Service)
     return "Choose the node whose data count. On each other one, stop the agent, empty the data directory, and start the agent."
   if (state === "blocked") return undefined
   if (failures.length > 0) return `Read its log, then run quorumbeat service cleanup ${name}.`
-  const [obstacle] = unable
+  // The other nodes then report a duplicate, whose advice is to remove the node's own address.
+  const obstacle = unable.find(({ cause }) => cause === "own-address") ?? unable[0]
   return obstacle === undefined ? undefined : unableAdvice(obstacle.cause)
 }

@@ -67,6 +67,22 @@ describe("[S23] a status is degraded while", () => {
     )
   })
 
+  test("nobody is advised to remove an address that a node has as its own", () => {
+    const status = unable("address-in-use", 1, 2, 3)
+    const own = { node: "n3", cause: "own-address", detail: "" }
+    const services = status.services.map((each) => ({ ...each, unable: [...each.unable.slice(0, 2), own] }))
+    expect(judged({ ...status, services }).not_running[0]?.fix).toContain("Correct the address")
+  })
+
+  test("a clone that has not reported yet has a reason all the same", () => {
+    const clones = [
+      { name: "proxy", instances: [{ node: "n1", state: "stopped", reason: "", expected: true }] },
+    ] as const
+    expect(reasonsOf({ ...unable("no-carrier"), clones })).toContain(
+      "proxy does not run on n1: it has not started yet",
+    )
+  })
+
   test("one node cannot run it", () => {
     const status = unable("no-carrier", 2)
     expect(status.services[0]?.down).toBe(false)
