@@ -1,6 +1,7 @@
 /** [R13] A node that leaves waits for stops that are within their timeouts. */
 import { expect, test } from "vitest"
 import type { World } from "../../node-agent/simulation/world.ts"
+import { nodeId } from "../../protocol/units.ts"
 import { type Plain, resource, service } from "../support/config-builder.ts"
 import { apply, calmCluster, changeableWorld } from "../support/configurations.ts"
 
@@ -16,7 +17,7 @@ function cluster(version: number, ...services: readonly Plain[]): Plain {
 function started(plain: Plain): World {
   const world = changeableWorld(plain, 3)
   world.start()
-  expect(world.runUntil(() => world.active("db").includes(1), 60_000)).toBe(true)
+  expect(world.runUntil(() => world.active("db").includes(nodeId(1)), 60_000)).toBe(true)
   world.run(1_000)
   return world
 }
@@ -28,7 +29,9 @@ function expectHandover(world: World, services: readonly string[], duration: num
   world.event(world.host(1).id, { kind: "stop-requested" })
   expect(world.runUntil(() => world.host(1).node === undefined, 600_000)).toBe(true)
   expect(world.now - from).toBeGreaterThan(services.length * duration)
-  expect(world.runUntil(() => services.every((name) => world.active(name).includes(2)), 3_000)).toBe(true)
+  expect(world.runUntil(() => services.every((name) => world.active(name).includes(nodeId(2))), 3_000)).toBe(
+    true,
+  )
   world.run(10_000)
   expect(world.watchdogs.resets).toEqual([])
   expect(world.violations).toEqual([])
@@ -47,7 +50,7 @@ test("[R13] [S28] the timeouts of services that stop one after the other add up"
 test("[R13] [LC8] the timeout of a service that was added live counts", () => {
   const world = started(cluster(1, limited("db", 1_000)))
   expect(apply(world, 1, cluster(2, limited("db", 1_000), limited("slow", 120_000)))).toContain("is active")
-  expect(world.runUntil(() => world.active("slow").includes(1), 60_000)).toBe(true)
+  expect(world.runUntil(() => world.active("slow").includes(nodeId(1)), 60_000)).toBe(true)
   expectHandover(world, ["slow"], 100_000)
 })
 

@@ -104,6 +104,15 @@ describe("the control process", { timeout: 20_000 }, () => {
     expect((await ask(socket, "GET", "/v2", "")).status).toBe(404)
   })
 
+  it("[H21] takes a change that comes before it has looked only after its first report", async () => {
+    const { directory, control } = agentOf(quick)
+    writeFileSync(join(directory, "runs"), "")
+    const first = control()
+    first.send({ kind: "reconfigure", config: clusterConfig(), document: "" })
+    expect(await first.connected()).toMatchObject([{ service: "ledger", state: "running" }])
+    await eventually(() => !existsSync(join(directory, "runs")))
+  })
+
   it("answers pings and samples health", async () => {
     const first = agentOf(quick).control()
     first.send({ kind: "ping", id: 7 })

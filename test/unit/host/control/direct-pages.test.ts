@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { checkedLookup, DirectPages } from "../../../../node-agent/host/control/direct-pages.ts"
 import { wallNow } from "../../../../node-agent/host/kernel/clock.ts"
+import { nodeId, siteId } from "../../../../protocol/units.ts"
 import { incidentId } from "../../../../worker/alerts/identity.ts"
 import { clusterConfig, eventually, temporaryDirectory } from "../fixtures.ts"
 
@@ -99,6 +100,18 @@ describe("direct pages", () => {
       fields: { receiver: "ops", action: "trigger", ending: "told" },
     })
     expect(JSON.stringify(log)).not.toContain(secret)
+  })
+
+  it("[H21] name the site of a node that a live change has added", async () => {
+    const { came, url } = await hook()
+    const { pages, config } = pagesWith(rules(url))
+    const added = config.nodes
+      .slice(0, 1)
+      .map((node) => ({ ...node, id: nodeId(4), name: "b1", site: siteId("b") }))
+    pages.configure({ ...config, nodes: [...config.nodes, ...added] })
+    pages.see(status([{ ...nodeDown(), subject: "b1" }]))
+    const { body } = await eventually(() => came[0])
+    expect(JSON.parse(body)).toMatchObject({ data: { site: "b", node: "b1" } })
   })
 
   it("are not sent while the witness can be reached", async () => {

@@ -155,6 +155,16 @@ describe("the watchdog", () => {
     expect(watchdog.report).toMatchObject({ state: "armed", timeout_s: 10 })
   })
 
+  it("[H21] that a live change has named is reported before it is armed", () => {
+    let device = "/dev/former"
+    const watchdog = new Watchdog({
+      ...{ native: undefined, armed: () => undefined, failed: () => undefined },
+      configured: () => ({ device, timeout: millis(5_000) }),
+    })
+    device = "/dev/other"
+    expect(watchdog.report).toMatchObject({ device, state: "closed" })
+  })
+
   it("reports a feed that fails", async () => {
     const told: string[] = []
     const watchdog = new Watchdog({
