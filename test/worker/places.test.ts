@@ -1,9 +1,15 @@
 /** Where the objects of clusters are: created, kept, and moved without a second witness. */
-import { evictDurableObject, listDurableObjectIds, runInDurableObject } from "cloudflare:test"
+import {
+  createExecutionContext,
+  evictDurableObject,
+  listDurableObjectIds,
+  runInDurableObject,
+} from "cloudflare:test"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { encodePost } from "../../protocol/witness/summaries.ts"
 import type { ClusterWitness } from "../../worker/cluster/cluster.ts"
 import type { Environment } from "../../worker/common/environment.ts"
+import worker from "../../worker/index.ts"
 import { mandate, tag } from "../unit/worker/arbiter/builder.ts"
 import { environment, operatorCredential, send, TestCluster } from "./witness-client.ts"
 
@@ -98,6 +104,19 @@ describe("[W18] a cluster that moves to another object", () => {
     expect(renewed.answers).toMatchObject([{ kind: "renewed", epoch: 7, seq: 2 }])
     expect((await cluster.node(11).claim(mandate("b", 8))).kind).toBe("refused")
     expect(await cluster.ask("GET", "/alerts/rules")).toMatchObject({ receivers: [{ name: "a" }] })
+  })
+
+  it("is handed to the runtime, which finishes it when its client has gone", async () => {
+    const cluster = await TestCluster.create()
+    const context = createExecutionContext()
+    const headers = { authorization: `Bearer ${operatorCredential}` }
+    const request = new Request(`https://witness.example/v1/clusters/${cluster.name}/move`, {
+      method: "POST",
+      headers,
+    })
+    const kept = vi.spyOn(context, "waitUntil")
+    expect((await worker.fetch(request, environment, context)).status).toBe(200)
+    expect(await kept.mock.calls[0]?.[0]).toMatchObject([{ value: { kind: "ok" } }])
   })
 
   it("leaves an object behind that has nothing and never begins again", async () => {

@@ -121,7 +121,8 @@ function stepsOfRepetition(
   const left = stepsLeft(active)
   if (leadsTo(left.at(-1)?.to ?? active)) return left
   // Agents before 0.3.0 do not tell which steps are left.
-  const again = readNote(runtimeDirectory, next.checksum) && atVersion(text, active.version + 1)
+  if (readNote(runtimeDirectory, next.checksum)?.steps.includes(active.checksum) !== true) return undefined
+  const again = atVersion(text, active.version + 1)
   return again && plan(again.config, again.text)
 }
 

@@ -40,7 +40,8 @@ export async function makeSteps(steps: readonly Step[], making: Making): Promise
     await inTurn(orders, own, orderStep)
     await startNoted(runtimeDirectory, checksum)
   } else {
-    writeNote(runtimeDirectory, readNote(runtimeDirectory, checksum) ?? { checksum, stopped: [] })
+    const note = readNote(runtimeDirectory, checksum) ?? { checksum, steps: [], stopped: [] }
+    writeNote(runtimeDirectory, { ...note, steps: [...note.steps, ...steps.map(({ to }) => to.checksum)] })
     // After the first step, the way to a running service leads through the others.
     await uninterrupted((signal) =>
       inTurn(orders, own, (order) =>

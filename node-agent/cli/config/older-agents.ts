@@ -22,6 +22,8 @@ const ringTimeout = 120_000
 const noteSchema = v.object({
   /** Of the file that the operator applies. */
   checksum: v.string(),
+  /** Checksums of its steps. With any other active configuration, another change has come in between. */
+  steps: v.array(v.string()),
   /** Services that the command has stopped, and has to start again. */
   stopped: v.array(v.pipe(v.string(), v.transform(serviceName))),
 })
@@ -83,9 +85,9 @@ async function stopServices(
   const wanted = services
     .filter(({ expected, state }) => expected !== false || state === "stopped")
     .map(({ name }) => serviceName(name))
-  const noted = readNote(runtimeDirectory, checksum)?.stopped ?? []
+  const { steps = [], stopped: noted = [] } = readNote(runtimeDirectory, checksum) ?? {}
   signal?.throwIfAborted()
-  writeNote(runtimeDirectory, { checksum, stopped: [...new Set([...noted, ...wanted])] })
+  writeNote(runtimeDirectory, { checksum, steps, stopped: [...new Set([...noted, ...wanted])] })
   for (const service of wanted) await commandAgent(runtimeDirectory, { kind: "service-stop", service })
   // A stop that is under way ends by the timeouts of its resources.
   let deadline = performance.now() + ringTimeout
@@ -103,7 +105,7 @@ async function stopServices(
  * Starts the services that this command, or the same one before, has stopped, as far as the cluster has them.
  */
 export async function startNoted(runtimeDirectory: string, checksum: string): Promise<void> {
-  const { stopped = [] } = readNote(runtimeDirectory, checksum) ?? {}
+  const { steps = [], stopped = [] } = readNote(runtimeDirectory, checksum) ?? {}
   if (stopped.length === 0) return
   try {
     const { services } = await awaitQuorum(runtimeDirectory, ringTimeout)
@@ -117,7 +119,7 @@ export async function startNoted(runtimeDirectory: string, checksum: string): Pr
       `${cause.message}\n${stopped.join(", ")} may still be stopped for the change; on any node with quorum, run: ${commands}`,
     )
   }
-  writeNote(runtimeDirectory, { checksum, stopped: [] })
+  writeNote(runtimeDirectory, { checksum, steps, stopped: [] })
 }
 
 /** The status may be from before the change, after which a node alone asks the witness again. */

@@ -75,7 +75,11 @@ async function afterStops(order: Order): Promise<void> {
 /** The agent answers before the change if services have to stop, and reports a failure as an event. */
 async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus["events"]): Promise<void> {
   for (;;) {
-    const status = await freshStatus(runtimeDirectory)
+    const status = await freshStatus(runtimeDirectory).catch((cause: unknown) => {
+      if (!(cause instanceof CommandFailure)) throw cause
+      const outcome = "the other nodes finish the change or give it up, and start the services again"
+      throw new CommandFailure(cause.status, `${cause.message}\n${outcome}`)
+    })
     if (announceActive(step, status)) return
     const abandoned = status.events.findLast(
       ({ kind, id }) => kind === "configuration-abandoned" && !before.some((each) => each.id === id),

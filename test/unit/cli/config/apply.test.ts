@@ -5,10 +5,12 @@ import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { config } from "../../../../node-agent/cli/config/config.ts"
+import { type Note, writeNote } from "../../../../node-agent/cli/config/older-agents.ts"
 import { apiSocketPath, LocalApi } from "../../../../node-agent/host/control/local-api.ts"
 import type { StatusReport } from "../../../../node-agent/host/control/messages.ts"
-import { loadConfigFile } from "../../../../node-agent/host/files/toml-file.ts"
+import { loadConfigFile, readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { monotonicNow } from "../../../../node-agent/host/kernel/clock.ts"
+import { serviceName } from "../../../../protocol/units.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
 import { temporaryDirectory } from "../../host/fixtures.ts"
 
@@ -24,6 +26,8 @@ const text = (version: number, nodes: number, more = ""): string => {
 /** An agent that answers every command with "done", unless told otherwise. */
 interface Agent {
   readonly running: string
+  /** What an interrupted command has left. */
+  readonly note?: Note
   readonly unproved?: StatusReport["unproved_stops"]
   /** `before`: the kinds of earlier commands. */
   readonly refuses?: (kind: string, before: readonly string[]) => string | undefined
@@ -35,7 +39,7 @@ function apply(next: string, ...options: readonly string[]) {
 }
 
 async function applyAt(
-  { running: active, unproved = [], refuses = () => undefined }: Agent,
+  { running: active, note, unproved = [], refuses = () => undefined }: Agent,
   next: string,
   ...options: readonly string[]
 ) {
@@ -45,6 +49,7 @@ async function applyAt(
     writeFileSync(join(directory, name), content)
     return join(directory, name)
   }
+  if (note !== undefined) writeNote(join(directory, "run"), note)
   const ordered: string[] = []
   const api: LocalApi = new LocalApi(
     (request, command) => {
@@ -189,6 +194,19 @@ describe("[LC8] config apply with a changed service, at an agent of 0.2.0", () =
     expect(status).toBe(0)
     expect(printed).toMatch(/service web is blocked: no proof that a2 stopped\n$/)
     expect(ordered).toEqual(["configure", "service-stop", "configure", "service-start", "service-start"])
+  })
+
+  it.each([
+    { what: "its own step is active", step: web(2, 51), ordered: ["configure", "service-start"] },
+    { what: "another change has come in between", step: web(2, 52), ordered: [] },
+  ])("[LC24] a repeated command resumes only its own change: $what", async ({ step, ordered }) => {
+    const checksumOf = (file: string) => accepted(readConfigText(file, sha256Hex)).checksum
+    const note = {
+      checksum: checksumOf(web(2, 53)),
+      steps: [checksumOf(step)],
+      stopped: [serviceName("web")],
+    }
+    expect((await applyAt({ running: web(2, 51), note }, web(2, 53), "--yes")).ordered).toEqual(ordered)
   })
 
   it("does not stop it if the agent refuses the change anyway", async () => {
