@@ -74,7 +74,7 @@ const table: readonly Row[] = [
 ]
 
 export function advance(step: ServiceStep): void {
-  for (const run of step.node.hold === undefined ? work : heldWork) run(step)
+  for (const run of step.node.startHold === undefined ? work : heldWork) run(step)
 }
 
 const work = table.map(({ run }) => run)
@@ -106,7 +106,7 @@ function nextOf(...stages: readonly Stage[]): readonly Row["next"][] {
 }
 
 /** Nothing is done before the raised incarnation is on the disk; `persisted` begins it. */
-function stageOf({ durable, membership, hold }: NodeState): Stage {
-  if (durable.written === 0 || hold !== undefined) return "started"
+function stageOf({ durable, membership, startHold }: NodeState): Stage {
+  if (durable.written === 0 || startHold !== undefined) return "started"
   return membership.kind === "booting" ? "stored" : "booted"
 }

@@ -8,7 +8,7 @@ import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import type { NodeId } from "../../protocol/units.ts"
 import type { CommandResult, LogFields, LogLevel } from "../core/step/effects.ts"
-import type { Hold } from "../core/step/hold.ts"
+import type { StartHold } from "../core/step/start-hold.ts"
 import { ownershipOf, storeMachine } from "./files/machine.ts"
 import { type MachineIdentity, readMachineIdentity } from "./kernel/machine-identity.ts"
 import { readBootId } from "./trace.ts"
@@ -19,7 +19,7 @@ export interface StartGuardOptions {
   /** One of these has to be on the machine. Empty if the node needs none. */
   readonly ringAddresses: readonly string[]
   readonly hasAddress: (host: string) => boolean
-  readonly changed: (hold: Hold | undefined) => void
+  readonly changed: (hold: StartHold | undefined) => void
   readonly log: (level: LogLevel, event: string, fields: LogFields) => void
 }
 
@@ -30,7 +30,7 @@ export class StartGuard {
   readonly #options: StartGuardOptions
   /** How the stored machine differs from this one. */
   #difference: string | undefined
-  #hold: Hold | undefined
+  #hold: StartHold | undefined
 
   constructor(options: StartGuardOptions) {
     this.#options = options
@@ -40,7 +40,7 @@ export class StartGuard {
     this.#hold = this.#reason()
   }
 
-  get hold(): Hold | undefined {
+  get hold(): StartHold | undefined {
     return this.#hold
   }
 
@@ -72,7 +72,7 @@ export class StartGuard {
     }
   }
 
-  #reason(): Hold | undefined {
+  #reason(): StartHold | undefined {
     if (this.#difference !== undefined) return { kind: "other-machine", detail: this.#difference }
     const { ringAddresses: addresses } = this.#options
     if (addresses.length === 0 || this.#hadAddress()) return undefined

@@ -6,14 +6,14 @@ import { nextDeadline, step } from "../core/node.ts"
 import { hasVoice } from "../core/quorum/rights.ts"
 import type { NodeEffect } from "../core/step/effects.ts"
 import type { NodeEvent } from "../core/step/events.ts"
-import type { Hold } from "../core/step/hold.ts"
+import type { StartHold } from "../core/step/start-hold.ts"
 import type { Environment } from "./environment.ts"
 import { foundServices, type Host, localTime, trueTime } from "./machine.ts"
 import type { startProcess } from "./process.ts"
 import type { WorldWitness } from "./witness.ts"
 
 /** How its own agent can tell the copy. `identical`: it cannot, because address and firmware id are kept. */
-export type Likeness = Hold["kind"] | "identical"
+export type Likeness = StartHold["kind"] | "identical"
 
 export interface CopyOptions {
   /** The disk of an earlier time. Default: the present one. */
@@ -25,7 +25,7 @@ export interface CopyOptions {
 interface Parts {
   readonly around: Environment
   readonly witness: WorldWitness
-  readonly start: (host: Host, hold: Hold | undefined) => ReturnType<typeof startProcess>
+  readonly start: (host: Host, hold: StartHold | undefined) => ReturnType<typeof startProcess>
   readonly violated: (rule: string, what: string) => void
 }
 

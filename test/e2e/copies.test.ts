@@ -59,7 +59,7 @@ describe("a machine with the files of a node", () => {
     const copy = copyOf(idle, "10.97.0", ["ip", "netns", "exec", machines.name("copy")])
     copy.start()
     // Its boot would have ended by the second status.
-    await lab.statusWhen(copy, "is held", ({ hold }) => hold?.kind === "no-ring-address")
+    await lab.statusWhen(copy, "is held", ({ start_hold }) => start_hold?.kind === "no-ring-address")
     await lab.presentStatusOf(copy)
     expect(await lab.presentStatusOf(copy)).toMatchObject({ membership: "booting" })
     expect(await adviceOf(copy)).toContain(`none of the node's ring addresses (${address})`)
@@ -78,7 +78,7 @@ describe("a machine with the files of a node", () => {
     const other = { firmware: "4c4c4544-0051", macs: ["02:00:00:00:00:01"], machineId: "1".repeat(32) }
     writeFileSync(join(idle.node.stateDirectory, machineFileName), JSON.stringify(other))
     idle.start()
-    await lab.statusWhen(idle, "is held", ({ hold }) => hold?.kind === "other-machine")
+    await lab.statusWhen(idle, "is held", ({ start_hold }) => start_hold?.kind === "other-machine")
     expect(await adviceOf(idle)).toContain("quorumbeat node adopt --yes")
     await expect(command(idle, "node", "adopt")).rejects.toThrow("add --yes")
     expect(await lab.presentStatusOf(idle)).toMatchObject({ membership: "booting" })
@@ -88,35 +88,6 @@ describe("a machine with the files of a node", () => {
     await idle.stop(patience)
     idle.start()
     await lab.settled()
-  })
-
-  it("[CP3] [CP4] gets no vote if it is identical: people are told, and the real node still takes over", async () => {
-    const owner = lab.ownerAgent()
-    const idle = lab.neighbour(owner)
-    // The witness knows the ring once a post that was made now has been answered.
-    const asked = now()
-    await lab.askWitness(owner)
-    await waitFor({ what: "a post of the pair", limit: patience, interval: 200 }, async () => {
-      const statuses = await Promise.all([owner, idle].map((agent) => lab.presentStatusOf(agent)))
-      const reporter = statuses.find(({ node, witness }) => witness.reporter === node.name)
-      return (reporter?.witness.last_reply_ms ?? Infinity) < now() - asked - 500 || undefined
-    })
-    const copy = copyOf(idle, "127.0.9")
-    copy.start()
-    await lab.statusWhen(copy, "is refused", ({ witness }) => witness.reason === "node-runs-elsewhere")
-    await waitFor({ what: "the alert", limit: patience, interval: 1_000 }, async () => {
-      await lab.askWitness(owner)
-      return lab.cluster.receiver.alerts.find(({ kind }) => kind === "node-copied")
-    })
-    for (const agent of [owner, idle]) {
-      await lab.statusWhen(agent, "names the copy", ({ witness }) => witness.copies?.[0] === idle.name)
-      expect(await adviceOf(agent)).toContain(`node ${idle.name} runs twice`)
-    }
-
-    const [before, lost] = [lab.owner(), now()]
-    await owner.kill()
-    await lab.succession(before, lost)
-    expect((await lab.presentStatusOf(copy)).rights.voice.held).toBe(false)
   })
 
   it("[CP6] locks out a node whose partner is dead, until the one command that the status names", async () => {
@@ -140,5 +111,37 @@ describe("a machine with the files of a node", () => {
 
     await command(survivor, "witness", "reclaim", "--yes")
     await lab.settled([survivor])
+  })
+
+  // Last, because the witness remembers the copy for 90 s.
+  it("[CP3] [CP4] gets no vote if it is identical: people are told, and the real node still takes over", async () => {
+    const owner = lab.ownerAgent()
+    const idle = lab.neighbour(owner)
+    // The witness knows the ring once a post that was made now has been answered.
+    const asked = now()
+    await lab.askWitness(owner)
+    await waitFor({ what: "a post of the pair", limit: patience, interval: 200 }, async () => {
+      const statuses = await Promise.all([owner, idle].map((agent) => lab.presentStatusOf(agent)))
+      const reporter = statuses.find(({ node, witness }) => witness.reporter === node.name)
+      return (reporter?.witness.last_reply_ms ?? Infinity) < now() - asked - 500 || undefined
+    })
+    const copy = copyOf(idle, "127.0.9")
+    copy.start()
+    await lab.statusWhen(copy, "is refused", ({ witness }) => witness.reason === "node-runs-elsewhere")
+    await waitFor({ what: "the alert", limit: patience, interval: 1_000 }, async () => {
+      await lab.askWitness(owner)
+      return lab.cluster.receiver.alerts.find(
+        ({ kind, subject }) => kind === "node-copied" && subject === `node ${idle.name}`,
+      )
+    })
+    for (const agent of [owner, idle]) {
+      await lab.statusWhen(agent, "names the copy", ({ witness }) => witness.copies?.[0] === idle.name)
+      expect(await adviceOf(agent)).toContain(`node ${idle.name} runs twice`)
+    }
+
+    const [before, lost] = [lab.owner(), now()]
+    await owner.kill()
+    await lab.succession(before, lost)
+    expect((await lab.presentStatusOf(copy)).rights.voice.held).toBe(false)
   })
 })

@@ -25,7 +25,7 @@ function failover(world: World): string | undefined {
   world.powerOff(1)
   const isTakenOver = world.runUntil(() => world.active("ledger").join() === "2", 5_000)
   world.run(60_000)
-  return world.violations[0] ?? (isTakenOver ? undefined : "node 2 does not take over")
+  return world.violations[0] ?? (isTakenOver ? undefined : "no failover")
 }
 
 /** All nodes are off, so that only its own agent can hold the copy back. */
@@ -42,7 +42,20 @@ function identicalCopy(config: ClusterConfig): string | undefined {
   world.copies.start(world.host(2), "identical")
   world.run(100_000)
   const silent = [1, 2].find((id) => witnessStatus(world, id).copies?.length !== 1)
-  return world.violations[0] ?? (silent === undefined ? failover(world) : `node ${silent} names no copy`)
+  if (silent !== undefined) return world.violations[0] ?? `node ${silent} names no copy`
+  const broken = failover(world)
+  // No ring speaks for the node any more.
+  world.powerOff(2)
+  world.run(100_000)
+  return broken ?? world.violations[0]
+}
+
+/** The owner dies before the witness has confirmed the copy. */
+function copyDuringFailover(config: ClusterConfig): string | undefined {
+  const world = watchedPair(config)
+  world.copies.start(world.host(2), "identical")
+  world.run(2_000)
+  return failover(world)
 }
 
 /** The machine was shut down to be cloned, so it and its copy start with the same incarnation. */
@@ -54,9 +67,8 @@ function copyOfStoppedMachine(config: ClusterConfig): string | undefined {
   // The copy is admitted, because node 1 is alone. It gets no vote, because node 1 has it.
   world.copies.start(world.host(2), "identical", { disk })
   world.run(60_000)
-  world.copies.end()
   world.start(2)
-  world.run(10_000)
+  world.run(40_000)
   return failover(world)
 }
 
@@ -79,6 +91,7 @@ export const copySchedules = {
   "copy-without-address": { ...pair, play: heldCopy("no-ring-address") },
   "copy-on-other-machine": { ...pair, play: heldCopy("other-machine") },
   "identical-copy": { ...pair, play: identicalCopy },
+  "copy-during-failover": { ...pair, play: copyDuringFailover },
   "copy-of-stopped-machine": { ...pair, play: copyOfStoppedMachine },
   "locked-out-by-copy": { ...pair, play: lockedOut },
 }

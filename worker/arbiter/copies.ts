@@ -75,7 +75,7 @@ export function screen(state: ArbiterState, before: CopyWatch, summary: Summary,
     suspects: withSuspect(before.suspects, others, own, kept),
   })
   const isLast = isSameStart(state.lastDocuments[summary.node], summary)
-  if (isBarred(before, suspect, summary) || (!isLast && isHeldOff(before, suspect, summary, at))) {
+  if (isBarred(before, suspect, summary) || isHeldOff(before, suspect, summary, at)) {
     const barred = summary.alone === true ? "node-runs-elsewhere" : "counter-not-rising"
     return { state, watch: keeping(suspect), barred }
   }
@@ -84,7 +84,7 @@ export function screen(state: ArbiterState, before: CopyWatch, summary: Summary,
     const kind = suspect.kind === "suspect" && isLasting(suspect) ? "outnumbered" : suspect.kind
     return { state, watch: keeping({ ...suspect, kind }), barred: undefined }
   }
-  // A copy that was admitted stays a suspect, so that its ring's next post can confirm it.
+  // An older agent is not held off. Its copy stays a suspect, so that the ring's next post can confirm it.
   const watch = isLast && own?.kind === "suspect" ? keeping(own) : without
   return { ...noteRing(state, noteHeard(watch, summary, at), summary, at), barred: undefined }
 }
@@ -148,7 +148,10 @@ function isBarred({ rings }: CopyWatch, { kind }: Suspect, summary: Summary): bo
   return summary.alone === true || rings[summary.site]?.[summary.node] !== summary.incarnation
 }
 
-/** CP3: the ring has one and a half of its posting intervals to show that it lives. */
+/**
+ * CP3: the ring has one and a half of its posting intervals to show that it lives. This also holds for a
+ * start that was admitted while its node was off.
+ */
 function isHeldOff({ rings }: CopyWatch, suspect: Suspect, summary: Summary, at: Screening): boolean {
   if (summary.alone !== true || rings[summary.site]?.[summary.node] === undefined) return false
   return since(suspect.ringHeardAt, at) < at.deadMan / 2
@@ -158,7 +161,8 @@ function isHeldOff({ rings }: CopyWatch, suspect: Suspect, summary: Summary, at:
 function reclaimed(state: ArbiterState, watch: CopyWatch, summary: Summary): Screened {
   const { [summary.node]: last, ...others } = state.lastDocuments
   const next = isSameStart(last, summary) ? state : { ...state, lastDocuments: others }
-  return { state: next, watch, barred: undefined }
+  const { [summary.site]: _, ...rings } = watch.rings
+  return { state: next, watch: { ...watch, rings }, barred: undefined }
 }
 
 /** A site leaves its signs of life to another site that hears it (SPEC W16). That one hears no lone copy. */
@@ -178,7 +182,11 @@ function noteRing(state: ArbiterState, watch: CopyWatch, summary: Summary, at: S
   const { view, site } = summary
   const { [site]: former = {}, ...otherRings } = watch.rings
   if (view === undefined) return { state, watch }
-  if (view.members.length === 1)
+  // The survivor of a ring speaks for itself against a suspect that appeared before the ring ended.
+  const isContested =
+    former[summary.node] === summary.incarnation &&
+    watch.suspects.some((each) => each.node === summary.node && !isSameStart(each, summary))
+  if (view.members.length === 1 && !isContested)
     return { state, watch: summary.node in former ? { ...watch, rings: otherRings } : watch }
   const members = summary.state.nodes.flatMap(({ node, incarnation }) =>
     incarnation !== undefined && view.members.includes(node) ? [[node, incarnation] as const] : [],

@@ -2,7 +2,7 @@
  * Judges a status. It answers in this order: does everything run that should run; what else is wrong, and
  * what helps; would the next failure be survived?
  */
-import { type Hold, holdText } from "../../core/step/hold.ts"
+import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../../host/control/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
 import { faultsIn } from "./faults.ts"
@@ -32,7 +32,7 @@ export interface Verdict {
 /** Age in ms from which the real-time process is considered to hang. A status arrives every second. */
 const ageMax = 5_000
 
-const holdAdvice: Readonly<Record<Hold["kind"], string>> = {
+const holdAdvice: Readonly<Record<StartHold["kind"], string>> = {
   "other-machine":
     "If this machine is a copy, stop its agent. If the node has moved here for good: quorumbeat node adopt --yes",
   "no-ring-address":
@@ -46,8 +46,8 @@ export function judge(answer: StatusAnswer): Verdict {
     const text = `the real-time process has not reported for ${age_ms} ms`
     return { ...nothing, kind: "hangs", faults: [{ text, fix: "Read the agent's log, then restart it." }] }
   }
-  if (status.hold !== undefined) {
-    const fault = { text: holdText(status.hold), fix: holdAdvice[status.hold.kind] }
+  if (status.start_hold !== undefined) {
+    const fault = { text: holdText(status.start_hold), fix: holdAdvice[status.start_hold.kind] }
     return { ...nothing, kind: "no-rights", faults: [fault] }
   }
   if (status.membership !== "operational") {

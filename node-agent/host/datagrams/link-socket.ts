@@ -86,14 +86,14 @@ export class LinkSocket {
 
   /**
    * Opens the socket again if its address is on another interface than before. An interface that was deleted
-   * and created again is another one, whatever its name.
+   * and created again is another one, whatever its name. A socket that waits for its address opens at once.
    */
   follow(): void {
     const { link, own, ownInterface, log } = this.#options
     const present = ownInterface()
-    if (this.#descriptor === undefined || present === undefined) return
-    if (present.index === this.#interface?.index) return
-    log("info", "link-moved", { link, host: own.host, interface: present.name })
+    if (present === undefined || present.index === this.#interface?.index) return
+    if (this.#descriptor === undefined) this.#delay = reopenDelayMin
+    else log("info", "link-moved", { link, host: own.host, interface: present.name })
     this.close()
     this.reopened += 1
     this.#open()

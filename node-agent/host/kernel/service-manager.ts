@@ -6,7 +6,7 @@
  */
 import { elapsed, type Instant, type Millis, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import { holdText } from "../../core/step/hold.ts"
+import { holdText } from "../../core/step/start-hold.ts"
 import { attempt, type Native } from "./native.ts"
 
 /**
@@ -34,7 +34,7 @@ export class ServiceManager {
     const isReady =
       this.#isReady ||
       status.membership === "operational" ||
-      status.hold?.kind === "other-machine" ||
+      status.start_hold?.kind === "other-machine" ||
       elapsed(this.#from, now) >= readyPatience
     this.tell(isReady, summaryOf(status))
   }
@@ -53,7 +53,7 @@ export class ServiceManager {
   }
 }
 
-function summaryOf({ node, membership, rights, peers, services, hold }: NodeStatus): string {
+function summaryOf({ node, membership, rights, peers, services, start_hold: hold }: NodeStatus): string {
   if (hold !== undefined) return holdText(hold)
   const alive = peers.filter(({ state }) => state === "alive").length + 1
   const own = services.filter(({ owner, state }) => owner === node.name && state === "running")

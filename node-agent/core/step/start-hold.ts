@@ -5,26 +5,26 @@
 import type { StepState } from "./state.ts"
 import { log, type Step } from "./step.ts"
 
-export interface Hold {
+export interface StartHold {
   readonly kind: "other-machine" | "no-ring-address"
   /** For people: which identity differs, or which addresses are missing. */
   readonly detail: string
 }
 
 /** A node that has begun is not held again, because a pulled cable may take its address away. */
-export function onHoldChanged(step: Step, hold: Hold | undefined): void {
-  if (step.node.hold === undefined) return
-  step.node.hold = hold
+export function onHoldChanged(step: Step, hold: StartHold | undefined): void {
+  if (step.node.startHold === undefined) return
+  step.node.startHold = hold
   logHold(step)
 }
 
 export function logHold(step: Step): void {
-  const { hold } = step.node
-  if (hold === undefined) log(step, "info", "hold-ended")
-  else log(step, "error", "held", { reason: hold.kind, detail: hold.detail })
+  const { startHold: hold } = step.node
+  if (hold === undefined) log(step, "info", "start-continues")
+  else log(step, "error", "start-held", { reason: hold.kind, detail: hold.detail })
 }
 
-export function holdText({ kind, detail }: Hold): string {
+export function holdText({ kind, detail }: StartHold): string {
   return kind === "other-machine"
     ? `the state of this node belongs to another machine (${detail}), so the agent does nothing`
     : `this machine has none of the node's ring addresses (${detail}), so the agent does nothing`
@@ -32,7 +32,7 @@ export function holdText({ kind, detail }: Hold): string {
 
 /** `quorumbeat node adopt`. The host answers the operator once the state belongs to this machine. */
 export function adoptMachine({ node, effects }: Step<StepState>, request: number): void {
-  if (node.hold?.kind === "other-machine") effects.push({ kind: "adopt-machine", request })
+  if (node.startHold?.kind === "other-machine") effects.push({ kind: "adopt-machine", request })
   else {
     const result = { kind: "done", message: "the state belongs to this machine already" } as const
     effects.push({ kind: "answer-operator", request, result })

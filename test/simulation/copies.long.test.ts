@@ -1,0 +1,25 @@
+/** Copies of machines in larger clusters, and amid more random faults. `SEEDS=100` tries more seeds. */
+import { expect, test } from "vitest"
+import { calmRing } from "../support/calm.ts"
+import { configOf } from "../support/layouts.ts"
+import { watchedPair } from "./copy-schedules.ts"
+import { runChaos } from "./faults/chaos.ts"
+import { copyFaults } from "./faults/tables.ts"
+
+test("[CP3] a copy is refused at a site that leaves its signs of life to another site", () => {
+  const world = watchedPair(configOf("2x2", { timings: calmRing }))
+  const south = [...world.hosts.values()].filter(({ site }) => site === "south")
+  for (const host of south) world.copies.start(host, "identical")
+  world.run(120_000)
+  expect(world.violations).toEqual([])
+})
+
+const seeds = Array.from({ length: Number(process.env.SEEDS ?? 8) }, (_, index) => index + 1)
+const runs = (["1x2", "1x3", "1x4", "2x2"] as const).flatMap((layout) =>
+  seeds.map((seed) => [layout, seed] as const),
+)
+
+test.each(runs)("[CP1] [CP3] no copy acts amid random faults in %s, seed %i", (layout, seed) => {
+  const { violations, stuck } = runChaos({ config: configOf(layout), seed, table: copyFaults })
+  expect({ violations, stuck }).toEqual({ violations: [], stuck: undefined })
+})
