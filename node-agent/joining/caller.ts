@@ -4,6 +4,7 @@ import { codeOf, err, ok, type Result } from "../../protocol/result.ts"
 import { https } from "../host/control/node-http.ts"
 import type { NewNode } from "../host/files/cluster-text.ts"
 import { type Admission, sealed, tokenIdentity, type Welcome } from "./door.ts"
+import type { Place } from "./reach.ts"
 import type { Invitation } from "./token.ts"
 
 /** Time limit in ms. A live change of the configuration takes some seconds. */
@@ -24,9 +25,9 @@ export class Caller {
     return this.#ask("GET", "/welcome")
   }
 
-  /** Makes the other node send a probe to this port. */
-  probe(port: number): Promise<Result<object, string>> {
-    return this.#ask("POST", "/probe", { port })
+  /** Makes the other node send a probe to this place, over its link with this index. */
+  probe(place: Place, link: number): Promise<Result<object, string>> {
+    return this.#ask("POST", "/probe", { ...place, link })
   }
 
   arrived(): Promise<Result<{ readonly arrived: number }, string>> {

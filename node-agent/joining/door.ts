@@ -6,13 +6,15 @@
 import type { Server, ServerResponse } from "node:http"
 import type { Socket } from "node:net"
 import * as v from "valibot"
+import { isGroup, isWildcard, parseUdpAddress } from "../../protocol/configuration/address.ts"
 import type { Result } from "../../protocol/result.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import { protocolVersions, type VersionRange } from "../../protocol/version.ts"
 import { createHttpServer, type HttpService, type ReceivedRequest } from "../host/control/http-server.ts"
-import type { NewNode } from "../host/files/cluster-text.ts"
+import { bracketed, type NewNode } from "../host/files/cluster-text.ts"
 import { wallNow } from "../host/kernel/clock.ts"
-import { type Place, sendProbe } from "./reach.ts"
+import type { VirtualIp } from "../host/kernel/machine-addresses.ts"
+import { inZoneOf, type Place, sendProbe } from "./reach.ts"
 
 /** TLS 1.2, because Node has no pre-shared keys for later versions. ECDHE keeps recorded traffic secret. */
 export const sealed = {
@@ -38,6 +40,12 @@ export interface Welcome {
   readonly site: string
   /** Where its ring listens. */
   readonly ring: Place
+  /** All its networks, of which `ring` is the first. Before 0.3.0 this and the next two are missing. */
+  readonly links?: readonly Place[]
+  /** Those that may run at its site. */
+  readonly virtualIps?: readonly VirtualIp[]
+  /** The new machine takes the place of a node, whose addresses stay in the configuration. */
+  readonly isReplacement?: boolean
 }
 
 /** What a node needs to be one. */
@@ -63,6 +71,11 @@ const newNode = v.object({
   links: v.array(v.string()),
   wan: v.optional(v.string()),
   publicKey: v.string(),
+})
+const probe = v.object({
+  host: v.optional(v.string()),
+  port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
+  link: v.optional(v.number(), 0),
 })
 const bodyBytesMax = 10_000
 
@@ -119,7 +132,7 @@ export class Door {
       case "GET /arrived":
         return { arrived: await this.#host.arrived() }
       case "POST /probe":
-        await sendProbe({ host: remoteAddress ?? "", port: portOf(body) })
+        await this.#probe(v.parse(probe, JSON.parse(body)), remoteAddress ?? "")
         return {}
       case "POST /node":
         return this.#admit(v.parse(newNode, JSON.parse(body)))
@@ -133,6 +146,16 @@ export class Door {
     }
   }
 
+  /** Before 0.3.0 a machine names only the port, and means the address from which it asks. */
+  async #probe({ host, port, link }: v.InferOutput<typeof probe>, asking: string): Promise<void> {
+    if (host === undefined) return await sendProbe({ host: asking, port })
+    const own = this.#host.welcome().links?.[link]
+    const place = parseUdpAddress(bracketed(host), port)
+    if (own === undefined || place === undefined || isGroup(place) || isWildcard(place))
+      throw new Error(`${host} cannot be the address of link ${link + 1}`)
+    await sendProbe(inZoneOf(own, { host: place.host, port }), own.host)
+  }
+
   async #admit({ wan, ...node }: v.InferOutput<typeof newNode>): Promise<Admission> {
     if (this.#admitted?.publicKey === node.publicKey) return this.#admitted.admission
     if (this.#admitted !== undefined)
@@ -142,13 +165,6 @@ export class Door {
     this.#admitted = { publicKey: node.publicKey, admission: admission.value }
     return admission.value
   }
-}
-
-function portOf(body: string): number {
-  return v.parse(
-    v.object({ port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)) }),
-    JSON.parse(body),
-  ).port
 }
 
 function respond(response: ServerResponse, status: number, value: object): void {

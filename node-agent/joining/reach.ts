@@ -3,6 +3,7 @@
  * smaller MTU are noticed before a node joins.
  */
 import { createSocket, type Socket } from "node:dgram"
+import { once } from "node:events"
 import { isIPv6 } from "node:net"
 import { datagramBytesMax } from "../../protocol/frames/frame.ts"
 
@@ -44,9 +45,25 @@ export class Listener {
   }
 }
 
-/** Sends the datagrams of one probe. Whether they arrive, only the other side can tell. */
-export async function sendProbe({ host, port }: Place): Promise<void> {
+/** The place as seen from `own`: the zone of an IPv6 address names an interface of the sender. */
+export function inZoneOf(own: Place, { host, port }: Place): Place {
+  return { host: `${host.replace(/%.*/, "")}${/%.*/.exec(own.host)?.[0] ?? ""}`, port }
+}
+
+/**
+ * Sends the datagrams of one probe, from the address `from` if it is given. Whether they arrive, only the
+ * other side can tell.
+ */
+export async function sendProbe({ host, port }: Place, from?: string): Promise<void> {
   const socket = socketFor(host)
+  if (from !== undefined) {
+    // Without that address nothing is sent, which shows in what arrives.
+    const isBound = await once(socket.bind(0, from), "listening").then(
+      () => true,
+      () => false,
+    )
+    if (!isBound) return void socket.close()
+  }
   const datagram = Buffer.alloc(datagramBytesMax)
   for (let sent = 0; sent < probeCount; sent += 1) {
     // An error, for example of a firewall on the way, shows in what arrives.

@@ -1,7 +1,7 @@
 /**
  * Dangers in a configuration that an earlier release accepted (SPEC C20). An error would keep the agent from
  * starting after an upgrade. So a hazard is a warning while the cluster already has it, and what it would
- * damage is disabled. A change or a new cluster that introduces one is refused.
+ * damage is disabled. A command that would introduce one is refused.
  *
  * To add a rule, write a function from the configuration to its hazards and list it in `rules`. The rules run
  * in the real-time process, once for each configuration.

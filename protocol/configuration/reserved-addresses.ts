@@ -2,6 +2,7 @@
  * Addresses that cannot be virtual IPs (SPEC C21): those of the nodes, and those that stand for a whole
  * network. Multicast, loopback, link-local and unspecified addresses are errors of `values.ts`.
  */
+import type { NodeId } from "../units.ts"
 import { addressBytes } from "./address.ts"
 import type { ClusterConfig, IpResource, NodeConfig, ServiceConfig } from "./cluster.ts"
 import type { Hazard } from "./hazards.ts"
@@ -21,6 +22,12 @@ export function reservedAddressHazards(config: ClusterConfig): readonly Hazard[]
 
 export function virtualIpsOf({ resources }: Pick<ServiceConfig, "resources">): readonly IpResource[] {
   return resources.filter((resource) => resource.kind === "ip")
+}
+
+/** Those of the services that may run at the site. */
+export function virtualIpsAt({ nodes, services }: ClusterConfig, site: string): readonly IpResource[] {
+  const isThere = (id: NodeId) => nodes.some((node) => node.id === id && node.site === site)
+  return services.filter((service) => service.nodes.some(isThere)).flatMap(virtualIpsOf)
 }
 
 /** Whether the configuration gives the address to one of these nodes, as a link or between sites. */
@@ -72,7 +79,7 @@ function useByNode({ nodes }: ClusterConfig, service: ServiceConfig, uses: reado
  * What the address stands for in the network of `member`, if it cannot be that of a host. Networks of one or
  * two addresses have only hosts (RFC 3021, RFC 6164), and IPv6 has no broadcast.
  */
-function useInNetwork(
+export function useInNetwork(
   address: string,
   member: { readonly address: string; readonly prefix: number },
 ): string | undefined {

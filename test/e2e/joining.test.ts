@@ -3,8 +3,12 @@
 
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { judge, reasonsOf } from "../../node-agent/cli/status/verdict.ts"
+import { newClusterText } from "../../node-agent/host/files/cluster-text.ts"
+import { plainOfText } from "../../node-agent/host/files/toml-file.ts"
 import { pace, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
+import type { Plain } from "../support/config-builder.ts"
+import { inlineToml } from "../support/largest-config.ts"
 import { type MachineName, Machines } from "../support/pages/machines.ts"
 import { blocksOf } from "../support/pages/pages.ts"
 
@@ -128,6 +132,21 @@ it("[M9] a lost machine is replaced by one without a record, and the service sta
   })
   await machines.must("a2", installation)
   expect((await machines.on("a2", `quorumbeat join ${token} --node a4`)).output).toContain("with --node a2")
+  // [C22] The stored addresses are tested, also where any address can be bound.
+  await machines.must("a2", "ip link add unplugged type veth peer name unused")
+  await machines.must(
+    "a2",
+    "sysctl -w net.ipv4.ip_nonlocal_bind=1 && ip address add 10.0.0.50/32 dev unplugged",
+  )
+  for (const [options, refusal] of [
+    ["--link 10.0.0.22", "--link 10.0.0.22: this machine does not have that address"],
+    ["", "node a2: the virtual IP 10.0.0.50 is an address of unplugged"],
+  ])
+    expect(await machines.on("a2", `quorumbeat join ${token} ${options}`)).toMatchObject({
+      status: 1,
+      output: expect.stringContaining(refusal ?? ""),
+    })
+  await machines.must("a2", "sysctl -w net.ipv4.ip_nonlocal_bind=0 && ip link delete unplugged")
   await machines.must("a2", `quorumbeat join ${token}`)
   // As if the command had ended before the answer: the cluster has the key, and the machine has no other file.
   await machines.must("a2", "rm /etc/quorumbeat/cluster.toml /etc/quorumbeat/ring.key")
@@ -212,6 +231,27 @@ it("[LC8] a floating address is added and removed again, and the other service s
   expect((await machines.on("own", "ping -c 1 -W 1 10.0.0.51")).status).not.toBe(0)
 })
 
+it("[C22] an address that a node has is refused as a virtual IP, also if the file does not name it", async () => {
+  await machines.must("a3", "ip address add 10.0.0.33/24 dev eth0")
+  const file = await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")
+  for (const [on, command, refusal] of [
+    ["a1", "service add ip 10.0.0.33/24", "node a3: the virtual IP 10.0.0.33 is an address of eth0"],
+    ["a3", "service add ip 10.0.0.33/32", "node a3: the virtual IP 10.0.0.33 is an address of eth0"],
+    ["a1", "service add ip 10.0.0.255/32", "10.0.0.255 is the broadcast address of its /24 on eth0"],
+    ["a1", "service add ip 10.0.0.2/24", "10.0.0.2 is the link address of node a2"],
+    ["a3", "link add a1=10.0.0.50 a2=10.0.0.22 a3=10.0.0.33", "10.0.0.50 is the link address of node a1"],
+  ] as const)
+    expect(await machines.on(on, `quorumbeat ${command}`)).toMatchObject({
+      status: 1,
+      output: expect.stringContaining(refusal),
+    })
+  expect(await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")).toBe(file)
+  await machines.must(
+    "a3",
+    "ip -o address show to 10.0.0.33 | grep eth0 && ip address delete 10.0.0.33/24 dev eth0",
+  )
+})
+
 it("[LC9] the machines move to another network, one link at a time, and the service stays as it is", async () => {
   const before = await healthyService("a2", 3)
   const addresses = names.slice(1).map((name, index) => [name, `10.1.0.${index + 1}`] as const)
@@ -271,4 +311,35 @@ it("[LC23] a change to an address that does not work yet is named, and finished 
   expect(await healthyService("a2", 3)).toBe(before)
   expect(await machines.must("a2", "cat /etc/quorumbeat/cluster.toml")).toContain('links = ["10.3.0.3"]')
   expect(await machines.must("a2", "quorumbeat config resume")).toContain("no change is unfinished")
+})
+
+it("[C21] an agent starts with a file in which its link is a virtual IP, and the node keeps its address", async () => {
+  await machines.on("own", "quorumbeat init --new-ring-key")
+  const publicKey =
+    /public key is (\S+)/.exec((await machines.on("own", "quorumbeat init")).output)?.[1] ?? ""
+  const node = { name: "own", site: "main", links: ["10.0.0.9"], wan: undefined, publicKey }
+  const text = newClusterText({ name: "typo", node, witness: undefined, address: "10.0.0.9/24" })
+  await machines.must(
+    "own",
+    `cat >/etc/quorumbeat/cluster.toml <<'END'\n${inlineToml(plainOfText(text) as Plain)}END`,
+  )
+  await machines.must("own", `quorumbeat init; ${startAgent}`)
+  let last = ""
+  const patience = { what: "the service is disabled", limit: 40_000, interval: pace, instead: () => last }
+  await waitFor(patience, async () => {
+    last = (await machines.status("own"))?.status.services[0]?.reason ?? ""
+    return last.includes("disabled: 10.0.0.9 is the link address of node own") || undefined
+  })
+  expect(await machines.must("own", "cat agent.log")).toContain("configuration-hazard")
+  await machines.must("a1", "ping -c 1 -W 5 10.0.0.9")
+  await machines.must("own", "quorumbeat service remove address --yes")
+  await machines.must("a1", "ping -c 1 -W 5 10.0.0.9")
+})
+
+it("[LC15] a node whose file has inline tables gets another key", async () => {
+  const before = await machines.must("own", "cat /etc/quorumbeat/node.key")
+  await machines.must("own", "quorumbeat key rotate-node")
+  expect(await machines.must("own", "cat /etc/quorumbeat/node.key")).not.toBe(before)
+  await machines.must("own", "quorumbeat config fetch /etc/quorumbeat/cluster.toml")
+  expect(await machines.must("own", "quorumbeat init")).toContain("node own of cluster typo is ready")
 })

@@ -16,6 +16,7 @@ import { makeSteps } from "./making.ts"
 import { readNote } from "./older-agents.ts"
 import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
+import { refuseUsedAddresses } from "./used-addresses.ts"
 import { refuseForeignKey } from "./witness-key.ts"
 
 export interface Change {
@@ -78,6 +79,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
   const stopping = here.flatMap((step) => stoppable(step, destroyed))
   await refuseAbsentOwners(runtimeDirectory, stopping)
+  await refuseUsedAddresses(active, read.value, runtimeDirectory)
   if (read.value.profile === "energy" && active.profile !== "energy") await checkRealTime(runtimeDirectory)
   if (!consent.yes) {
     if (steps.length > 0) print("not applied yet; repeat the command with --yes to make the change")

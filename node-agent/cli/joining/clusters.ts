@@ -7,6 +7,7 @@ import { type NewNode, withNode, withPublicKey } from "../../host/files/cluster-
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
+import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import type { Admission } from "../../joining/door.ts"
 import { Listener } from "../../joining/reach.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
@@ -101,7 +102,7 @@ export class RunningCluster {
 /** A cluster that has never run, of which this is the only node. */
 export class NewCluster {
   readonly #files: ClusterFiles
-  #listener: Listener | undefined
+  readonly #listeners: Listener[] = []
 
   constructor(files: ClusterFiles) {
     this.#files = files
@@ -116,16 +117,21 @@ export class NewCluster {
   }
 
   async open(): Promise<void> {
-    const [link] = this.#files.self.links
-    if (link !== undefined) this.#listener = await Listener.open(link)
+    const [first, ...others] = this.#files.self.links
+    // A further link that is not set up yet fails only the test of that link.
+    for (const link of [
+      ...(first === undefined ? [] : [first]),
+      ...others.filter(({ host }) => hasAddress(host)),
+    ])
+      this.#listeners.push(await Listener.open(link))
   }
 
   close(): void {
-    this.#listener?.close()
+    for (const listener of this.#listeners) listener.close()
   }
 
   async arrived(): Promise<number> {
-    return this.#listener?.arrived ?? 0
+    return this.#listeners.reduce((sum, { arrived }) => sum + arrived, 0)
   }
 
   async admit(node: NewNode): Promise<Result<Admission, string>> {

@@ -1,6 +1,7 @@
 /** `quorumbeat invite`: lets one more node join this cluster, with a token that works once. */
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../package.json" with { type: "json" }
+import { virtualIpsAt } from "../../../protocol/configuration/reserved-addresses.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { NewNode } from "../../host/files/cluster-text.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
@@ -156,6 +157,9 @@ export async function admitOne(invite: Invite): Promise<number> {
         node: self.name,
         site: self.site,
         ring: link,
+        links: self.links,
+        virtualIps: virtualIpsAt(config, self.site).map(({ address, device }) => ({ address, device })),
+        isReplacement: replaced !== undefined,
       }),
       arrived: () => cluster.arrived(),
       admit: (node: NewNode) => cluster.admit(node),

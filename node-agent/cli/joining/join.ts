@@ -2,10 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs"
 import { hostname } from "node:os"
 import { dirname, resolve } from "node:path"
-import { setTimeout as sleep } from "node:timers/promises"
 import packageJson from "../../../package.json" with { type: "json" }
-import { formatUdpAddress } from "../../../protocol/configuration/address.ts"
-import { reasonOf } from "../../../protocol/result.ts"
 import { commonVersion, protocolVersions } from "../../../protocol/version.ts"
 import { fileWithKey } from "../../host/files/node-key-files.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
@@ -14,22 +11,15 @@ import { stateFileName } from "../../host/files/state.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { Caller } from "../../joining/caller.ts"
 import type { Admission, Welcome } from "../../joining/door.ts"
-import { Listener, probeCount, sendProbe } from "../../joining/reach.ts"
 import { type Invitation, readToken } from "../../joining/token.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  usageFailure,
-} from "../command.ts"
+import { type Command, exitStatus, type Options, parseOptions, print, usageFailure } from "../command.ts"
 import { findSelf, nodeOfHost, readConfiguration } from "../config/this-node.ts"
+import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { optionTable } from "../help.ts"
 import { prepareNodeKey, prepareState } from "../node-files.ts"
 import { defaultPaths } from "../paths.ts"
 import { beInvited } from "./be-invited.ts"
+import { failure, testedLinks, valueFrom } from "./reachability.ts"
 
 const options = {
   node: { type: "string", value: "NAME", about: "name of this node (default: the host name)" },
@@ -67,8 +57,8 @@ Makes this machine a node of the cluster that invited it. \`quorumbeat invite\` 
 Without TOKEN, the command shows a code to type on a node of the cluster, and finds that node on the local network. Until
 then, \`quorumbeat discover\` finds this machine.
 
-Before anything changes, the command checks versions, names and clocks, and whether datagrams of full size arrive in both
-directions.
+Before anything changes, the command checks versions, names and clocks, that this machine has the addresses of --link and
+--wan and none of the cluster's virtual IPs, and that datagrams of full size arrive in both directions over each link.
 
 ${optionTable(options)}
 
@@ -78,8 +68,6 @@ Exit status: 0 joined; 1 refused or unreachable, with the reason, and nothing ha
 const clockDifferenceMax = 1_000
 /** In ms. */
 const clockBehindMax = 60_000
-/** In ms. The agent of the other node reports what has arrived once a second. */
-const arrivalPatience = 4_000
 
 export const join: Command = {
   summary: "make this machine a node of a cluster",
@@ -101,17 +89,11 @@ export const join: Command = {
         : new Caller(invitation)
     const welcome = valueFrom(await caller.welcome())
     checkWelcome(welcome, name, values.key)
-    await checkReach(caller, welcome)
+    const site = values.site ?? welcome.site
+    const links = await testedLinks(caller, welcome, { site, links: values.link, wan: values.wan })
+    if (site === welcome.site) await refuseOwnAddresses(name, welcome.virtualIps ?? [])
     const publicKey = prepareNodeKey(values.key)
-    const admission = valueFrom(
-      await caller.join({
-        name,
-        site: values.site ?? welcome.site,
-        links: values.link.length === 0 ? [addressOf(caller, welcome)] : values.link,
-        wan: values.wan,
-        publicKey,
-      }),
-    )
+    const admission = valueFrom(await caller.join({ name, site, links, wan: values.wan, publicKey }))
     writeFiles(admission, values.config, values["ring-key"])
     const config = readConfiguration(values.config)
     // Without a record of its own, a node that joins a running cluster votes only after a while.
@@ -177,44 +159,6 @@ function checkWelcome(
   )
 }
 
-/** Where the other nodes reach this one, which `checkReach` tries. */
-function addressOf({ ownAddress: host }: Caller, { ring: { port } }: Welcome): string {
-  return formatUdpAddress({ host, port })
-}
-
-/** Both directions at the port of the ring, with datagrams as long as the longest of the ring. */
-async function checkReach(caller: Caller, { ring, node }: Welcome): Promise<void> {
-  const own = { host: caller.ownAddress, port: ring.port }
-  const listener = await Listener.open(own).catch((cause: unknown) => {
-    throw failure(`port ${own.port} of ${own.host} is not free (${reasonOf(cause)}); does an agent run here?`)
-  })
-  try {
-    valueFrom(await caller.probe(own.port))
-    if (!(await becomesTrue(async () => listener.arrived > 0)))
-      throw failure(
-        `nothing from ${node} arrives here: open UDP ${own.port} in this firewall, and check the MTU`,
-      )
-    print(`network     ok: ${node} reaches ${own.host}, UDP ${own.port}`)
-    const before = valueFrom(await caller.arrived()).arrived
-    await sendProbe(ring)
-    const hasArrived = async () => valueFrom(await caller.arrived()).arrived >= before + probeCount / 2
-    if (!(await becomesTrue(hasArrived)))
-      throw failure(`nothing arrives at ${node}: open UDP ${ring.port} in its firewall, and check the MTU`)
-    print(`network     ok: this machine reaches ${ring.host}, UDP ${ring.port}`)
-  } finally {
-    listener.close()
-  }
-}
-
-async function becomesTrue(look: () => Promise<boolean>): Promise<boolean> {
-  const deadline = performance.now() + arrivalPatience
-  while (performance.now() < deadline) {
-    if (await look()) return true
-    await sleep(200)
-  }
-  return false
-}
-
 function writeFiles(admission: Admission, configFile: string, ringKeyFile: string): void {
   const { configuration, ringKey, companions = {} } = admission
   for (const path of [configFile, ringKeyFile]) mkdirSync(dirname(path), { recursive: true })
@@ -225,13 +169,4 @@ function writeFiles(admission: Admission, configFile: string, ringKeyFile: strin
   }
   replaceFileNow(configFile, configuration, { mode: 0o644, survives: "replacement" })
   print(`${configFile}, ${ringKeyFile}: written`)
-}
-
-function valueFrom<T>(result: { kind: "ok"; value: T } | { kind: "error"; error: string }): T {
-  if (result.kind === "ok") return result.value
-  throw failure(result.error)
-}
-
-function failure(message: string): CommandFailure {
-  return new CommandFailure(exitStatus.failed, message)
 }

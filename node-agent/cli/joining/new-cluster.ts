@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { virtualIpsAt } from "../../../protocol/configuration/reserved-addresses.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { newClusterText } from "../../host/files/cluster-text.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
@@ -9,6 +10,7 @@ import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { refuseHazards } from "../config/this-node.ts"
+import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { readSecretInput } from "../input.ts"
 import { trustAuthority } from "../witness-authority.ts"
 import type { Answers } from "./questions.ts"
@@ -40,6 +42,7 @@ export async function createCluster(
   })
   const config = needed(readEditedText(text))
   refuseHazards(config)
+  await refuseOwnAddresses(name, virtualIpsAt(config, site))
   await register(config)
   mkdirSync(dirname(configFile), { recursive: true })
   writeFileSync(configFile, text, { flag: "wx", mode: 0o644 })

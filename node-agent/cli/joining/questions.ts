@@ -1,5 +1,7 @@
 /** What `quorumbeat init` asks on a terminal, for the first node of a new cluster. */
-import { networkInterfaces } from "node:os"
+import { parseAddress } from "../../../protocol/configuration/address.ts"
+import { useInNetwork } from "../../../protocol/configuration/reserved-addresses.ts"
+import { type OwnAddress, ownAddresses } from "../../host/kernel/machine-addresses.ts"
 import { print } from "../command.ts"
 import { onTerminal } from "../interruption.ts"
 
@@ -13,12 +15,6 @@ export interface Answers {
   /** Floating address with its prefix length. */
   readonly address: string | undefined
   readonly witness: { readonly url: string; readonly credentialFile: string } | undefined
-}
-
-export interface OwnAddress {
-  readonly device: string
-  readonly address: string
-  readonly prefix: number
 }
 
 /** Resolves with `undefined` if this is not the first node of a new cluster. */
@@ -41,8 +37,8 @@ export async function askFor(ask: Ask, own: readonly OwnAddress[]): Promise<Answ
   print("\nA floating address is one that clients use, whichever node is active.")
   const address = await until(
     () => ask(`Floating address, for example ${exampleAddress(own, link)} [none]: `),
-    (text) => text === "" || /^[0-9A-Fa-f.:]+\/\d{1,3}$/.test(text),
-    "write the address with its prefix length",
+    (text) => text === "" || isUnused(text, own),
+    "write an unused address of a host, with its prefix length",
   )
   print("\nTwo nodes need a witness, so that either of them can continue alone. Three nodes need none.")
   const url = await until(
@@ -72,6 +68,16 @@ async function askForLink(ask: Ask, own: readonly OwnAddress[]): Promise<string>
   )
 }
 
+/** Checked here as well as later, so that a typo does not cost all answers. */
+function isUnused(text: string, own: readonly OwnAddress[]): boolean {
+  const [, host = "", prefix] = /^(.+)\/(\d{1,3})$/.exec(text) ?? []
+  const address = parseAddress(host)
+  if (address === undefined || own.some((each) => each.address === address)) return false
+  return [{ address, prefix: Number(prefix) }, ...own].every(
+    (each) => useInNetwork(address, each) === undefined,
+  )
+}
+
 /** Asks again until the answer is right. */
 async function until(
   ask: () => Promise<string>,
@@ -89,14 +95,4 @@ function exampleAddress(own: readonly OwnAddress[], link: string): string {
   const of = own.find(({ address }) => address === link)
   const isIpv4 = /^(?:\d+\.){3}\d+$/.test(link)
   return isIpv4 && of !== undefined ? `${link.replace(/\d+$/, "50")}/${of.prefix}` : "10.0.0.50/24"
-}
-
-/** Addresses that other machines can reach, those of IPv4 first. */
-function ownAddresses(): readonly OwnAddress[] {
-  const all = Object.entries(networkInterfaces()).flatMap(([device, addresses = []]) =>
-    addresses
-      .filter(({ internal, address }) => !internal && !address.startsWith("fe80:"))
-      .map(({ address, cidr }) => ({ device, address, prefix: Number(cidr?.split("/")[1] ?? 0) })),
-  )
-  return all.sort((a, b) => Number(a.address.includes(":")) - Number(b.address.includes(":")))
 }

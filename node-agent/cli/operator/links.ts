@@ -1,6 +1,5 @@
 /** `quorumbeat link`: adds, changes and removes links between nodes of a site while agents run (SPEC LC9). */
 import { existsSync } from "node:fs"
-import { networkInterfaces } from "node:os"
 import { isDeepStrictEqual } from "node:util"
 import { parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
@@ -12,6 +11,7 @@ import {
   parseSpareLink,
 } from "../../../protocol/configuration/spare-links.ts"
 import { bracketed, withLinks } from "../../host/files/cluster-text.ts"
+import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { usageFailure } from "../command.ts"
 import { operatorCommand } from "./action.ts"
@@ -156,13 +156,10 @@ function addressesIn(
 /** Other machines are not asked: the status shows whether their addresses answer. */
 function checkOwnAddress({ self }: Site, addresses: ReturnType<typeof addressesIn>): void {
   const [own] = addresses.get(self) ?? []
-  const here = Object.values(networkInterfaces()).flatMap((entries = []) =>
-    entries.map(({ address }) => address),
-  )
   if (own === undefined) return
   if ("kind" in own) {
     if (own.kind !== "none" && !existsSync(own.device))
       throw usageFailure(`${self} has no ${own.device}: connect it to this machine first`)
-  } else if (!here.includes(own.host))
+  } else if (!hasAddress(own.host))
     throw usageFailure(`${self} has no address ${own.host}: set it up on this machine first`)
 }

@@ -2,6 +2,7 @@
 import * as v from "valibot"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import { asciiJson } from "../../../core/step/json.ts"
+import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts"
 import type { HistoryEntry } from "./history.ts"
 
 /** What a node can be asked. */
@@ -13,6 +14,8 @@ export type Question =
   | { readonly kind: "ticket"; readonly ticket: string }
   /** Whether the node reaches anybody through the interface of this link, counted from 1 (SPEC G8.6). */
   | { readonly kind: "reach"; readonly link: number }
+  /** Which of these virtual IPs the machine uses for itself, one sentence each. */
+  | { readonly kind: "addresses"; readonly ips: readonly VirtualIp[] }
 
 export interface Answerer {
   readonly historySince: (from: WallTime) => Promise<readonly HistoryEntry[]>
@@ -34,6 +37,10 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("doctor"), only: v.array(v.pipe(v.string(), v.regex(/^[a-z][a-z-]*$/))) }),
   v.object({ kind: v.literal("ticket"), ticket: v.string() }),
   v.object({ kind: v.literal("reach"), link: v.number() }),
+  v.object({
+    kind: v.literal("addresses"),
+    ips: v.array(v.object({ address: v.pipe(v.string(), v.ip()), device: v.optional(v.string()) })),
+  }),
 ])
 
 /** Less than the 250,000 characters of an answer, because the entries are in an object. */
@@ -48,6 +55,10 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
   if (question.output.kind === "ticket")
     return asciiJson(ticketObstacles(question.output.ticket) ?? { error: "the agent is starting" })
+  if (question.output.kind === "addresses") {
+    const conflicts = await conflictsHere(question.output.ips)
+    return asciiJson(conflicts.kind === "ok" ? conflicts.value : { error: conflicts.error })
+  }
   return historyText(await historySince(wallTime(question.output.since_ms)))
 }
 

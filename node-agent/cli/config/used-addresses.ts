@@ -1,0 +1,69 @@
+/**
+ * Refuses a new virtual IP that a node has as an address of its own (SPEC C22). The file names only the
+ * addresses of links, so each node is asked.
+ */
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { virtualIpsAt } from "../../../protocol/configuration/reserved-addresses.ts"
+import { ok, type Result } from "../../../protocol/result.ts"
+import { conflictsHere, type VirtualIp } from "../../host/kernel/machine-addresses.ts"
+import { fetchStatus } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { askNode } from "../questions.ts"
+
+/** So many of the longest addresses with their devices fit one question. */
+const addressesPerQuestion = 10
+
+/** A node that does not answer gets a warning and blocks nothing, because it may be down for long. */
+export async function refuseUsedAddresses(
+  active: ClusterConfig,
+  next: ClusterConfig,
+  runtimeDirectory: string,
+): Promise<void> {
+  const newAt = (site: string): readonly VirtualIp[] => {
+    const known = new Set(virtualIpsAt(active, site).map(({ address }) => address))
+    const added = virtualIpsAt(next, site).filter(({ address }) => !known.has(address))
+    return added.map(({ address, device }) => ({ address, device }))
+  }
+  if (active.sites.every(({ name }) => newAt(name).length === 0)) return
+  const { node, peers } = (await fetchStatus(runtimeDirectory)).status
+  const staying = peers.filter((peer) => next.nodes.some(({ id }) => id === peer.id))
+  const answers = await Promise.all([
+    conflictsHere(newAt(node.site)),
+    ...staying.map((peer) => conflictsOf(peer, newAt(peer.site), runtimeDirectory)),
+  ])
+  refuseConflicts([node, ...staying].map(({ name }, index) => [name, answers[index] ?? ok([])]))
+}
+
+/** For a machine that is about to become a node with these virtual IPs. */
+export async function refuseOwnAddresses(name: string, ips: readonly VirtualIp[]): Promise<void> {
+  refuseConflicts([[name, await conflictsHere(ips)]])
+}
+
+type Conflicts = Result<readonly string[], string>
+
+async function conflictsOf(
+  peer: Parameters<typeof askNode>[1],
+  ips: readonly VirtualIp[],
+  runtimeDirectory: string,
+): Promise<Conflicts> {
+  const conflicts: string[] = []
+  for (let first = 0; first < ips.length; first += addressesPerQuestion) {
+    const question = { kind: "addresses", ips: ips.slice(first, first + addressesPerQuestion) } as const
+    const answer = await askNode<readonly string[]>(runtimeDirectory, peer, question)
+    if (answer.kind === "error") return conflicts.length > 0 ? ok(conflicts) : answer
+    conflicts.push(...answer.value)
+  }
+  return ok(conflicts)
+}
+
+function refuseConflicts(answers: readonly (readonly [node: string, Conflicts])[]): void {
+  const refusals: string[] = []
+  for (const [node, answer] of answers) {
+    if (answer.kind === "ok")
+      refusals.push(...answer.value.map((use) => `node ${node}: the virtual IP ${use}`))
+    else print(`warning: not checked whether ${node} has a virtual IP as its own address: ${answer.error}`)
+  }
+  if (refusals.length === 0) return
+  const advice = "a virtual IP must be unused: choose another one, or first remove the address there [C22]"
+  throw new CommandFailure(exitStatus.failed, [...refusals, advice].join("\n"))
+}
