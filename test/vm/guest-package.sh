@@ -72,6 +72,20 @@ say "qnetd-upgraded $(qnetd ActiveState): $(qnetd StatusText)"
 sed 's/^/VM during-the-upgrade /' /run/job.log
 await service-after-the-upgrade 60 runs
 
+# A stop that takes longer than the unit allows.
+await moved-to-a1 60 quorumbeat service move job a1
+await service-on-a1-again 60 runs_on a1
+mkdir -p /run/systemd/system/quorumbeat.service.d
+printf '[Service]\nTimeoutStopSec=3\n' >/run/systemd/system/quorumbeat.service.d/short.conf
+systemctl daemon-reload
+touch /run/slow-stop
+systemctl stop quorumbeat.service
+say "slow-stop $(shows Result), limit $(shows TimeoutStopUSec)"
+rm -r /run/slow-stop /run/systemd/system/quorumbeat.service.d
+systemctl daemon-reload
+await service-after-the-slow-stop 60 runs_on a2
+systemctl start quorumbeat.service
+
 dpkg -r quorumbeat
 say "removed $(shows ActiveState) $(ls /etc/quorumbeat /var/lib/quorumbeat | tr '\n' ' ')"
 [ -e /usr/bin/quorumbeat ] || say program-gone
