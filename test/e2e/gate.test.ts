@@ -173,6 +173,30 @@ describe("the gate", () => {
     expect(last).toBeLessThan(end)
   })
 
+  it("[G3] many addresses share one interval, and close as a single one does", async () => {
+    const more = Array.from({ length: 500 }, (_, index) => `10.79.${index >> 7}.${1 + (index & 127)}`)
+    const driver = new DrivenGate({ network, machine: "near", addresses: [floating, floating6, ...more] })
+    const passing = () => [...open(), answersArp(floating)]
+    const listed = (set: string) => network.run("near", "nft", ["list", "set", "inet", "quorumbeat", set])
+    await ready(driver)
+    await driver.says("open 60000")
+    expect(passing()).toEqual([true, true, true])
+    expect(listed("open4")).not.toContain("expires")
+    await driver.says(`configure ${floating6} ${more.join(" ")} / ${floating}`)
+    expect(passing()).toEqual([false, true, false])
+    await driver.says(`configure ${floating6} ${floating} ${more.join(" ")}`)
+    // The timeouts last for a minute, so only the interval closes them.
+    await driver.says("back 60000")
+    expect(listed("shared4")).toContain(floating)
+    expect(passing()).toEqual([false, false, false])
+    await driver.says("open 300")
+    await waitFor({ what: "the lease ends", limit: 10_000 }, () => !answers(floating6) || undefined)
+    expect(await driver.says("open 60000")).toMatch(/^open ready /)
+    expect(open()).toEqual([true, true])
+    await driver.says("close")
+    expect(answers(floating)).toBe(false)
+  })
+
   it("[G3] real time set back by more than the lease closes it until the next renewal", async () => {
     const driver = gateOf()
     await ready(driver)

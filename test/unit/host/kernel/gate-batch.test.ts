@@ -28,7 +28,7 @@ function blocksOf(first: bigint, last: bigint): number {
   return 1 + blocksOf(first + length, last)
 }
 
-const walls = Array.from({ length: 300 }, (_, index) => 1_800_000_000_000 + 7 * index)
+const walls = Array.from({ length: 50 }, (_, index) => 1_800_000_000_000 + 7 * index)
 
 test.each([21, 40.5, 161.82, 359.6])(
   "[G3] with %f ms left, an interval has begun, ends within the lease, and is cheap",
@@ -49,4 +49,20 @@ test.each([21, 40.5, 161.82, 359.6])(
 
 test("[G2] a lease that ends within the margin of the timeout opens nothing", () => {
   expect(intervalOf(1_800_000_000_000, 20.9)).toBeUndefined()
+})
+
+test("[G3] a shared interval ends with the earliest lease of its group, and other leases keep their own", () => {
+  const at = { wall: wallTime(1_800_000_000_000), monotonic: adjustedInstant(0) }
+  const batchOf = (...deadlines: readonly number[]) =>
+    Buffer.from(
+      openBatch(
+        deadlines.map((end, index) => ({ what: `fd00::${index + 1}`, deadline: adjustedInstant(end) })),
+        at,
+      ),
+    )
+  const intervalsFor = (batch: Buffer) => batch.toString("latin1").split("open6").length - 2
+  expect(batchOf(401, 402, 400, 401, 402)).toEqual(batchOf(400, 400, 400, 400, 400))
+  expect(intervalsFor(batchOf(400, 400, 400, 400, 400))).toBe(0)
+  expect(intervalsFor(batchOf(399, 402, 402, 402, 402, 402, 405))).toBe(2)
+  expect(intervalsFor(batchOf(...new Array(512).fill(400)))).toBe(0)
 })
