@@ -40,6 +40,11 @@ it("[QD13] no command changes the witness before corosync.conf names it", () => 
   expect(() => register("n1", "--name", "second", "--replace")).toThrow(/does not name the witness yet/)
 })
 
+it("[QD1] corosync-qnetd cannot start on the port that the device still has", () => {
+  const stock = ["timeout", "20", "corosync-qnetd", "-f", "-s", "off", "-c", "off"]
+  expect(() => machines.run("n1", stock)).toThrow(/address is in use/)
+})
+
 it("[QD1] a corosync-qnetd that has taken the port is reported", async () => {
   await machines.child("n2", "bridge").kill()
   machines.start("n2", "stock", ["corosync-qnetd", "-f", "-s", "off", "-c", "off"])

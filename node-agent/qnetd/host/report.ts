@@ -107,7 +107,7 @@ function* setupProblems(view: ClusterView): Generator<Problem["kind"]> {
 }
 
 function* seatProblems({ state }: SeatView): Generator<Problem["kind"]> {
-  if (state?.trouble === "refused:unknown-key") yield "node-not-registered"
+  if (state?.isUnregistered) yield "node-not-registered"
   if (state?.partition === undefined) return
   if (keepsVote(state.partition)) yield "no-takeover"
   const age = ageOf(state, state.partition)

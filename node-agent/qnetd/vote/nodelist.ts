@@ -68,7 +68,7 @@ export function standingIn(state: VoteState, partition: Partition): Standing {
 /** Whether the partition is a majority by its own list, and by the list that the witness goes by. */
 function isJointMajority(state: VoteState, partition: Partition): boolean {
   const age = ageOf(state, partition)
-  if (standingOf(partition) !== "majority" || age === "older") return false
+  if (standingOf(partition) !== "majority" || age === "older" || state.isUnregistered) return false
   if (state.agreed === undefined) return age === "unknown"
   if (age === "newer" && !hasAgreed(state)) return false
   return standingOf({ ...partition, configured: state.agreed }) === "majority"

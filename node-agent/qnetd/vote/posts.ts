@@ -83,7 +83,9 @@ export function noteFailure(state: VoteState, failed: number, reason: string, no
   if (state.outstanding?.post !== failed) return state
   const wait = Math.min(retryFirst * 2 ** state.failures, intervalOf(state, now))
   const nextPost = after(now, millis(wait))
-  return { ...state, outstanding: undefined, failures: state.failures + 1, trouble: reason, nextPost }
+  const isUnregistered = state.isUnregistered || reason === "refused:unknown-key"
+  const failures = state.failures + 1
+  return { ...state, outstanding: undefined, failures, trouble: reason, nextPost, isUnregistered }
 }
 
 export function noteReply(state: VoteState, reply: Reply, now: Instant): VoteState {
@@ -96,7 +98,7 @@ export function noteReply(state: VoteState, reply: Reply, now: Instant): VoteSta
   const { configuration = state.configuration, quiet = quietDefault } = reply
   const heard = { ...noted, quiet, answeredAt: now }
   if (state.outstanding?.post !== reply.counter) return heard
-  const answered = noteAgreement({ ...heard, configuration })
+  const answered = noteAgreement({ ...heard, configuration, isUnregistered: false })
   const isOtherVersion = configuration.version !== state.configuration.version
   const isFailure = answer?.kind === "refused" && !isFinal(answer.reason)
   if (isFailure && !isOtherVersion) return noteFailure(answered, reply.counter, answer.reason, now)

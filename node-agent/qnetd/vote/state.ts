@@ -79,6 +79,8 @@ export interface VoteState {
   readonly configuration: RegisteredConfiguration
   /** The last `nodelist` that this node and the witness both had (SPEC QD11). The host stores it. */
   readonly agreed: readonly number[] | undefined
+  /** The witness has refused the key of this node, as it does after the node was deleted. */
+  readonly isUnregistered: boolean
   /** When the witness last answered this start of the service. */
   readonly answeredAt: Instant | undefined
   readonly counter: number
@@ -107,6 +109,7 @@ export function initialVote(options: VoteOptions, now: Instant): VoteState {
     claimFrom: undefined,
     configuration: options.configuration,
     agreed: options.agreed,
+    isUnregistered: false,
     answeredAt: undefined,
     counter: 0,
     sent: new Map(),

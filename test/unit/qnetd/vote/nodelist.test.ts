@@ -237,6 +237,25 @@ test("[QD10] a majority by a list that is known to be older gets no vote", () =>
   expect(cluster.off(1).ring([2, 3], three).holders).toEqual([])
 })
 
+test("[QD10] deleted nodes that are a majority by their own list get no vote", () => {
+  const three = { configured: [1, 2, 3], version: 2n }
+  const cluster = new Cluster(three).ring([1, 2, 3], three).reload([1], { configured: [1], version: 3n })
+  expect(cluster.ring([1], { configured: [1], version: 3n }).ring([2, 3], three).holders).toEqual([1])
+  cluster.offline.add(2).add(3)
+  expect(cluster.pass(long).holders).toEqual([1])
+})
+
+test("[QD11] a majority by an agreed list that the witness has replaced needs the lease", () => {
+  const three = { configured: [1, 2, 3], version: 2n }
+  const six = { configured: [1, 2, 3, 4, 5, 6], version: 3n }
+  const cluster = new Cluster(three).ring([1, 2, 3], three).off(1, 2)
+  cluster.ring([3, 4, 5], six).pass(long)
+  expect(cluster.ring([1, 2], { ...three, version: 4n }).pass(long)).toMatchObject({
+    holders: [3, 4, 5],
+    overlaps: 0,
+  })
+})
+
 test("[QD10] the witness follows config_version, so that a list of the past never looks newer", () => {
   const two = { configured: [1, 2], version: 2n }
   const cluster = new Cluster(two).ring([1, 2], two).reload([1, 2], { ...two, version: 7n })
