@@ -67,7 +67,10 @@ const received = (): string => readFileSync(join(root, "received"), "utf8")
 
 /** A TCP connection of a program on `machine`. */
 function connect(machine: string, address: string, port: number) {
-  const to = `TCP:${address.includes(":") ? `[${address}]` : address}:${port}`
+  const isIpv6 = address.includes(":")
+  // The kernel would choose the virtual IP as the source, and the gate would drop the packets for that alone.
+  const from = machine === "near" ? `,bind=${isIpv6 ? `[${families[1].near}]` : families[0].near}` : ""
+  const to = `${isIpv6 ? `TCP6:[${address}]` : `TCP4:${address}`}:${port}${from}`
   const child = spawn("ip", ["netns", "exec", network.name(machine), "socat", "-", to], {
     stdio: ["pipe", "pipe", "ignore"],
   })
