@@ -66,7 +66,12 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   else if (active.nextStep !== undefined)
     print("this replaces the steps that are left of an unfinished change")
   const steps = left ?? plan(read.value, text)
-  if (steps.length === 0) print(`this configuration is active already, as version ${active.version}`)
+  const noted = readNote(runtimeDirectory, read.value.checksum)?.stopped ?? []
+  if (steps.length === 0) {
+    const same = `nothing differs from the active configuration, version ${active.version}`
+    if (noted.length === 0) throw new CommandFailure(exitStatus.failed, same)
+    print(same)
+  }
   const here = stepsAt(steps, own)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with a version of its own`)
   for (const [index, step] of steps.entries()) {
@@ -75,7 +80,6 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     await refuseForeignKey(step, runtimeDirectory)
   }
   for (const site of destroyed) print(planWithout(site, active))
-  const noted = readNote(runtimeDirectory, read.value.checksum)?.stopped ?? []
   await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
   const stopping = here.flatMap((step) => stoppable(step, destroyed))
   await refuseAbsentOwners(runtimeDirectory, stopping)

@@ -76,6 +76,8 @@ const apart = [
   /^state\.configuration\.\w+\.config\./,
   // Agents of version 0.1.0 take another ring key only when they start.
   /^state\.rotation\.keys /,
+  // Its summaries name no start.
+  /^state\.startId /,
   // An operator's command of then has no words about what it leads to.
   /^state\.operator\.requests\[\]\.consequence /,
   /^state\.(ring\.log|left\.messages)\[\]\.parsed/,

@@ -13,7 +13,7 @@ test.each([
 })
 
 test("each need names end-to-end tests that exist", () => {
-  const files = readdirSync(join(import.meta.dirname, "../../e2e"))
+  const files = readdirSync(join(import.meta.dirname, "../../e2e")).map((name) => name.replace(".long.", "."))
   const named = needs.flatMap(({ tests }) => tests.map((name) => `${name}.test.ts`))
   expect(named.filter((name) => !files.includes(name))).toEqual([])
 })

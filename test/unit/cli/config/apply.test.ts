@@ -132,9 +132,9 @@ describe("config apply", () => {
   })
 
   it.each([1, 3])("has nothing to do if the file is active as version %i", async (version) => {
-    const { status, printed, ordered } = await applyAt({ running: text(version, 3) }, text(1, 3), "--yes")
-    expect({ status, ordered }).toEqual({ status: 0, ordered: [] })
-    expect(printed).toBe(`this configuration is active already, as version ${version}\n`)
+    const { status, ordered } = await applyAt({ running: text(version, 3) }, text(1, 3), "--yes")
+    const message = `nothing differs from the active configuration, version ${version}`
+    expect({ status, ordered }).toMatchObject({ status: { status: 1, message }, ordered: [] })
   })
 
   it("refuses an older file with another content", async () => {
