@@ -250,10 +250,8 @@ describe("two nodes, one of them the tie-breaker", () => {
   /** Puts the address on the node whose loss the other one survives. */
   async function ownedByOther(): Promise<void> {
     if ((await scene.stage.settled(patience)) === "a2") return
-    scene.agents.child("a1").signal("SIGTERM")
+    await scene.agents.moveTo("a2")
     await scene.stage.settled(patience, ["a2"])
-    await scene.agents.child("a1").ended
-    await scene.agents.restore()
   }
 
   it.each<[string, () => void]>([

@@ -7,7 +7,7 @@ import type { StatusAnswer } from "../../../node-agent/host/control/local-api.ts
 import { createNodeKey, createRingKey } from "../../../node-agent/host/files/key.ts"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { childrenOf, commandLine } from "../cluster/agent.ts"
-import type { Child } from "../cluster/child.ts"
+import { type Child, run } from "../cluster/child.ts"
 import { made, writeFirstRecords } from "../cluster/first-records.ts"
 import { lastWords } from "../cluster/last-words.ts"
 import { pace, waitFor } from "../cluster/waiting.ts"
@@ -95,6 +95,20 @@ export class FloatingAgents {
       if (cause instanceof CommandFailure) return undefined
       throw cause
     }
+  }
+
+  /** Orders a switchover of the service to `node`, which does not become its preferred node. */
+  async moveTo(node: string, service = "address"): Promise<void> {
+    const move = [
+      "service",
+      "move",
+      service,
+      node,
+      "--once",
+      "--runtime-dir",
+      join(this.#folder(node), "run"),
+    ]
+    await run([process.execPath, this.#plan.program, ...move])
   }
 
   /** Every agent that should run runs again, and all are in one view. */
