@@ -122,6 +122,16 @@ const cases: readonly Case[] = [
     left: own,
   })),
   ...[
+    { prefix: 16, other: "10.77.4.1/24", inside: "10.77.4.50" },
+    { prefix: 16, other: "fd77:4::1/64", inside: "fd77:4::50" },
+  ].map(({ other, inside, prefix }) => ({
+    title: `[G7] ${inside} with a prefix that spans two interfaces goes to the one whose network contains it`,
+    floating: { address: inside, prefix },
+    before: ["link add eth1 up type veth peer name peer1", "link set peer1 up", `addr add ${other} dev eth1`],
+    shows: ["-o addr show dev eth1", `${inside}/${prefix}`] as const,
+    left: [...own, `eth1 ${other}`],
+  })),
+  ...[
     { ...ipv4, added: "10.77.3.50/32" },
     { ...ipv6, added: "fd77:3::50/128" },
   ].map(({ added, ...floating }) => ({
@@ -178,6 +188,10 @@ it.each(cases)(
       network.run("near", "sysctl", ["-qw", `net.ipv4.conf.${each}.promote_secondaries=0`])
     const ip = (command: string): string => network.run("near", "ip", command.split(" "))
     before.forEach(ip)
+    // The kernel reports the carrier of a new interface a moment later.
+    await waitFor({ what: "carriers", limit: 10_000, interval: 5 }, () => {
+      return !/state (LOWERLAYER)?DOWN/.test(ip("-o link show up")) || undefined
+    })
     // A machine takes announcements only of an address that it knows.
     const elsewhere = ["lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "stale"]
     network.run("far", "ip", ["neigh", "replace", floating.address, ...elsewhere])

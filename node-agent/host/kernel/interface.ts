@@ -136,6 +136,7 @@ function requestRoute(native: Native, command: Uint8Array): void {
 /**
  * The interface that has another address of the same network, if possible one with a carrier. For a /32 or
  * /128 it is the interface with the smallest network that contains the address. `undefined` if there is none.
+ * If the prefix spans several networks of the machine, one that contains the address is preferred.
  * A loopback interface is not in the network, even if people gave it such addresses.
  */
 export function interfaceOfNetwork(
@@ -148,9 +149,13 @@ export function interfaceOfNetwork(
     .filter(({ bytes }) => bytes.length === wanted.length && Buffer.compare(bytes, wanted) !== 0)
     .filter((entry) => samePrefix(entry.bytes, wanted, isHost ? entry.prefix : prefix))
     .sort((a, b) => (isHost ? b.prefix - a.prefix : 0))
-    .flatMap(({ index }) => interfaceAt(native, index) ?? [])
-    .filter(({ isLoopback }) => !isLoopback)
-  return found.find(({ isRunning }) => isRunning) ?? found[0]
+    .flatMap((entry) => {
+      const on = interfaceAt(native, entry.index)
+      return on?.isLoopback === false ? [{ on, isInside: samePrefix(entry.bytes, wanted, entry.prefix) }] : []
+    })
+  const containing = found.filter(({ isInside }) => isInside)
+  const candidates = (containing.length > 0 ? containing : found).map(({ on }) => on)
+  return candidates.find(({ isRunning }) => isRunning) ?? candidates[0]
 }
 
 function hostPrefix(address: string): number {
