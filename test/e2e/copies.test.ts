@@ -119,8 +119,8 @@ describe("a machine with the files of a node", () => {
     const idle = lab.neighbour(owner)
     // The witness knows the ring once a post that was made now has been answered.
     const asked = now()
-    await lab.askWitness(owner)
     await waitFor({ what: "a post of the pair", limit: patience, interval: 200 }, async () => {
+      await lab.askWitness(owner)
       const statuses = await Promise.all([owner, idle].map((agent) => lab.presentStatusOf(agent)))
       const reporter = statuses.find(({ node, witness }) => witness.reporter === node.name)
       return (reporter?.witness.last_reply_ms ?? Infinity) < now() - asked - 500 || undefined
