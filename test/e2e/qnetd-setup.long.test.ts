@@ -80,6 +80,9 @@ it("[QD13] the cluster moves to another witness, and no node has a vote that cor
   const update = ["device", "update", "--corosync-conf", fileOf("n1")]
   expect(() => qnetd("n1", ...update)).toThrow(/add --replace/)
   qnetd("n1", ...update, "--replace")
+  expect(() => qnetd("n1", "install", token, "--corosync-conf", fileOf("n1"))).toThrow(
+    /Corosync still runs with/,
+  )
   distribute()
   await shows("n1", "ack", [])
   await shows("n2", "nack", ["other-witness"])

@@ -1,4 +1,5 @@
-/** Which Corosync cluster this machine belongs to, and where its configuration is. */
+/** Which Corosync cluster this machine belongs to, where its configuration is, and what it runs with. */
+import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { type Enrolment, readEnrolments } from "../../qnetd/host/enrolment.ts"
 import { defaultPaths } from "../paths.ts"
@@ -13,6 +14,14 @@ export function corosyncFileOf(option: string | undefined): {
 } {
   const path = option ?? (existsSync(proxmoxFile) ? proxmoxFile : corosyncFile)
   return { path, isProxmox: path === proxmoxFile }
+}
+
+/** The strings in the database of the running Corosync, by key. Empty if it does not answer. */
+export function runningValues(): ReadonlyMap<string, string> {
+  const prefixes = ["totem.", "quorum.", "runtime.members."]
+  const { stdout } = spawnSync("corosync-cmapctl", prefixes, { encoding: "utf8", timeout: 10_000 })
+  const lines = [...(stdout ?? "").matchAll(/^(\S+) \(str\) = (.*)$/gm)]
+  return new Map(lines.map(([, key = "", value = ""]) => [key, value]))
 }
 
 /** The only cluster that this machine gives a vote. Undefined if there is none, or more than one. */

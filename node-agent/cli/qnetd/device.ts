@@ -1,5 +1,4 @@
 /** `quorumbeat qnetd device`: adds the quorum device to Corosync's configuration, updates or removes it. */
-import { spawnSync } from "node:child_process"
 import { err, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import {
@@ -13,10 +12,10 @@ import {
 import { readEnrolments } from "../../qnetd/host/enrolment.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { readInput } from "../input.ts"
-import { corosyncFileOf } from "./corosync-file.ts"
+import { corosyncFileOf, runningValues } from "./corosync-file.ts"
 
 interface DeviceValues {
-  readonly algorithm: string
+  readonly algorithm?: string | undefined
   readonly replace?: boolean | undefined
   readonly "corosync-conf"?: string | undefined
   readonly "config-dir": string
@@ -25,11 +24,13 @@ interface DeviceValues {
 const outcomes = { add: "added", update: "updated", remove: "removed" } as const
 
 export function changeDevice(word: string, values: DeviceValues): number {
-  const { algorithm } = values
+  const { algorithm = "ffsplit" } = values
   if (word !== "add" && word !== "update" && word !== "remove")
     throw usageFailure(`device ${word}: expected add or remove, or update`)
   if (algorithm !== "ffsplit" && algorithm !== "lms")
     throw usageFailure(`--algorithm ${algorithm}: expected ffsplit or lms`)
+  if (word === "update" && values.algorithm !== undefined)
+    throw usageFailure("--algorithm is only for device add; remove the device and add it again to change it")
   const { path, isProxmox } = corosyncFileOf(values["corosync-conf"])
   const before = readInput(path)
   const changed = {
@@ -98,12 +99,8 @@ function witnessOf({ cluster }: CorosyncConfiguration, directory: string): strin
 
 /** The names of the nodes that are no members of this node's ring; all, if Corosync does not answer. */
 function absentNodes({ nodes }: CorosyncConfiguration): readonly string[] {
-  const { stdout } = spawnSync("corosync-cmapctl", ["runtime.members."], {
-    encoding: "utf8",
-    timeout: 10_000,
-  })
-  const lines = (stdout ?? "").split("\n")
+  const running = runningValues()
   return nodes
-    .filter(({ id }) => !lines.includes(`runtime.members.${id}.status (str) = joined`))
+    .filter(({ id }) => running.get(`runtime.members.${id}.status`) !== "joined")
     .map(({ id, name }) => name || `node ${id}`)
 }

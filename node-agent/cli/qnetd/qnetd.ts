@@ -98,10 +98,9 @@ const deviceOptions = {
   algorithm: {
     type: "string",
     value: "ffsplit|lms",
-    default: "ffsplit",
     about:
-      "ffsplit: half of the nodes continue with the vote. lms: even a single node does, so take it for more than two " +
-      "nodes only if each of them can carry everything",
+      "add: with ffsplit, the default, half of the nodes continue with the vote. With lms even a single node does, so " +
+      "take it for more than two nodes only if each of them can carry everything",
   },
   replace: { type: "boolean", about: "update: name this node's witness instead of another one" },
   ...corosyncOption,

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs"
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
+import { type CorosyncConfiguration, readCorosyncConf, witnessKey } from "../../qnetd/host/corosync-conf.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import {
   type Enrolment,
@@ -17,7 +17,7 @@ import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { readInput, readSecretInput, required } from "../input.ts"
 import { trustAuthority } from "../witness-authority.ts"
-import { corosyncFileOf } from "./corosync-file.ts"
+import { corosyncFileOf, runningValues } from "./corosync-file.ts"
 
 interface RegisterValues {
   readonly url?: string | undefined
@@ -113,6 +113,7 @@ export function install(token: string, values: InstallValues): number {
     (each) => each.corosync_cluster === enrolment.corosync_cluster,
   )
   checkWitness(corosyncFileOf(values["corosync-conf"]).path, enrolment, former)
+  checkReloaded(enrolment)
   print(`${needed(writeEnrolment(directory, enrolment, former))}: written`)
   if (former !== undefined && former.witness !== enrolment.witness)
     print(`the witness at ${enrolment.url} replaces ${former.witness} at ${former.url}`)
@@ -147,6 +148,18 @@ function checkWitness(path: string, enrolment: Enrolment, former: Enrolment | un
     `the token is for the witness ${enrolment.witness}, but ${holder}. Nothing was changed. To move the cluster, ` +
       "first run `quorumbeat qnetd device update --replace` where the token was made, and bring its " +
       "corosync.conf to all nodes",
+  )
+}
+
+/** A file that was not reloaded has probably not reached the other nodes, which then use the old witness. */
+function checkReloaded({ corosync_cluster: cluster, witness }: Enrolment): void {
+  const running = runningValues()
+  const named = running.get(`quorum.device.net.${witnessKey}`) ?? witness
+  if (running.get("totem.cluster_name") !== cluster || named === witness) return
+  throw failure(
+    `Corosync still runs with the witness ${named}, and nodes with different witnesses can both be quorate. ` +
+      "Nothing was changed. First copy corosync.conf to all nodes and run `corosync-cfgtool -R`; Proxmox does " +
+      "both by itself within seconds",
   )
 }
 

@@ -27,6 +27,7 @@ export interface CorosyncConfiguration {
 }
 
 export interface ConfiguredDevice {
+  readonly host: string | undefined
   readonly port: number
   readonly algorithm: string
   readonly witness: string | undefined
@@ -70,6 +71,7 @@ function configuredDevice(values: ReadonlyMap<string, string>): ConfiguredDevice
   if (!values.has("quorum.device.model")) return undefined
   const net = (key: string): string | undefined => values.get(`quorum.device.net.${key}`)
   return {
+    host: net("host"),
     port: Number(net("port") ?? stockPort),
     algorithm: net("algorithm") ?? "ffsplit",
     witness: net(witnessKey),
@@ -106,12 +108,17 @@ export function withDevice(text: string, { algorithm, witness }: DeviceSection):
  */
 export function withUpdatedDevice(
   text: string,
-  { port, algorithm }: ConfiguredDevice,
+  { host, port, algorithm }: ConfiguredDevice,
   witness: string,
 ): Result<string, string> {
   const device = deviceIn(text)
   const opening = device && /^([ \t]*)net\s*\{.*\r?\n/m.exec(text.slice(device.from, device.to))
   if (!device || !opening) return err("quorum has no device of the model net")
+  if (port === stockPort && host !== undefined && !/^(127\.[\d.]+|::1|localhost)$/.test(host))
+    return err(
+      `the device uses the server ${host}. If that is a corosync-qnetd, remove the device and run ` +
+        `\`quorumbeat qnetd device add\`. If it is this service, first set port ${ownPort} here and in its --listen`,
+    )
   const from = device.from + opening.index + opening[0].length
   const to = endOfSection(text, from) ?? from
   const before = text.slice(from, to)

@@ -30,6 +30,7 @@ describe("quorumbeat qnetd", () => {
     [["device"], "add or remove is missing; see --help"],
     [["device", "change"], "device change: expected add or remove"],
     [["device", "add", "--algorithm", "test"], "--algorithm test: expected ffsplit or lms"],
+    [["device", "update", "--algorithm", "ffsplit"], "--algorithm is only for device add"],
     [["install"], "TOKEN is missing; see --help"],
     [["install", "TOKEN"], "a token begins with qbq1"],
     [["--config-dir", "/nonexistent"], "/nonexistent: has no file of a cluster"],

@@ -127,6 +127,18 @@ describe("corosync.conf", () => {
     expect(update(file(before, net).replaceAll("\n", "\r\n"))).toBe(changed.replaceAll("\n", "\r\n"))
   })
 
+  it.each([
+    ["192.0.2.13", "error"],
+    ["qnetd.example", "error"],
+    ["localhost", "ok"],
+    ["::1", "ok"],
+  ])("with port 5403 of %s is updated only if that is this machine", (host, kind) => {
+    const text = proxmox.replace("  two_node: 1\n", `device {\nmodel: net\nnet {\nhost: ${host}\n}\n}\n`)
+    const read = readCorosyncConf(text)
+    if (read.kind === "error" || read.value.device === undefined) throw new Error("no device")
+    expect(withUpdatedDevice(text, read.value.device, "w-1").kind).toBe(kind)
+  })
+
   it("has one device at most", () => {
     const changed = textOf(withDevice(proxmox, { algorithm: "lms", witness: undefined }))
     expect(withDevice(changed, { algorithm: "lms", witness: undefined }).kind).toBe("error")
