@@ -8,12 +8,23 @@ import type { Problem } from "./verdict.ts"
 
 type Status = StatusAnswer["status"]
 
-export function faultsIn({ status, host, unaccepted_key: keyFile }: StatusAnswer): readonly Problem[] {
+export function faultsIn({
+  status,
+  host,
+  unaccepted_key: keyFile,
+  failed_stops = [],
+}: StatusAnswer): readonly Problem[] {
   const { services, configuration, clock_problems = [], file_problems = [] } = status
   return [
     ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
     ...unacceptedFiles(status),
     ...openChanges(status),
+    ...failed_stops.map(({ service, reason }) =>
+      problem(
+        `service ${service} was changed or removed, and may still run on this node: ${reason}`,
+        "End it by hand. If its former stop still fails then, restart this agent.",
+      ),
+    ),
     ...(keyFile === undefined
       ? []
       : [problem("the change of this node's key is unfinished", `quorumbeat key rotate-node ${keyFile}`)]),

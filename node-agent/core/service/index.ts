@@ -25,6 +25,7 @@ import {
   watchActivations,
 } from "./outcomes.ts"
 import { sendPhases } from "./phases.ts"
+import { onFormerServiceTold } from "./replace.ts"
 import { onReplicaTold, tendReplicas } from "./replicas/instance.ts"
 import type { ServiceStep } from "./state.ts"
 import { onSuspended } from "./suspend.ts"
@@ -84,6 +85,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onServiceStopped(step, event.service, event.operation)
     case "service-stop-failed":
       return onStopFailed(step, event.service, event.operation, event.reason)
+    case "former-service-told":
+      return onFormerServiceTold(step, event.service, event.failure)
     case "fence-confirmed":
       return onFenceConfirmed(step, event.operation)
     case "fence-failed":

@@ -2,6 +2,7 @@
 import { isSameService } from "../../../protocol/configuration/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
+import { report } from "../step/notices.ts"
 import { unknownActivation } from "./start.ts"
 import type { ServiceStep } from "./state.ts"
 
@@ -22,4 +23,15 @@ export function followServices(step: ServiceStep, before: ClusterConfig): void {
       return [name, known ?? unknownActivation(name)]
     }),
   )
+}
+
+/** The control process repeats such a stop by itself (SPEC H21), so people only have to hear of it. */
+export function onFormerServiceTold(
+  step: ServiceStep,
+  service: ServiceName,
+  failure: string | undefined,
+): void {
+  const where = `as it was before the change, on ${step.node.self.name}`
+  if (failure === undefined) report(step, "info", "service-cleared", service, `stopped ${where}`)
+  else report(step, "critical", "service-stop-failed", service, `${where}: ${failure}`)
 }

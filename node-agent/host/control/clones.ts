@@ -7,6 +7,7 @@ import type { CloneConfig, ClusterConfig } from "../../../protocol/configuration
 import { after, elapsed, millis, type ServiceName } from "../../../protocol/units.ts"
 import type { CloneOrder } from "../../core/step/effects.ts"
 import { monotonicNow } from "../kernel/clock.ts"
+import { FormerServices } from "./former-services.ts"
 import type { Leftover } from "./leftovers.ts"
 import type { ControlEvent } from "./messages.ts"
 import { neverStarted } from "./resources/resource.ts"
@@ -25,12 +26,14 @@ const soundAfter = 60_000
 const startWithin = millis(3_600_000)
 
 export class Clones {
+  readonly former: FormerServices
   readonly #options: RunnersOptions
   readonly #keepers = new Map<ServiceName, { readonly text: string; readonly keeper: CloneKeeper }>()
   /** Former ones stop before their successors start. */
   #changes: Promise<unknown> = Promise.resolve()
 
   constructor(options: RunnersOptions) {
+    this.former = new FormerServices(options.emit)
     this.#options = options
   }
 
@@ -48,8 +51,10 @@ export class Clones {
   }
 
   async shutDown(): Promise<void> {
-    await this.#changes
-    await Promise.all([...this.#keepers.values()].map(({ keeper }) => keeper.shutDown()))
+    this.former.end()
+    // First, so that no successor begins while the process ends.
+    const present = [...this.#keepers.values()].map(({ keeper }) => keeper.shutDown())
+    await Promise.all([this.#changes, ...present])
   }
 
   #follow({ clones = [] }: ClusterConfig, leftovers: readonly Leftover[]): void {
@@ -57,7 +62,10 @@ export class Clones {
     const texts = new Map(here.map((clone) => [clone.name, canonicalJson(clone.resources)]))
     const former = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
     for (const [name] of former) this.#keepers.delete(name)
-    this.#changes = Promise.all([this.#changes, ...former.map(([, { keeper }]) => keeper.remove())])
+    this.#changes = Promise.all([
+      this.#changes,
+      ...former.map(([, { keeper }]) => keeper.remove(this.former)),
+    ])
     for (const clone of here.filter(({ name }) => !this.#keepers.has(name))) {
       const keeper = new CloneKeeper(clone, this.#options)
       this.#keepers.set(clone.name, { keeper, text: texts.get(clone.name) ?? "" })
@@ -135,19 +143,27 @@ class CloneKeeper {
   }
 
   async shutDown(): Promise<void> {
+    this.#end()
+    await this.#runner?.shutDown()
+  }
+
+  async remove(former: FormerServices): Promise<void> {
+    this.#end()
+    if (this.#runner === undefined) return
+    this.#tell(false, "stopping for a change")
+    await former.stop(this.#runner)
+    removeServiceFiles(this.#runtimeDirectory, this.#name)
+  }
+
+  #end(): void {
     clearTimeout(this.#timer)
     this.#order = "leave"
     this.#state = "unknown"
     this.#isEnded = true
-    await this.#runner?.shutDown()
-  }
-
-  async remove(): Promise<void> {
-    await this.shutDown()
-    if (this.#runner !== undefined) removeServiceFiles(this.#runtimeDirectory, this.#name)
   }
 
   #noted(event: ControlEvent): void {
+    if (this.#isEnded) return
     const reason = "reason" in event ? (event.reason ?? "") : ""
     switch (event.kind) {
       case "service-started":

@@ -5,6 +5,7 @@ import type { ServiceName } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { FoundService } from "../../core/step/events.ts"
 import { leaseFilePath } from "../files/lease.ts"
+import { FormerServices } from "./former-services.ts"
 import { Isolation, type IsolationOptions } from "./isolation.ts"
 import type { Leftover } from "./leftovers.ts"
 import type { Log } from "./log-writer.ts"
@@ -24,6 +25,7 @@ export interface RunnersOptions {
 
 export class ServiceRunners {
   readonly isolation: Isolation
+  readonly former: FormerServices
   readonly #options: RunnersOptions
   readonly #runners = new Map<ServiceName, ServiceRunner>()
   #config: ClusterConfig
@@ -36,6 +38,7 @@ export class ServiceRunners {
       command,
       changed: (service) => this.get(service)?.look(),
     })
+    this.former = new FormerServices(options.emit)
     this.#options = options
     this.#config = options.config
     for (const service of options.config.services) this.#create(service)
@@ -72,7 +75,9 @@ export class ServiceRunners {
     for (const { name } of replaced) this.#runners.delete(name)
     if (former.length === 0 && fresh.length === 0) return
     this.#changes = this.#changes.then(async () => {
-      await Promise.all(former.map((runner) => runner.shutDown()))
+      await Promise.all(former.map((runner) => this.former.stop(runner)))
+      // A report would let other nodes start what still runs here.
+      if (this.former.failedStops.length > 0) return
       for (const { name } of former) removeServiceFiles(this.#options.runtimeDirectory, name)
       // A later change may have removed or replaced a service meanwhile. That change then reports it.
       const wanted = fresh.filter(({ name }) => isSameService(config, this.#config, name))
@@ -83,6 +88,7 @@ export class ServiceRunners {
   }
 
   async shutDown(): Promise<void> {
+    this.former.end()
     await this.#changes
     await Promise.all([...this.#runners.values()].map((runner) => runner.shutDown()))
   }

@@ -1,5 +1,5 @@
 /** [H21] Live changes that follow each other faster than the control process carries them out. */
-import { existsSync, readdirSync } from "node:fs"
+import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, onTestFinished, test } from "vitest"
 import { Clones } from "../../../../node-agent/host/control/clones.ts"
@@ -49,4 +49,60 @@ test("[H21] leave only the clones of the last one", async () => {
   clones.configure(configWith(["changed~two"], { clone: true }))
   await eventually(() => events.length > 0)
   expect(outputs()).toEqual(["changed~two.out"])
+})
+
+/** `db` runs while the file `runs` exists. Its stop fails while `stuck` does. The next version runs nowhere. */
+function stuckService(more: object = {}) {
+  const { options, events } = optionsOf()
+  const directory = temporaryDirectory()
+  const [runs, stuck] = [join(directory, "runs"), join(directory, "stuck")]
+  for (const file of [runs, stuck]) writeFileSync(file, "")
+  const stop = ["/bin/sh", "-c", `test ! -e ${stuck} && rm -f ${runs}`]
+  const monitor = ["/bin/sh", "-c", `test -e ${runs} || exit 7`]
+  const resource = [{ kind: "command", name: "one", start: ["/bin/true"], stop, monitor }]
+  const config = clusterConfig({ service: [{ name: "db", resource, ...more }] })
+  const kinds = () => events.map(({ kind }) => kind)
+  return { options: { ...options, config }, next: configWith(["db~two"], more), events, kinds, runs, stuck }
+}
+
+const twoFailures = ["former-service-told", "former-service-told"]
+
+test("[H21] a changed service is not reported as stopped until its failed stop has succeeded", async () => {
+  const { options, next, events, kinds, runs, stuck } = stuckService()
+  const runners = new ServiceRunners(options, () => Promise.reject(new Error("no command is expected")))
+  onTestFinished(() => runners.shutDown())
+  await runners.discover([])
+  runners.configure(next)
+  await eventually(() => events.length > 1 || kinds().includes("control-connected"))
+  expect(kinds().slice(0, 2)).toEqual(twoFailures)
+  expect(runners.former.failedStops).toMatchObject([{ service: "db" }])
+  rmSync(stuck)
+  await eventually(() => kinds().includes("control-connected"))
+  expect(existsSync(runs)).toBe(false)
+  expect(events.at(-2)).toEqual({ kind: "former-service-told", service: "db", failure: undefined })
+  expect(runners.former.failedStops).toEqual([])
+})
+
+test("[H21] a stop that never succeeds lets the process end, and is not reported as done", async () => {
+  const { options, next, kinds } = stuckService()
+  const runners = new ServiceRunners(options, () => Promise.reject(new Error("no command is expected")))
+  await runners.discover([])
+  runners.configure(next)
+  await runners.shutDown()
+  expect(kinds()).not.toContain("control-connected")
+})
+
+test("[H21] a changed clone waits until the former one, whose stop fails, was ended by hand", async () => {
+  const { options, next, events, kinds, runs } = stuckService({ clone: true })
+  const clones = new Clones(options)
+  onTestFinished(() => clones.shutDown())
+  clones.start([])
+  await eventually(() => events.length > 0)
+  clones.configure(next)
+  await eventually(() => events.length > 3 || kinds().lastIndexOf("clone-told") > 1)
+  expect(kinds().slice(2, 4)).toEqual(twoFailures)
+  expect(events[1]).toMatchObject({ kind: "clone-told", runs: false })
+  rmSync(runs)
+  await eventually(() => kinds().at(-1) === "clone-told")
+  expect(clones.former.failedStops).toEqual([])
 })
