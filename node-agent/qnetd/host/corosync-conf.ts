@@ -92,6 +92,9 @@ export function withDevice(text: string, { algorithm, witness }: DeviceSection):
   const quorum = sectionIn(text, "quorum")
   if (quorum === undefined) return err("there is no section quorum")
   if (deviceIn(text) !== undefined) return err("quorum has a device already; remove it first")
+  const nodes = text.match(/^\s*node\s*\{/gm)?.length ?? 0
+  const conflict = conflictIn(text.slice(quorum.from, quorum.to), nodes, algorithm)
+  if (conflict !== undefined) return err(`${conflict}; remove that line from the section quorum first`)
   // With lms, one node and the device have a majority, so the device has one vote less than the nodes.
   const votes = algorithm === "ffsplit" ? "    votes: 1\n" : ""
   const named = witness === undefined ? [] : [`${witnessKey}: ${witness}`]
@@ -100,6 +103,23 @@ export function withDevice(text: string, { algorithm, witness }: DeviceSection):
   const device = `  device {\n    model: net\n${votes}${net}  }\n`.replaceAll("\n", lineEndOf(text))
   const body = text.slice(quorum.from, quorum.to).replace(/^([ \t]*)(?=two_node:)/gm, "$1# ")
   return ok(raisedVersion(`${text.slice(0, quorum.from)}${body}${device}${text.slice(quorum.to)}`))
+}
+
+/** `quorum` is the text of that section. */
+function conflictIn(
+  quorum: string,
+  nodes: number,
+  algorithm: DeviceSection["algorithm"],
+): string | undefined {
+  const isSet = (key: string): boolean => new RegExp(`^\\s*${key}\\s*:\\s*0*[1-9]`, "m").test(quorum)
+  const key = ["auto_tie_breaker", "last_man_standing", "allow_downscale"].find(isSet)
+  if (key !== undefined) return `Corosync does not start with both ${key} and a quorum device`
+  const expected = Number(/^\s*expected_votes\s*:\s*(\d+)/m.exec(quorum)?.[1] ?? 0)
+  if (expected > 0 && (algorithm === "lms" || expected <= nodes))
+    return "expected_votes does not fit the votes of the device, and Corosync can count them itself"
+  if (algorithm === "lms" && isSet("wait_for_all"))
+    return "with lms and wait_for_all, no node takes over the vote from a holder that has failed"
+  return undefined
 }
 
 /**

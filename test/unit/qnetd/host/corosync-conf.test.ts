@@ -145,3 +145,17 @@ describe("corosync.conf", () => {
     expect(withoutDevice(proxmox)).toEqual({ kind: "error", error: "quorum has no device" })
   })
 })
+
+it.each([
+  "auto_tie_breaker: 1",
+  "last_man_standing: 1",
+  "allow_downscale: 1",
+  "expected_votes: 2",
+  "wait_for_all: 1",
+])("no device is added beside %s, with which Corosync would not start or no node would take over", (line) => {
+  const added = (option: string) =>
+    withDevice(proxmox.replace("quorum {\n", `quorum {\n  ${option}\n`), { algorithm: "lms", witness: "w-1" })
+  expect(added(line)).toEqual({ kind: "error", error: expect.stringContaining(line.split(":")[0] ?? "") })
+  expect(added(`# ${line}`).kind).toBe("ok")
+  expect(added(line.replace(/\d/, "0")).kind).toBe("ok")
+})
