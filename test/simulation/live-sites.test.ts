@@ -370,3 +370,18 @@ describe("[LC14] the witness of several sites", () => {
     expect(partedBy(broken)).toBe(true)
   })
 })
+
+test("[LC8] a site that never ran a service does not take its owner out of its nodes", () => {
+  const world = started(three(1))
+  const owner = ownerOf(world)
+  const others = [1, 2, 3].filter((id) => id !== owner)
+  const without = three(2, {
+    service: [service("ledger", { ...selfLease, nodes: others.map((id) => `n${id}`) })],
+  })
+  const [other = 0] = others
+  world.command(other, { kind: "service-stop", service: serviceName("ledger") })
+  world.run(2000)
+  expect(apply(world, other, without)).toContain(`may run on n${owner}`)
+  expect(change(world, stop(world), without)).toContain("version 2 is active")
+  expect(world.violations).toEqual([])
+})

@@ -119,6 +119,34 @@ export function refusalOfFormerOwners(
   return undefined
 }
 
+/**
+ * A site that never had the ticket knows nothing of the owner. No later takeover would wait for a node that
+ * the change takes out of the service's nodes (SPEC LC8.3).
+ */
+export function refusalOfDroppedOwner(
+  { config, self, tickets }: ChangeState,
+  next: ClusterConfig,
+  name: ServiceName,
+  destroyed: readonly SiteId[],
+): CommandResult | undefined {
+  const [former, changed] = [config, next].map(({ services }) => services.find((each) => each.name === name))
+  if (former === undefined || changed === undefined) return undefined
+  const ticket = tickets.get(former.ticket)
+  if (ticket === undefined || ticket.epoch > 0 || ticket.heardEpoch === 0) return undefined
+  const dropped = config.nodes.find(
+    ({ id, site }) =>
+      site !== self.site &&
+      !destroyed.includes(site) &&
+      former.nodes.includes(id) &&
+      !changed.nodes.includes(id),
+  )
+  if (dropped === undefined) return undefined
+  return refused(
+    "not-proved",
+    `service ${name} may run on ${dropped.name}, which the change takes out of its nodes: apply the change at the site that holds the ticket [LC8]`,
+  )
+}
+
 /** A node that may run the service by these terms, and that may lack the removal. */
 function formerOwnerAway(
   { config, self, view, sites, ordered }: ChangeState,
