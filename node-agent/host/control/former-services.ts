@@ -34,15 +34,17 @@ export class FormerServices {
     const { signal } = this.#ending
     const service = runner.name
     let wait = waitMin
-    const isStopped = await runner.shutDown(async (reason) => {
+    let isGivenUp = false
+    await runner.shutDown(async (reason) => {
       this.#failed.set(runner, { service, reason })
       this.#emit({ kind: "former-service-told", service, failure: reason })
-      if (signal.aborted) return false
+      isGivenUp = signal.aborted
+      if (isGivenUp) return false
       await sleep(wait, undefined, { signal }).catch(() => undefined)
       wait = Math.min(2 * wait, waitMax)
       return true
     })
-    if (isStopped && this.#failed.delete(runner))
+    if (!isGivenUp && this.#failed.delete(runner))
       this.#emit({ kind: "former-service-told", service, failure: undefined })
   }
 
