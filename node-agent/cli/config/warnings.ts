@@ -24,7 +24,9 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
     ),
     ...clones.flatMap((clone) => clonedDisks(clone).map((text) => `service ${clone.name}: ${text}`)),
     ...fences.flatMap((device) =>
-      falseConfirmations(device).map((text) => `fence device ${device.name}: ${text}`),
+      [...falseConfirmations(device), ...sharedPlugs(device, config)].map(
+        (text) => `fence device ${device.name}: ${text}`,
+      ),
     ),
   ]
 }
@@ -48,6 +50,20 @@ function usesDiskAlone(resource: ResourceConfig): boolean {
 function falseConfirmations({ parameters }: FenceDevice): readonly string[] {
   if (!/^(1|yes|on|true)$/i.test(parameters.missing_as_off ?? "")) return []
   return ["with missing_as_off, a misspelt or renamed plug confirms that a node is off while it runs"]
+}
+
+/** Not an error, because guests of one host share their power, and each node may have other secrets. */
+function sharedPlugs({ nodes, parameters }: FenceDevice, config: ClusterConfig): readonly string[] {
+  const plugOf = new Map(nodes.map(({ node, plug }) => [node, plug ?? parameters.plug ?? parameters.port]))
+  return [...new Set(plugOf.values())].flatMap((plug) => {
+    const names = config.nodes
+      .filter(({ id }) => plugOf.has(id) && plugOf.get(id) === plug)
+      .map(({ name }) => name)
+    if (names.length < 2) return []
+    return [
+      `${names.join(", ")} have ${plug === undefined ? "no plug" : `the same plug "${plug}"`}, so the device cannot tell them apart. It may turn off the wrong one and confirm a node that still runs. Give each node its own entry in plugs, or its own device`,
+    ]
+  })
 }
 
 /** The gate ends the traffic of a lost node's address, but not its writes to a disk. */

@@ -30,7 +30,10 @@ export async function runFenceAgent(
 ): Promise<Result<undefined, string>> {
   const secrets = readSecrets(device)
   if (secrets.kind === "error") return secrets
-  const options = { ...device.parameters, ...(plug === undefined ? {} : { plug }), ...secrets.value, action }
+  const given = Object.entries({ ...device.parameters, ...secrets.value })
+  // Agents know the plug under two names, and take the last one. Only the node's own may count.
+  const others = plug === undefined ? given : given.filter(([name]) => name !== "plug" && name !== "port")
+  const options = { ...Object.fromEntries(others), ...(plug === undefined ? {} : { plug }), action }
   const { status, printed } = await run(device, options)
   const expected = action === "status" ? offStatus : 0
   if (status === expected) return ok(undefined)

@@ -98,7 +98,7 @@ export class FenceDevices {
         failed.push(...(await failuresOf(together, (device) => this.#status(device, node))))
       if (failed.length === 0) return ok(together)
       failures.push(...failed)
-      this.#options.log("warn", "fence-level-failed", { node, level, reason: failed.join("; ") })
+      this.#options.log("warn", "fence-level-failed", { node, fence_level: level, reason: failed.join("; ") })
     }
     return err(failures.length === 0 ? "no device is configured for it" : failures.join("; "))
   }

@@ -55,6 +55,20 @@ it("[S29] a clone that takes a disk gets a warning, unless its file system is ma
   expect(warningsFor({ kind: "systemd", name: "proxy", unit: "haproxy.service" })).toEqual([])
 })
 
+it.each([
+  [{}, "a1, a2 have no plug"],
+  [{ plugs: { a1: "3", a2: "3" } }, 'a1, a2 have the same plug "3"'],
+  [{ plugs: { a1: "3" }, parameters: { port: "3" } }, 'a1, a2 have the same plug "3"'],
+  [{ parameters: { plug: "3" } }, 'a1, a2 have the same plug "3"'],
+  [{ plugs: { a1: "3", a2: "4" } }, undefined],
+  [{ nodes: ["a1"] }, undefined],
+])("[S15] a fence device gets a warning if it cannot tell its nodes apart: %j", (keys, warning) => {
+  const device = { name: "pdu", agent: "fence_apc", nodes: ["a1", "a2"], ...keys }
+  expect(warningsOf(clusterConfig({ fence: [device] }))).toEqual(
+    warning === undefined ? [] : [expect.stringContaining(`fence device pdu: ${warning}`)],
+  )
+})
+
 it("[S15] a fence device that takes an unknown plug for off gets a warning", () => {
   const device = { name: "vms", agent: "fence_virsh", nodes: ["a1"], parameters: { missing_as_off: "1" } }
   expect(warningsOf(clusterConfig({ fence: [device] }))).toEqual([

@@ -1,5 +1,8 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
-import { type FenceAction, shown } from "../../../../node-agent/host/control/fence/agent.ts"
+import { type FenceAction, runFenceAgent, shown } from "../../../../node-agent/host/control/fence/agent.ts"
 import { FenceDevices } from "../../../../node-agent/host/control/fence/devices.ts"
 import { problemsOfAgent } from "../../../../node-agent/host/control/fence/installed.ts"
 import type { ControlEvent } from "../../../../node-agent/host/control/messages.ts"
@@ -27,6 +30,27 @@ it("[S15] an agent that cannot say whether a node is off is refused", () => {
   expect(problemsOfAgent("fence_kdump", [], actions("off", "monitor"))).toEqual([
     "fence_kdump has no action status, so it can never confirm that a node is off; use another agent",
   ])
+})
+
+it("[S15] the plug of a node is not replaced by one among the parameters or secrets", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "quorumbeat-fence-"))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const [program, secretsFile] = [join(directory, "fence_own"), join(directory, "secrets")]
+  writeFileSync(program, '#!/bin/sh\ncat > "$0.input"\n', { mode: 0o700 })
+  writeFileSync(secretsFile, "password=x\nport=3\n", { mode: 0o400 })
+  const device = {
+    ...deviceOf("pdu"),
+    agent: `../..${program}`,
+    parameters: { plug: "2" },
+    secretsFile,
+    timeout: millis(30_000),
+  }
+  const inputFor = async (plug: string | undefined): Promise<string> => {
+    expect(await runFenceAgent(device, "off", plug)).toEqual(ok(undefined))
+    return readFileSync(`${program}.input`, "utf8")
+  }
+  expect(await inputFor("4")).toBe("password=x\nplug=4\naction=off\n")
+  expect(await inputFor(undefined)).toBe("plug=2\npassword=x\nport=3\naction=off\n")
 })
 
 it("[S15] two devices of one level confirm only if both are off at the same time", async () => {
@@ -61,10 +85,11 @@ it("[S15] two devices of one level confirm only if both are off at the same time
 it("[S15] a later level is tried when one of an earlier level fails; all of one level must confirm", async () => {
   const events: ControlEvent[] = []
   const turnedOff: string[] = []
+  const logged: object[] = []
   const devices = new FenceDevices({
     devices: ["dead", "first"].map((name) => deviceOf(name)),
     self: nodeId(1),
-    log: () => undefined,
+    log: (level, event, fields) => logged.push({ level, event, ...fields }),
     emit: (event) => events.push(event),
     refusalOf: async () => undefined,
     run: async ({ name }, action) => {
@@ -83,6 +108,7 @@ it("[S15] a later level is tried when one of an earlier level fails; all of one 
     { kind: "fence-confirmed", operation: 2 },
   ])
   expect(turnedOff).toEqual(["left", "right"])
+  expect(logged[0]).toMatchObject({ level: "warn", event: "fence-level-failed", fence_level: 1 })
 })
 
 it("[LC10] other devices are checked at once, and a problem ends with its device", async () => {
