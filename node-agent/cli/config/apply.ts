@@ -1,4 +1,5 @@
 /** `quorumbeat config apply`: changes the configuration of the running cluster (SPEC LC). */
+
 import { dirname } from "node:path"
 import type { ConfigChange } from "../../../protocol/configuration/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -17,6 +18,7 @@ import { readNote } from "./older-agents.ts"
 import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { refuseUsedAddresses } from "./used-addresses.ts"
+import { warningsOf } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
 
 export interface Change {
@@ -154,6 +156,8 @@ async function showStep(step: Step, runtimeDirectory: string, destroyed: readonl
   print(`cluster ${from.name}: version ${from.version} -> ${to.version}`)
   for (const line of change.lines) print(line)
   if (change.refusals.length > 0) throw new CommandFailure(exitStatus.failed, change.refusals.join("\n"))
+  const known = warningsOf(from)
+  for (const warning of warningsOf(to)) if (!known.includes(warning)) print(`warning: ${warning}`)
   const stopping = stoppable(step, destroyed)
   for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, to))
 }

@@ -47,7 +47,8 @@ function usesDiskAlone(resource: ResourceConfig): boolean {
   return isNamed(resource, diskNames)
 }
 
-function falseConfirmations({ parameters }: FenceDevice): readonly string[] {
+function falseConfirmations({ agent, parameters }: FenceDevice): readonly string[] {
+  if (agent === "fence_dummy") return ["fence_dummy turns nothing off, so it confirms a node that still runs"]
   if (!/^(1|yes|on|true)$/i.test(parameters.missing_as_off ?? "")) return []
   return ["with missing_as_off, a misspelt or renamed plug confirms that a node is off while it runs"]
 }

@@ -126,6 +126,12 @@ describe("config apply", () => {
     expect(printed).toContain("~ links rtt_ms: default -> 90\n")
   })
 
+  it("shows the warnings that the change brings", async () => {
+    const device = '\n[[fence]]\nname = "none"\nagent = "fence_dummy"\nnodes = ["a1"]\n'
+    const { printed } = await apply(`${text(2, 3)}${device}`)
+    expect(printed).toContain("warning: fence device none: fence_dummy turns nothing off")
+  })
+
   it("the site of this agent cannot be a destroyed one", async () => {
     const { status, ordered } = await apply(text(2, 4), "--destroyed", "a", "--yes")
     expect({ status, ordered }).toMatchObject({ status: { status: 2 }, ordered: [] })

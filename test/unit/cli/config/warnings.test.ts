@@ -76,6 +76,13 @@ it("[S15] a fence device that takes an unknown plug for off gets a warning", () 
   ])
 })
 
+it("[S15] a fence agent for tests gets a warning", () => {
+  const device = { name: "none", agent: "fence_dummy", nodes: ["a1"] }
+  expect(warningsOf(clusterConfig({ fence: [device] }))).toEqual([
+    expect.stringContaining("turns nothing off"),
+  ])
+})
+
 function warningsWith(proof: string, resource: object): readonly string[] {
   return warningsOf(clusterConfig({ service: [{ name: "db", proof, resource: [address, resource] }] }))
 }
