@@ -118,7 +118,8 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
   },
   "no-interface": {
     means: "The interface for the floating address does not exist on the node.",
-    advice: "Create the interface, or name it with `device` in the resource.",
+    advice:
+      "Check the address and its prefix. Otherwise create the interface, or name it with `device` in the resource.",
   },
   "no-carrier": {
     means: "The interface for the floating address has no link.",
