@@ -65,6 +65,24 @@ describe.concurrent("[S15] a fence device", () => {
     }
   })
 
+  it("whose agent ignores plugs turns nothing off, because it would be the wrong machine", async () => {
+    const { ipmi, device, devices, events } = await rack()
+    const nodes = [
+      { node: nodeId(1), plug: "127.0.0.1" },
+      { node: target, plug: "127.0.0.2" },
+    ]
+    const shared = { ...device(), nodes }
+    const reason = expect.stringContaining("fence_ipmilan ignores plugs")
+    await devices([shared]).fence(1)
+    expect(events.at(-1)).toEqual({ kind: "fence-failed", operation: 1, reason })
+    expect(ipmi.switched).toEqual([])
+    expect(await fenceProblemsHere(shared)).toEqual([reason])
+    const parameters = { ...shared.parameters, port_as_ip: "1" }
+    expect(await fenceProblemsHere({ ...shared, parameters })).toEqual([])
+    expect(await fenceProblemsHere({ ...shared, nodes: nodes.slice(1) })).toEqual([])
+    expect(await fenceProblemsHere({ ...shared, agent: "fence_apc", parameters: {} })).toEqual([])
+  })
+
   it("with `reboot` is on again afterwards", async () => {
     const { ipmi, device, devices, events } = await rack()
     await devices([device({ action: "reboot" })]).fence(1)

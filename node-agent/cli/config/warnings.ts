@@ -3,6 +3,7 @@
  * exit status of `config check`.
  */
 import { basename } from "node:path"
+import { canonicalJson } from "../../../protocol/canonical.ts"
 import {
   type CloneConfig,
   type ClusterConfig,
@@ -24,7 +25,7 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
     ),
     ...clones.flatMap((clone) => clonedDisks(clone).map((text) => `service ${clone.name}: ${text}`)),
     ...fences.flatMap((device) =>
-      [...falseConfirmations(device), ...sharedPlugs(device, config)].map(
+      [...falseConfirmations(device), ...sharedPlugs(device, config), ...copiedDevices(device, config)].map(
         (text) => `fence device ${device.name}: ${text}`,
       ),
     ),
@@ -65,6 +66,36 @@ function sharedPlugs({ nodes, parameters }: FenceDevice, config: ClusterConfig):
       `${names.join(", ")} have ${plug === undefined ? "no plug" : `the same plug "${plug}"`}, so the device cannot tell them apart. It may turn off the wrong one and confirm a node that still runs. Give each node its own entry in plugs, or its own device`,
     ]
   })
+}
+
+/** Finds a table that was copied from an earlier one without a change of its address or plug. */
+function copiedDevices(device: FenceDevice, config: ClusterConfig): readonly string[] {
+  const { fences = [] } = config
+  const earlier = fences.slice(0, fences.indexOf(device)).flatMap((each) => targetsOf(each, config))
+  return targetsOf(device, config).flatMap(({ node, machine }) => {
+    const other = earlier.find((each) => each.machine === machine && each.node !== node)
+    if (other === undefined) return []
+    return [
+      `it turns off the same machine for ${node} as ${other.device} does for ${other.node}, so it may confirm a node that still runs. Check its parameters and plugs`,
+    ]
+  })
+}
+
+/** `machine` is all that selects what is turned off. Sites may have the same private addresses. */
+function targetsOf(
+  { name: device, agent, nodes, parameters, secretsFile }: FenceDevice,
+  config: ClusterConfig,
+): readonly { readonly device: string; readonly node: string; readonly machine: string }[] {
+  const address = parameters.ip ?? parameters.ipaddr ?? secretsFile ?? ""
+  return nodes.flatMap(({ node, plug = "" }) =>
+    config.nodes
+      .filter(({ id }) => id === node)
+      .map(({ name, site }) => ({
+        device,
+        node: name,
+        machine: canonicalJson([site, agent, address, parameters, plug]),
+      })),
+  )
 }
 
 /** The gate ends the traffic of a lost node's address, but not its writes to a disk. */

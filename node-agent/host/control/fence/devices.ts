@@ -20,7 +20,7 @@ import type { NodeId } from "../../../../protocol/units.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
 import { runFenceAgent } from "./agent.ts"
-import { refusalOfAgent } from "./installed.ts"
+import { refusalOfDevice } from "./installed.ts"
 
 export interface FenceDevicesOptions {
   readonly devices: readonly FenceDevice[]
@@ -28,7 +28,7 @@ export interface FenceDevicesOptions {
   readonly log: Log
   readonly emit: (event: ControlEvent) => void
   readonly run?: typeof runFenceAgent
-  readonly refusalOf?: typeof refusalOfAgent
+  readonly refusalOf?: typeof refusalOfDevice
 }
 
 /** The power may go off a moment after the agent has reported success. `confirmPause` is in ms. */
@@ -138,8 +138,8 @@ export class FenceDevices {
   }
 
   async #check(device: FenceDevice): Promise<Result<undefined, string>> {
-    const { refusalOf = refusalOfAgent } = this.#options
-    const refusal = this.#usable.has(device) ? undefined : await refusalOf(device.agent)
+    const { refusalOf = refusalOfDevice } = this.#options
+    const refusal = this.#usable.has(device) ? undefined : await refusalOf(device)
     const outcome = refusal === undefined ? await this.#run(device, "monitor", undefined) : err(refusal)
     if (outcome.kind === "ok") this.#usable.add(device)
     else this.#usable.delete(device)

@@ -23,7 +23,9 @@ export async function fenceProblemsHere(device: FenceDevice): Promise<readonly s
   const secrets = readSecrets(device)
   if (secrets.kind === "error") return [secrets.error]
   const given = [...Object.keys(device.parameters), ...Object.keys(secrets.value)]
-  return problemsOfAgent(device.agent, given, await metadataOf(program))
+  const xml = await metadataOf(program)
+  const ignored = ignoredPlugs(device, given, xml)
+  return [...problemsOfAgent(device.agent, given, xml), ...(ignored === undefined ? [] : [ignored])]
 }
 
 /** `given` are the names of the configured parameters, `xml` is the agent's description of itself. */
@@ -41,11 +43,31 @@ export function problemsOfAgent(agent: string, given: readonly string[], xml: st
   ]
 }
 
-/** Why this agent must never be used. An agent without metadata is judged by its answers alone. */
-export async function refusalOfAgent(agent: string): Promise<string | undefined> {
+/** Why this device must not be used. An agent without metadata is judged by its answers alone. */
+export async function refusalOfDevice(device: FenceDevice): Promise<string | undefined> {
+  const { agent } = device
   if (unfencingAgents.includes(agent)) return unfencingRefusal(agent)
-  const described = parseOcfMetadata(await metadataOf(fenceProgram(agent)))
-  return described.kind === "read" && described.metadata.needsUnfencing ? unfencingRefusal(agent) : undefined
+  const xml = await metadataOf(fenceProgram(agent))
+  const described = parseOcfMetadata(xml)
+  if (described.kind === "read" && described.metadata.needsUnfencing) return unfencingRefusal(agent)
+  const secrets = readSecrets(device)
+  if (secrets.kind === "error") return secrets.error
+  return ignoredPlugs(device, Object.keys({ ...device.parameters, ...secrets.value }), xml)
+}
+
+/**
+ * An agent for the controller of one machine, such as `fence_ipmilan`, has the parameter `port_as_ip`.
+ * Without it the agent accepts any plug and turns off the machine at `ip`.
+ */
+function ignoredPlugs(
+  { agent, nodes }: FenceDevice,
+  given: readonly string[],
+  xml: string,
+): string | undefined {
+  const described = parseOcfMetadata(xml)
+  if (described.kind === "failed" || !described.metadata.parameters.has("port_as_ip")) return undefined
+  if (given.includes("port_as_ip") || new Set(nodes.map(({ plug }) => plug)).size < 2) return undefined
+  return `${agent} ignores plugs, so it would turn off the same machine for each node; give each node its own device`
 }
 
 /** The agent's description in XML, in the format of OCF agents. Empty if the agent does not print it. */

@@ -69,6 +69,34 @@ it.each([
   )
 })
 
+it.each([
+  [{}, {}, true],
+  [{ secrets_file: "/etc/a1" }, { secrets_file: "/etc/a2" }, true],
+  [{ plugs: { a1: "3" } }, { plugs: { a2: "3" } }, true],
+  [{ plugs: { a1: "3" } }, { plugs: { a2: "4" } }, false],
+  [{}, { parameters: { ip: "10.0.9.2" } }, false],
+  [{}, { nodes: ["a1"], level: 2 }, false],
+  [{ parameters: {}, secrets_file: "/etc/a1" }, { parameters: {}, secrets_file: "/etc/a2" }, false],
+])(
+  "[S15] a copied fence device gets a warning if it names the same machine: %j, %j",
+  (first, second, warns) => {
+    const device = { agent: "fence_apc", parameters: { ip: "10.0.9.1" } }
+    const fence = [
+      { ...device, name: "one", nodes: ["a1"], ...first },
+      { ...device, name: "two", nodes: ["a2"], ...second },
+    ]
+    expect(warningsOf(clusterConfig({ fence }))).toEqual(
+      warns
+        ? [
+            expect.stringContaining(
+              "fence device two: it turns off the same machine for a2 as one does for a1",
+            ),
+          ]
+        : [],
+    )
+  },
+)
+
 it("[S15] a fence device that takes an unknown plug for off gets a warning", () => {
   const device = { name: "vms", agent: "fence_virsh", nodes: ["a1"], parameters: { missing_as_off: "1" } }
   expect(warningsOf(clusterConfig({ fence: [device] }))).toEqual([
