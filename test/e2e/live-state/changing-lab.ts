@@ -93,6 +93,9 @@ export class ChangingLab {
 
   /** One live change. Services that it removes or replaces are stopped for it. */
   async #apply(plan: Plan): Promise<void> {
+    // The cluster removes no link while a node is away, and the third one always is.
+    if (this.#plan.hasSecondLink && !plan.hasSecondLink && this.#plan.hasThirdNode && plan.hasThirdNode)
+      await this.#apply({ ...this.#plan, hasThirdNode: false })
     const before = this.#plan
     if (this.#toml(plan) === this.#toml(before)) return
     this.#isFresh = false
