@@ -196,6 +196,11 @@ export const namedSeeds: readonly NamedSeed[] = [
     adjustment: 0.1,
     why: "[L3] the checker compared a lease file that a full disk had refused with the visits of the token in the next ring",
   },
+  {
+    seed: 1798237018,
+    table: siteFaults,
+    why: "[LC6] two sites whose files had no witness each accepted a change, and the simulated operator did not apply the next version",
+  },
 ]
 
 export function replayNamed({

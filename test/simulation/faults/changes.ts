@@ -58,6 +58,26 @@ export class Changes {
     this.activated = Math.max(this.activated, ...up.map((host) => host.node?.config.version ?? 0))
   }
 
+  /**
+   * Without a witness, two sites may each accept a change of their own (SPEC LC6.10). An operator then applies the
+   * file of the first site again, with the next version. Returns false if no two sites have done so.
+   */
+  reunite(world: World): boolean {
+    const cores = [...world.hosts.values()].flatMap(({ node }) => node ?? [])
+    const [first] = cores
+    const tables = this.#tables.get(first?.config.checksum ?? "")
+    if (first === undefined || tables === undefined) return false
+    const { version } = first.config
+    const accepted = world.log.filter(
+      ({ event, fields }) => event === "configuration-active" && fields.subject === `version ${version}`,
+    )
+    if (new Set(accepted.map(({ fields }) => fields.detail)).size < 2) return false
+    const next = { ...tables, version: version + 1 }
+    this.#note(next)
+    world.command(first.self.id, { kind: "configure", document: documentOf(next) })
+    return true
+  }
+
   /** An operator stops a service, or asks some node to add, change or remove one (SPEC LC8). */
   changeServices(world: World): void {
     const at = this.#pick([...world.hosts.values()].filter((host) => host.node !== undefined && !host.frozen))

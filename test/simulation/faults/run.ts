@@ -73,10 +73,14 @@ export function runSeed(options: RunOptions): RunResult {
     }
   })
   const bound = Math.max(...[...changes.offered, ...edits.written].map(recoveryBound))
-  const recovered =
+  const files = [config, ...edits.written]
+  let recovered =
     options.until === "violation" || broken.length > 0
       ? { stuck: undefined, recovery: 0 }
-      : recover(world, faults, bound, [config, ...edits.written])
+      : recover(world, faults, bound, files)
+  const lacksWitness = files.some(({ witness }) => witness === undefined)
+  if (recovered.stuck !== undefined && lacksWitness && changes.reunite(world))
+    recovered = recover(world, faults, bound, files)
   return {
     seed,
     topology: describeTopology(config),
