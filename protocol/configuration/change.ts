@@ -268,7 +268,10 @@ function wayLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
   ]
 }
 
-/** Whether a service stays the same, apart from a node that the cluster gains or loses. */
+/**
+ * Whether a service stays the same, apart from a node that the cluster gains or loses. `other_sites` does not
+ * matter either, because it only decides which replicas join the in-sync set (SPEC LC8.7).
+ */
 export function isSameService(from: ClusterConfig, to: ClusterConfig, name: ServiceName): boolean {
   const known = comparisonsOf(from, to)
   const isSame = known.get(name) ?? compareService(from, to, name)
@@ -290,7 +293,7 @@ function compareService(from: ClusterConfig, to: ClusterConfig, name: ServiceNam
   if (isResetLater(from, to, name)) return false
   const isCommon = (id: NodeId) => nodeOf(from, id) !== undefined && nodeOf(to, id) !== undefined
   const common = (service: ServiceConfig | undefined) =>
-    service && { ...service, nodes: service.nodes.filter(isCommon) }
+    service && { ...service, nodes: service.nodes.filter(isCommon), otherSites: undefined }
   return isSameData(common(serviceOf(from, name)), common(serviceOf(to, name)))
 }
 
@@ -322,7 +325,15 @@ function serviceLines(from: ClusterConfig, to: ClusterConfig): readonly string[]
   const replaced = replacedServices(from, to).map((name) =>
     serviceOf(to, name) === undefined ? `- service ${name}` : `~ service ${name}`,
   )
-  return [...added.map(({ name }) => `+ service ${name}`), ...replaced]
+  return [...added.map(({ name }) => `+ service ${name}`), ...replaced, ...otherSitesLines(from, to)]
+}
+
+function otherSitesLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+  return from.services.flatMap(({ name, otherSites: before = "follow" }) => {
+    const after = serviceOf(to, name)?.otherSites ?? "follow"
+    const isSwitched = before !== after && isSameService(from, to, name)
+    return isSwitched ? [`~ service ${name}: other_sites ${before} -> ${after}`] : []
+  })
 }
 
 /** A node that stays keeps its name and its site. */

@@ -1,7 +1,8 @@
-/** Services with replicas that live changes remove and bring back (SPEC LC8, RS19). */
+/** Live changes of services with replicas at two sites (SPEC LC8, RS19). */
 import { expect, test } from "vitest"
 import { World } from "../../../node-agent/simulation/world.ts"
 import { serviceName, siteId, ticketName } from "../../../protocol/units.ts"
+import { calmRing } from "../../support/calm.ts"
 import {
   accepted,
   type Plain,
@@ -11,7 +12,7 @@ import {
   sitesOf,
   witness,
 } from "../../support/config-builder.ts"
-import { apply, change } from "../../support/configurations.ts"
+import { apply, change, changeableWorld } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { readDocument } from "../faults/documents.ts"
 import { setAt } from "./site-schedules.ts"
@@ -65,4 +66,51 @@ test("[RS19] a site that gets a removed service knows where its newest data are"
   world.run(20_000)
   expect(world.violations).toEqual([])
   expect(world.active(ledger)).toEqual([])
+})
+
+/** Two sites of `size` nodes. */
+function withKeys(size: number, version: number, keys: Plain = {}): Plain {
+  const store = { ...selfLease, replicas: true, resource: [resource("store", { replica })], ...keys }
+  const sites = sitesOf({ north: size, south: size })
+  return { ...sites, version, witness, timings: calmRing, service: [service(ledger, store)] }
+}
+
+test.each([1, 2])("[LC8] other_sites is switched on and off without a stop, at two sites of %i", (size) => {
+  const world = changeableWorld(withKeys(size, 1), 1)
+  const assignment = () => world.core(1).ordered.services[0]?.assignment
+  world.start()
+  expect(world.runUntil(() => setAt(world, 1).length === size && world.active(ledger)[0] === 1, 60_000)).toBe(
+    true,
+  )
+  world.run(2_000)
+  const before = assignment()
+  expect(change(world, 1, withKeys(size, 2, { other_sites: "in-sync" }))).toContain("version 2 is active")
+  expect(world.runUntil(() => setAt(world, size + 1).length === 2 * size, 20_000)).toBe(true)
+  expect(change(world, 1, withKeys(size, 3))).toContain("version 3 is active")
+  expect(world.runUntil(() => setAt(world, size + 1).length === size, 20_000)).toBe(true)
+  world.run(2_000)
+  expect(world.active(ledger)).toEqual([1])
+  expect(assignment()?.epoch).toBe(before?.epoch)
+  expect(world.violations).toEqual([])
+})
+
+test.each([
+  ["in-sync", 2],
+  ["in-sync", 4],
+  ["follow", 4],
+])("[LC8] other_sites = %s is refused until node %i is upgraded", (value, older) => {
+  const world = changeableWorld(withKeys(2, 1), 1)
+  const next = withKeys(2, 2, { other_sites: value })
+  const { versions } = world.host(older)
+  world.host(older).versions = { min: 2, max: 3 }
+  world.start()
+  world.run(10_000)
+  expect(apply(world, 1, next)).toBe(
+    `refused: upgrade the agent of n${older} first: it cannot read a file with the key other_sites`,
+  )
+  world.kill(older)
+  world.host(older).versions = versions
+  world.start(older)
+  world.run(10_000)
+  expect(change(world, 1, next)).toContain("version 2 is active")
 })
