@@ -8,12 +8,12 @@
  * which it wrote. The client never waits for a silent connection: it opens others, and counts the write if it is
  * acknowledged later. So the time without writes is that of the database, and not a time limit of the client.
  *
- * Started with the port, the time between two writes in milliseconds, and the addresses.
+ * Started with the port, the time between two writes in milliseconds, the first number, and the addresses.
  */
 import "../keep-compiled.ts"
 import { Connection } from "./connection.ts"
 
-const [port = "", interval = "", ...addresses] = process.argv.slice(2)
+const [port = "", interval = "", first = "", ...addresses] = process.argv.slice(2)
 /** Time in ms after which another connection is tried, or a replica is asked again. */
 const patience = 50
 /** Time in ms that a connection may take to be made. */
@@ -23,7 +23,7 @@ const waitingMax = 5
 
 const now = (): number => Number(process.hrtime.bigint()) / 1e6
 let lines = ""
-let next = 1
+let next = Number(first)
 
 /** A connection that is ready to write. */
 interface Session {

@@ -1,6 +1,7 @@
 /**
- * Machines for databases, joined by a switch. Each has a network, processes, a host name and disks of its own. When its
- * first process is killed, everything on it ends, as when the power fails. What was written to its disks stays.
+ * Machines for databases, joined by a switch, or at several sites with a WAN between them. Each has a network, processes,
+ * a host name and disks of its own. When its first process is killed, everything on it ends, as when the power fails. What was
+ * written to its disks stays.
  */
 import { execFileSync } from "node:child_process"
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs"
@@ -8,8 +9,10 @@ import { join } from "node:path"
 import { ownerOf } from "../../../node-agent/host/control/resources/postgresql/owner.ts"
 import { childrenOf, commandLine } from "../cluster/agent.ts"
 import { Child } from "../cluster/child.ts"
+import type { SitePlan } from "../cluster/layout.ts"
 import { waitFor } from "../cluster/waiting.ts"
 import { Namespaces } from "../namespaces.ts"
+import { Wan } from "./wan.ts"
 
 /** Folders of Debian's package, and where each machine has its own instead. */
 const places = {
@@ -32,18 +35,43 @@ export interface MachinesPlan {
   readonly folder: string
   /** For the data of each, which are in memory. */
   readonly diskMegabytes: number
+  /** Machines that are at none of them are at the third location. Without sites, all are at one switch. */
+  readonly sites?: readonly SitePlan[]
+  /** Time in ms from one location to another and back (10). */
+  readonly roundTrip?: number
+}
+
+/** The location beside the sites: of a witness, a third member of etcd, and applications. */
+export const third = "third"
+
+/** Site `a` with the nodes `a1`, `a2` and so on, and site `b` likewise. */
+export function twoSites(nodesPerSite: number): { names: readonly string[]; sites: readonly SitePlan[] } {
+  const sites = ["a", "b"].map((name) => {
+    return { name, nodes: Array.from({ length: nodesPerSite }, (_, index) => `${name}${index + 1}`) }
+  })
+  return { names: sites.flatMap(({ nodes }) => nodes), sites }
 }
 
 export class Machines {
   readonly network: Namespaces
   readonly all: readonly Machine[]
+  /** Machines at one switch are one site. */
+  readonly sites: readonly SitePlan[]
+  readonly #wan: Wan | undefined
+  /** The last number of the next guest's address. */
+  #guest = 250
 
-  constructor({ label, names, folder, diskMegabytes }: MachinesPlan) {
+  constructor({ label, names, folder, diskMegabytes, sites, roundTrip = 10 }: MachinesPlan) {
     mkdirSync(folder, { recursive: true })
     chmodSync(join(folder, ".."), 0o755)
     this.network = new Namespaces(label)
+    this.sites = sites ?? [{ name: "a", nodes: names }]
+    const locations = [...this.sites.map(({ name }) => name), third]
+    this.#wan = sites === undefined ? undefined : new Wan(this.network, { locations, roundTrip, folder })
     this.all = names.map((name, index) => {
-      return new Machine(this.network, { name, address: `10.98.0.${index + 1}`, folder: join(folder, name) })
+      const location = this.sites.find(({ nodes }) => nodes.includes(name))?.name ?? third
+      const address = this.#address(location, index + 1)
+      return new Machine(this.network, this.#wan, { name, location, address, folder: join(folder, name) })
     })
     const { user, group } = ownerOf("/")
     for (const machine of this.all) {
@@ -58,24 +86,65 @@ export class Machines {
     return machine
   }
 
+  /** The machines of a site, or of the third location. */
+  at(location: string): readonly Machine[] {
+    return this.all.filter((each) => each.location === location)
+  }
+
+  /** The machines of all sites. */
+  get nodes(): readonly Machine[] {
+    return this.all.filter(({ location }) => location !== third)
+  }
+
+  get hasWan(): boolean {
+    return this.#wan !== undefined
+  }
+
+  get wan(): Wan {
+    if (this.#wan === undefined) throw new Error("all machines are at one switch")
+    return this.#wan
+  }
+
+  /** A network namespace without disks, for example for a client. Returns its address. */
+  addGuest(name: string, location: string): string {
+    const address = this.#address(location, this.#guest--)
+    this.network.add(name, [`${address}/24`])
+    this.#wan?.attach(name, location)
+    return address
+  }
+
+  #address(location: string, host: number): string {
+    return this.#wan?.address(location, host) ?? `10.98.0.${host}`
+  }
+
   async remove(): Promise<void> {
     await Promise.all(this.all.map((machine) => machine.turnOff()))
+    await this.#wan?.end()
     for (const machine of this.all) execFileSync("umount", ["--lazy", machine.folder("data")])
     this.network.remove()
   }
 }
 
+interface MachinePlan {
+  readonly name: string
+  readonly location: string
+  readonly address: string
+  readonly folder: string
+}
+
 export class Machine {
   readonly name: string
+  /** Its site, or `third`. */
+  readonly location: string
   readonly address: string
   readonly #network: Namespaces
+  readonly #wan: Wan | undefined
   readonly #folder: string
   #shell: Child | undefined
 
-  constructor(
-    network: Namespaces,
-    { name, address, folder }: { readonly name: string; readonly address: string; readonly folder: string },
-  ) {
+  constructor(network: Namespaces, wan: Wan | undefined, { name, location, address, folder }: MachinePlan) {
+    this.location = location
+    this.#wan = wan
     this.name = name
     this.address = address
     this.#network = network
@@ -102,6 +171,7 @@ export class Machine {
     const start = [clean, ...mounts, `hostname ${this.name}`, `exec bash -c '${first}'`].join(" && ")
     const own = ["unshare", "--pid", "--uts", "--fork", "--kill-child=KILL", "--mount-proc"]
     this.#network.plug(this.name)
+    this.#wan?.attach(this.name, this.location)
     const shell = new Child({
       name: this.name,
       program: [
@@ -122,6 +192,7 @@ export class Machine {
       if (!shell.isRunning) throw new Error(`${this.name}: ${shell.lastWords()}`)
       return commandName(this.#first) === "bash" || undefined
     })
+    await this.#wan?.ready()
   }
 
   /**

@@ -1,8 +1,8 @@
-/** A client of databases on the switch of some machines, and what it was told. */
+/** A client of databases in the network of some machines, and what it was told. */
 import { join } from "node:path"
 import { Child } from "../cluster/child.ts"
 import { now, waitFor } from "../cluster/waiting.ts"
-import type { Machines } from "./machines.ts"
+import { type Machines, third } from "./machines.ts"
 import { longestPause, type Write, Writes } from "./writes.ts"
 
 export interface WatchedPlan {
@@ -15,10 +15,13 @@ export interface WatchedPlan {
   readonly others: readonly string[]
   /** Time in ms between two writes at each address. */
   readonly interval: number
+  /** The site of a client beside the one at the third location. It writes other numbers than that one. */
+  readonly site?: string
 }
 
 /** A write is recent if it was acknowledged within this time in ms. */
 const recent = 200
+const numbersPerClient = 100_000_000
 
 export class Watched {
   readonly #plan: WatchedPlan
@@ -27,17 +30,24 @@ export class Watched {
 
   /** The table `written` has to be there. */
   constructor(plan: WatchedPlan) {
-    const { machines, folder, port, addresses, others, interval } = plan
+    const { machines, folder, port, addresses, others, interval, site } = plan
     this.#plan = plan
-    machines.network.add("client", ["10.98.0.250/24"])
-    const logFile = join(folder, "writes.log")
+    const suffix = site === undefined ? "" : `-${site}`
+    machines.addGuest(`client${suffix}`, site ?? third)
+    const first = 1 + numbersPerClient * (1 + machines.sites.findIndex(({ name }) => name === site))
+    const logFile = join(folder, `writes${suffix}.log`)
     const all = new Set([...addresses, ...others])
     this.#client = new Child({
       name: "client",
       // The client shares the processors with everything that it measures.
       program: [
-        ...["ip", "netns", "exec", machines.network.name("client"), "chrt", "--rr", "60"],
-        ...[process.execPath, join(import.meta.dirname, "client.ts"), String(port), String(interval), ...all],
+        ...["ip", "netns", "exec", machines.network.name(`client${suffix}`), "chrt", "--rr", "60"],
+        ...[
+          process.execPath,
+          join(import.meta.dirname, "client.ts"),
+          ...[port, interval, first].map(String),
+          ...all,
+        ],
       ],
       logFile,
     })
