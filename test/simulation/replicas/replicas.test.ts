@@ -7,7 +7,7 @@ import { statusOf } from "../../../node-agent/core/status.ts"
 import type { ToldInstance } from "../../../node-agent/core/step/replica.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { World } from "../../../node-agent/simulation/world.ts"
-import { nodeId } from "../../../protocol/units.ts"
+import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { accepted, parse, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { configOf } from "../../support/layouts.ts"
@@ -154,6 +154,27 @@ test.each([
   expect(preparedAt).toBeGreaterThan(from)
   expect(world.now - preparedAt).toBeGreaterThan(answers ? 50 : 15_000)
   expect(world.now - preparedAt).toBeLessThan(answers ? 2_000 : 17_000)
+})
+
+test.each([
+  [6_000, "[RS14] a primary prepares for a move of its ticket, also for longer than a vote lasts"],
+  [60_000, "[RS14] the ticket of a primary that does not answer that it is prepared moves after 15 s"],
+])("%i ms: %s", (takes) => {
+  const world = twoSites(configOf("2x2", { timings: { ...calmRing, mandate_ttl_ms: 5_000 } }))
+  const carryOut = world.replicas.carryOut.bind(world.replicas)
+  world.replicas.carryOut = (host, effect) => {
+    if (effect.order.kind !== "prepare") carryOut(host, effect)
+    else world.after(takes, () => carryOut(host, effect))
+  }
+  world.command(1, { kind: "ticket-move", ticket: ticketName("main"), to: siteId("south") })
+  world.run(Math.min(takes, 15_000) - 500)
+  const before = written(world)
+  world.run(400)
+  expect(world.active(ledger)).toEqual([1])
+  expect(written(world)).toBeGreaterThan(before)
+  expect(world.runUntil(() => (world.active(ledger)[0] ?? 0) > 2, 3_000)).toBe(true)
+  expect(world.log.map(({ event }) => event)).not.toContain("mandate-lost")
+  expect(world.violations).toEqual([])
 })
 
 test("[RS10] an agent that leaves in order takes its replica out of the set at once", () => {

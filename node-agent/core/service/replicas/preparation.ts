@@ -5,6 +5,7 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type Instant, millis, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
 import type { Assignment, ServiceRecord } from "../../replicated/state.ts"
+import { moveOf } from "../../ticket/in-sync-sites.ts"
 import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { presentAssignment, setOf, toldBy } from "./sets.ts"
@@ -13,11 +14,14 @@ import { presentAssignment, setOf, toldBy } from "./sets.ts"
 export const preparedWithin = millis(15_000)
 
 export function isAboutToEnd(
-  { ordered, view }: ServiceState,
-  { preferred }: ServiceRecord,
+  node: ServiceState,
+  { service, preferred }: ServiceRecord,
   owner: NodeId,
 ): boolean {
+  const { config, ordered, view } = node
   if (view === undefined) return false
+  const ticket = config.services.find(({ name }) => name === service)?.ticket
+  if (ticket !== undefined && moveOf(node, ticket) !== undefined) return true
   const isMoved = preferred !== undefined && preferred !== owner && view.members.includes(preferred)
   return isMoved || ordered.standby?.includes(owner) === true || view.departing.includes(owner)
 }
