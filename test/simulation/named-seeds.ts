@@ -11,6 +11,7 @@ import {
   harshFaults,
   siteFaults,
 } from "./faults/tables.ts"
+import type { Ledger } from "./faults/topology.ts"
 
 export interface NamedSeed {
   readonly seed: number
@@ -18,7 +19,8 @@ export interface NamedSeed {
   readonly minutes?: number
   /** How far time daemons change the rate of clocks. */
   readonly adjustment?: number
-  /** The faults of then: the harsh ones, if not said. */
+  readonly ledger?: Ledger
+  /** The faults of then: the harsh ones, if not said. With replicas, the seed draws them. */
   readonly table?: FaultTable
 }
 
@@ -206,8 +208,9 @@ export const namedSeeds: readonly NamedSeed[] = [
 export function replayNamed({
   seed,
   minutes = 1,
-  table = harshFaults,
+  ledger = "plain",
+  table = ledger === "plain" ? harshFaults : undefined,
   adjustment = 0,
 }: NamedSeed): RunResult {
-  return runSeed({ seed, duration: 60_000 * minutes, table, adjustment })
+  return runSeed({ seed, duration: 60_000 * minutes, ledger, adjustment, ...(table && { table }) })
 }

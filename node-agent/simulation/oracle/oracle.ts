@@ -10,7 +10,7 @@
  *   intervals from now, or from `activateAt` if that is later. An overlap means that both sides would
  *   act if no other event came.
  * - I3: epochs of successive activations never fall, and no epoch is used by two nodes. Not checked
- *   where a site continues without the memo after a lost record (SPEC V12).
+ *   where a site continues without the memo after a lost record, or all its nodes forgot (SPEC V12.10).
  * - I4: members of a view that delivered the same messages have the same state.
  * - I5: commands that were acknowledged to operators are not lost (`commands.ts`).
  * - Durable numbers and ring sequences never fall. A ring has one set of members and one configuration
@@ -84,10 +84,12 @@ export class Oracle {
   readonly acknowledged: AcknowledgedCommands
   readonly grants: Grants
   readonly leaseFiles: LeaseFiles
+  readonly #hosts: ReadonlyMap<number, Host>
 
   constructor(hosts: ReadonlyMap<number, Host>, witness: () => ArbiterState) {
     const violated: Violated = (now, rule, what) => this.#violated(now, rule, what)
     this.acknowledged = new AcknowledgedCommands(hosts, witness, (now, what) => violated(now, "I5", what))
+    this.#hosts = hosts
     this.grants = new Grants(hosts, violated)
     this.leaseFiles = new LeaseFiles(hosts, this.#handled, violated)
   }
@@ -137,6 +139,8 @@ export class Oracle {
     if (!lost) return
     seen.durable = new Map()
     seen.ringSequence = 0
+    const site = [...this.#hosts.values()].filter((each) => each.site === host.site && each.life > 0)
+    if (site.every(({ disk }) => disk === undefined)) this.leaseFiles.forgetEpochs()
   }
 
   /**

@@ -7,35 +7,44 @@
  * - I7: after a write of one activation, an earlier activation acknowledges only what the later one has. The
  *   last confirmation of the new primary may still have been on its way.
  * - RS11: with `alone = "wait"`, an acknowledged write is on the disks of enough replicas.
- * - Each node of the newest in-sync set on any disk has every acknowledged write, whoever is alive. An error
- *   shows by this long before two faults make a loss of it.
+ * - Each node of the newest in-sync set on any disk has every acknowledged write, whoever is alive. So has
+ *   each node that some majority of the voters could promote by an older set. An error shows by this long
+ *   before two faults make a loss of it.
  */
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { compareActivations } from "../../core/replicated/activation-epoch.ts"
-import { withSets } from "../../core/replicated/in-sync.ts"
+import { compareSetNumbers, withSets } from "../../core/replicated/in-sync.ts"
 import type { InSyncSet } from "../../core/step/replica.ts"
-import type { Host } from "../machine.ts"
+import { type Stores, Voters } from "./voters.ts"
 import { common, contains, type Data, lengthOf, type Write } from "./writes.ts"
+
+/** A loss that an operator accepted: the set that is given up, and the node that counts. */
+interface AcceptedLoss {
+  readonly service: ServiceName
+  readonly set: string
+  readonly node: NodeId
+}
 
 export class Books {
   /** The last acknowledged write of each service. */
   readonly #acknowledged = new Map<ServiceName, Write>()
   /** Keys `node:service`: the disk lost writes, so the node is in the set by mistake. */
   readonly #broken = new Set<string>()
-  readonly #hosts: ReadonlyMap<NodeId, Host>
+  readonly #hosts: Stores["hosts"]
+  readonly #voters: Voters
   readonly #dataOf: (node: NodeId, service: ServiceName) => Data
   readonly #violated: (rule: string, what: string) => void
   #sets: readonly InSyncSet[] | undefined
-  /** Losses that operators accepted: the set that is given up, and the node that counts. */
-  readonly #accepted: { readonly service: ServiceName; readonly set: string; readonly node: NodeId }[] = []
+  #accepted: readonly AcceptedLoss[] = []
 
   constructor(
-    hosts: ReadonlyMap<NodeId, Host>,
+    stores: Stores,
     dataOf: (node: NodeId, service: ServiceName) => Data,
     violated: (rule: string, what: string) => void,
   ) {
-    this.#hosts = hosts
+    this.#hosts = stores.hosts
+    this.#voters = new Voters(stores)
     this.#dataOf = dataOf
     this.#violated = violated
   }
@@ -45,9 +54,18 @@ export class Books {
     return lengthOf(this.#acknowledged.get(service))
   }
 
+  last(service: ServiceName): Data {
+    return this.#acknowledged.get(service)
+  }
+
+  /** The newest in-sync set that any disk ever had. */
+  newest(service: ServiceName): InSyncSet | undefined {
+    return this.#sets?.find((set) => set.service === service)
+  }
+
   /** An operator accepts that only the data of `node` count. */
   accept(service: ServiceName, set: string, node: NodeId): void {
-    this.#accepted.push({ service, set, node })
+    this.#accepted = [...this.#accepted, { service, set, node }]
   }
 
   acknowledge(node: NodeId, service: ServiceName, write: Write): void {
@@ -81,29 +99,34 @@ export class Books {
       this.#lost(node, service, "becomes primary")
   }
 
-  /** Called often. Compares the newest sets on the disks with the data of their nodes. */
+  /** Called often. Compares the stored sets with the data of their nodes. */
   check(): void {
-    const before = this.#sets
     for (const { disk } of this.#hosts.values()) this.#sets = withSets(this.#sets, disk?.inSync ?? [])
-    if (this.#sets !== before) for (const set of this.#sets ?? []) this.#writeOff(before, set)
-    for (const { service, nodes, number } of this.#sets ?? []) {
-      const acknowledged = this.#acknowledged.get(service)
-      const wrong = nodes.find((node) => !contains(this.#dataOf(node, service), acknowledged))
-      if (wrong !== undefined && !this.#broken.has(`${wrong}:${service}`))
-        this.#violated("I6", `set ${number} has node ${wrong}, which lacks acknowledged writes of ${service}`)
+    this.#accepted = this.#accepted.filter((loss) => !this.#settle(loss))
+    for (const newest of this.#sets ?? []) {
+      for (const node of newest.nodes) this.#checkNode(node, newest)
+      for (const { node, set } of this.#voters.candidates(newest)) this.#checkNode(node, set)
     }
   }
 
-  /** An accepted loss takes the writes that only others have out of the books. */
-  #writeOff(before: readonly InSyncSet[] | undefined, { service, nodes }: InSyncSet): void {
-    const former = before?.find((each) => each.service === service)?.number
-    const accepted = this.#accepted.find(
-      (each) => each.service === service && each.set === former && nodes.join() === String(each.node),
-    )
-    if (accepted === undefined) return
-    const kept = common(this.#acknowledged.get(service), this.#dataOf(accepted.node, service))
+  #checkNode(node: NodeId, { service, number }: InSyncSet): void {
+    if (contains(this.#dataOf(node, service), this.#acknowledged.get(service))) return
+    if (!this.#broken.has(`${node}:${service}`))
+      this.#violated("I6", `set ${number} has node ${node}, which lacks acknowledged writes of ${service}`)
+  }
+
+  /**
+   * An accepted loss ends with the next set at its site, and then returns true. If that set has only the
+   * accepted node, the writes that only others have are taken out of the books.
+   */
+  #settle({ service, set, node }: AcceptedLoss): boolean {
+    const next = this.#voters.setAt(this.#hosts.get(node)?.site, service)
+    if (next === undefined || compareSetNumbers(next.number, set) <= 0) return false
+    if (next.nodes.join() !== String(node)) return true
+    const kept = common(this.#acknowledged.get(service), this.#dataOf(node, service))
     if (kept === undefined) this.#acknowledged.delete(service)
     else this.#acknowledged.set(service, kept)
+    return true
   }
 
   #lost(node: NodeId, service: ServiceName, what: string): void {

@@ -1,6 +1,6 @@
 /**
  * Services with replicas, as a register that is replicated (SPEC RS). Instances outlive the agent. They have
- * a network of their own, and clients on each machine, which no gate keeps away.
+ * the network of the agents or one of their own, and clients on each machine, which no gate keeps away.
  *
  * An order of the agent takes time, and one that is under way when the control process ends may still come
  * true.
@@ -10,10 +10,12 @@ import type { NodeState } from "../../core/state.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import type { Primary, ReplicaOrder, ToldInstance } from "../../core/step/replica.ts"
+import { newestSet } from "../../core/ticket/in-sync-sites.ts"
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
 import { Books } from "./books.ts"
 import { Instance } from "./instance.ts"
+import type { Stores } from "./voters.ts"
 import { common, cutTo, type Data, lengthOf } from "./writes.ts"
 
 type AcceptLoss = OperatorCommand & { readonly kind: "service-accept-loss" }
@@ -30,9 +32,18 @@ const rejoinTime = 400
 const handoverTime = 500
 const preparationTime = 100
 
+interface Surroundings extends Stores {
+  /** Whether the agents' network is cut on the way that replication takes. */
+  isCut(from: Host, to: Host): boolean
+}
+
 export class WorldReplicas {
   /** Directed pairs (`1>2`) between which no data get through. */
   readonly cuts = new Set<string>()
+  /** Each cut between agents cuts replication as well. */
+  sharesNetwork = false
+  /** Keys `node:service`: the instance does not start, for example because its disk is full. */
+  readonly unstartable = new Set<string>()
   /** Keys `node:service`: the instance does not become primary. */
   readonly unpromotable = new Set<string>()
   /** Keys `node:service`: a promoted instance makes no write. */
@@ -44,16 +55,14 @@ export class WorldReplicas {
   readonly #followed = new Map<Instance, Follow>()
   readonly #around: Environment
   readonly #hosts: ReadonlyMap<NodeId, Host>
+  readonly #world: Surroundings
   #isTicking = false
 
-  constructor(
-    around: Environment,
-    hosts: ReadonlyMap<NodeId, Host>,
-    violated: (rule: string, what: string) => void,
-  ) {
+  constructor(around: Environment, world: Surroundings, violated: (rule: string, what: string) => void) {
     this.#around = around
-    this.#hosts = hosts
-    this.books = new Books(hosts, (node, service) => this.#dataOf(node, service), violated)
+    this.#hosts = world.hosts
+    this.#world = world
+    this.books = new Books(world, (node, service) => this.#dataOf(node, service), violated)
   }
 
   instance(node: NodeId, service: ServiceName): Instance {
@@ -100,6 +109,8 @@ export class WorldReplicas {
   #follow(host: Host, service: ServiceName, order: Follow): void {
     const instance = this.instance(host.id, service)
     if (this.#followed.get(instance) !== order || instance.role === "primary") return
+    if (instance.role === "off" && this.unstartable.has(`${host.id}:${service}`))
+      return this.#byControl(host, () => this.#follow(host, service, order), 300)
     if (instance.role === "off") instance.role = "replica"
     instance.source = order.primary
     const data = this.#sourceOf(host, service, order.primary)?.data
@@ -155,7 +166,8 @@ export class WorldReplicas {
    */
   promote(host: Host, service: ServiceName, epoch: string, answer: (failure?: string) => void): void {
     const instance = this.instance(host.id, service)
-    if (this.unpromotable.has(`${host.id}:${service}`)) return answer("told to fail")
+    const key = `${host.id}:${service}`
+    if (this.unpromotable.has(key) || this.unstartable.has(key)) return answer("told to fail")
     const { life } = instance
     const look = (): void => {
       if (instance.life !== life) answer("ended")
@@ -210,8 +222,9 @@ export class WorldReplicas {
   }
 
   /** An operator accepts the loss of writes that only others have than the named node. */
-  accept({ ordered }: NodeState, { service, node }: AcceptLoss): void {
-    const set = ordered.inSync?.find((each) => each.service === service)
+  accept(core: NodeState, { service, node }: AcceptLoss): void {
+    const config = core.config.services.find(({ name }) => name === service)
+    const set = config && newestSet(core, config)
     this.books.accept(service, set?.number ?? "0", node)
   }
 
@@ -288,10 +301,16 @@ export class WorldReplicas {
 
   /** The instance that a replica can reach now, if it is a primary at that epoch. */
   #sourceOf(host: Host, service: ServiceName, primary: Primary | undefined): Instance | undefined {
-    if (primary === undefined || this.cuts.has(`${primary.node}>${host.id}`)) return undefined
+    if (primary === undefined || this.#isCut(primary.node, host.id)) return undefined
     const source = this.instance(primary.node, service)
     const isUp = this.#hosts.get(primary.node)?.suspendedAt === undefined
     return isUp && source.role === "primary" && source.epoch === primary.epoch ? source : undefined
+  }
+
+  #isCut(from: NodeId, to: NodeId): boolean {
+    if (this.cuts.has(`${from}>${to}`)) return true
+    const [sender, receiver] = [this.#hosts.get(from), this.#hosts.get(to)]
+    return this.sharesNetwork && !!sender && !!receiver && this.#world.isCut(sender, receiver)
   }
 
   #receive(host: Host, service: ServiceName, instance: Instance): void {
@@ -304,7 +323,7 @@ export class WorldReplicas {
       const isSame = instance.life === life && instance.source === from && instance.role === "replica"
       if (!isSame || host.suspendedAt !== undefined || !instance.canFollow(data)) return
       instance.data = data
-      if (!this.cuts.has(`${host.id}>${from?.node}`)) this.#confirm(host, service, source, data)
+      if (from !== undefined && !this.#isCut(host.id, from.node)) this.#confirm(host, service, source, data)
     })
   }
 

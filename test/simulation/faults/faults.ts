@@ -3,13 +3,12 @@
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { Host } from "../../../node-agent/simulation/machine.ts"
 import type { World } from "../../../node-agent/simulation/world.ts"
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { viewStanding } from "../../../protocol/configuration/votes.ts"
 import { type NodeId, type ServiceName, serviceName, siteId } from "../../../protocol/units.ts"
-import type { ArbiterState } from "../../../worker/arbiter/arbiter.ts"
 import { type Changes, register } from "./changes.ts"
 import type { Edits } from "./edits.ts"
 import { flapWitness } from "./flapping.ts"
+import { LostState } from "./lost-state.ts"
+import { doReplicaFault } from "./replicas.ts"
 import type { FaultKind, FaultTable } from "./tables.ts"
 
 const settings = ["node-standby", "node-online", "maintenance-on", "maintenance-off"] as const
@@ -22,14 +21,10 @@ export class Faults {
   readonly #table: FaultTable
   readonly #total: number
   readonly #sites: readonly string[]
-  readonly #mayRollBack: boolean
+  readonly #lost: LostState
   readonly #changes: Changes | undefined
   readonly #edits: Edits | undefined
   #mended = false
-  #forgot = false
-  /** The witness, and with it every memo. */
-  #replaced = false
-  #snapshot: ArbiterState | undefined
 
   /** Without `changes` the configuration stays as it is, and without `edits` the files do. */
   constructor(world: World, random: Random, table: FaultTable, changes?: Changes, edits?: Edits) {
@@ -41,7 +36,9 @@ export class Faults {
     this.#total = table.reduce((sum, [weight]) => sum + weight, 0)
     this.#sites = world.config.sites.map((site) => site.name)
     if (table.some(([, kind]) => kind === "copy")) world.witness.lookForCopies()
-    this.#mayRollBack = draw(random) < 0.25
+    // A database is to meet a witness that lost its state more often.
+    const share = table.some(([, kind]) => kind === "site-forgets") ? 0.6 : 0.25
+    this.#lost = new LostState(world, { mayRollBack: draw(random) < share })
   }
 
   /** Draws one fault, or one repair, and does it. */
@@ -71,6 +68,8 @@ export class Faults {
     const { failing, hanging, stopFailing, stopHanging } = world.services
     for (const set of [failing, hanging, stopFailing, stopHanging]) set.clear()
     world.services.clearObstacles()
+    const { cuts, unstartable, unpromotable } = world.replicas
+    for (const set of [cuts, unstartable, unpromotable]) set.clear()
     this.#edits?.finish(world)
     register(world)
     for (const id of this.#ids) {
@@ -151,7 +150,24 @@ export class Faults {
         for (const id of down) this.#start(id)
         break
       case "amnesia":
-        if (down.length > 0) this.#forget(this.#pick(down))
+        if (down.length > 0) this.#lost.forget(this.#pick(down))
+        break
+      case "site-forgets":
+        this.#lost.forgetAtSite(world.host(anyone).site)
+        break
+      case "calm":
+        world.heal()
+        world.witness.up = true
+        for (const id of down) this.#start(id)
+        world.run(this.#pick([6_000, 12_000]))
+        break
+      case "lose-site":
+      case "cut-replication":
+      case "cut-agents-only":
+      case "instance-ends":
+      case "cannot-start":
+      case "accept-loss":
+        doReplicaFault(world, kind, (from) => this.#pick(from))
         break
       case "leave":
         if (up.length > 0) world.event(this.#node(this.#pick(up)), { kind: "stop-requested" })
@@ -370,7 +386,7 @@ export class Faults {
         witness.restart()
         break
       case "witness-rollback":
-        this.#rollBack()
+        this.#lost.rollBack()
         break
       case "witness-slow":
         uplink.slow = this.#pick([0, 200, 900, 3000])
@@ -380,9 +396,7 @@ export class Faults {
           witness.twin === undefined ? { state: witness.state, share: this.#pick([0.1, 0.5]) } : undefined
         break
       case "witness-replaced":
-        if (!this.#mayRollBack || this.#forgot) break
-        this.#replaced = true
-        witness.replace()
+        this.#lost.replaceWitness()
         break
       case "witness-clock":
         witness.clockOffset += this.#pick([-20_000, 20_000])
@@ -449,44 +463,5 @@ export class Faults {
 
   #toggle(set: Set<string>, name: string): void {
     if (!set.delete(name)) set.add(name)
-  }
-
-  /** One node of a site at a time may forget, where the others or the memo know what any view of it has done (SPEC V12). */
-  #forget(id: number): void {
-    const host = this.#world.host(id)
-    const config = this.#world.newest
-    const others = config.nodes
-      .filter((node) => node.site === host.site && node.id !== id)
-      .map((node) => this.#world.host(node.id))
-    const inUse = [config, ...others.map((other) => other.config)]
-    // Its site was removed, or is new to one of its nodes.
-    if (!inUse.every(({ sites }) => sites.some(({ name }) => name === host.site))) return
-    const standing = (by: ClusterConfig, members: readonly Host[]) =>
-      viewStanding(
-        by,
-        siteId(host.site),
-        members.map((member) => member.id),
-      ).kind
-    const othersRemember = others.every(({ disk }) => disk !== undefined && disk.forgot !== true)
-    // Where a change is under way an operator's word is needed: a node that it adds is in no view yet.
-    const changing = others.some(({ disk }) => (disk?.configuration?.prepared ?? null) !== null)
-    const isMajority = inUse.every((each) => standing(each, others) === "majority-alone")
-    const needsMemo =
-      standing(config, others) === "needs-witness" && standing(config, [host]) !== "majority-alone"
-    const inMemo = needsMemo && !this.#replaced && !changing
-    const isEdited = others.some(({ disk }) => (disk?.configuration?.votes?.length ?? 1) > 1)
-    if (!othersRemember || (!isMajority && !inMemo) || this.#snapshot !== undefined || isEdited) return
-    this.#forgot = true
-    this.#world.loseDisk(id)
-    // Who lost the record is given the newest file (SPEC LC7).
-    host.config = config
-    this.#world.start(id)
-  }
-
-  /** First a backup, later its restoration. */
-  #rollBack(): void {
-    if (!this.#mayRollBack || this.#forgot) return
-    if (this.#snapshot === undefined) this.#snapshot = this.#world.arbiter
-    else this.#world.witness.rollBack(this.#snapshot)
   }
 }

@@ -12,8 +12,9 @@ import { pictureOf } from "./chaos.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
-import { type FaultKind, type FaultTable, siteFaults } from "./tables.ts"
-import { describeTopology, drawTopology } from "./topology.ts"
+import { takesWrites } from "./replicas.ts"
+import { dataFaults, type FaultKind, type FaultTable, replicaFaults, siteFaults } from "./tables.ts"
+import { describeTopology, drawTopology, type Ledger } from "./topology.ts"
 
 export interface RunOptions {
   readonly seed: number
@@ -28,6 +29,8 @@ export interface RunOptions {
   readonly until?: "recovery" | "violation"
   /** What may go wrong; everything unless told. */
   readonly table?: FaultTable
+  /** Whether the first service has replicas; not unless told. */
+  readonly ledger?: Ledger
   /** Which settings are edited by hand; all unless told. */
   readonly edits?: readonly EditName[]
 }
@@ -54,19 +57,25 @@ export interface RunResult {
   readonly acknowledged: number
 }
 
+/** Every third fresh seed has a database. */
+export const ledgerOf = (seed: number): Ledger => (seed % 3 === 0 ? "replicas" : "plain")
+
 export function runSeed(options: RunOptions): RunResult {
-  const { seed, duration } = options
+  const { seed, duration, ledger = "plain" } = options
   const random = createRandom(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b)
   const further = seed % 8 === 7 ? "in-order" : seed % 4 === 3 ? "independent" : "none"
-  const { config, tables } = drawTopology(random, further)
+  const { config, tables } = drawTopology(random, further, ledger)
   const known = new Map<string, Tables>()
   const world = drawWorld(config, random, options, known)
   const changes = new Changes(createRandom(Math.imul(seed, 0x85ebca6b) ^ 0x27d4eb2f), tables, known)
   const edits = new Edits(createRandom(Math.imul(seed, 0xc2b2ae35) ^ 0x165667b1), known, options.edits)
-  const faults = new Faults(world, random, options.table ?? siteFaults, changes, edits)
+  const usual = ledger === "plain" ? siteFaults : pick<FaultTable>(random, [replicaFaults, dataFaults])
+  const faults = new Faults(world, random, options.table ?? usual, changes, edits)
   const pace = pick(random, [300, 1000, 4000])
   const broken = whatBreaks(() => {
     world.start()
+    // Most faults are to meet replicas that are in sync, and some the first start.
+    if (ledger === "replicas") world.run(pick(random, [0, 12_000, 12_000]))
     while (world.now < duration && world.violations.length === 0) {
       world.run(Math.min(duration, 20 + 2 * pace * draw(random)))
       faults.next()
@@ -134,6 +143,7 @@ function drawWorld(
     },
     trace,
   })
+  world.replicas.sharesNetwork = true
   world.witness.window = pick(random, [0, 50])
   // Half the runs have clocks at both ends of what is allowed, where proofs are tight.
   if (draw(random) < 0.5) {
@@ -215,7 +225,10 @@ function recover(
     )
   const wanted = world.config.services.map(({ name }) => name).filter((name) => !isByPerson(name))
   const missing = () => wanted.filter((name) => world.active(name).length !== 1)
-  while (missing().length > 0 && world.now - from < bound && world.violations.length === 0) {
+  const hasDatabase = world.config.services.some(({ name, replicas }) => replicas && wanted.includes(name))
+  const isRecovered = () => (!hasDatabase || takesWrites(world, 200)) && missing().length === 0
+  let recovered = isRecovered()
+  while (!recovered && world.now - from < bound && world.violations.length === 0) {
     for (const [id, host] of world.hosts) {
       if (host.node === undefined) world.start(id)
       world.command(id, { kind: "witness-accept" })
@@ -227,8 +240,11 @@ function recover(
         world.command(id, { kind: "service-cleanup", service })
       }
     }
-    world.runUntil(() => missing().length === 0, commandEvery)
+    if (world.runUntil(() => missing().length === 0, commandEvery) && hasDatabase)
+      takesWrites(world, commandEvery)
+    recovered = isRecovered()
   }
-  const stuck = missing().length === 0 ? undefined : `${missing().join(", ")} not active: ${pictureOf(world)}`
+  const what = missing().length > 0 ? `${missing().join(", ")} not active` : "no write is acknowledged"
+  const stuck = recovered ? undefined : `${what}: ${pictureOf(world)}`
   return { stuck, recovery: world.now - from }
 }

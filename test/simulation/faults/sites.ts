@@ -3,7 +3,7 @@
  * (SPEC LC14, LC18).
  */
 import type { Tables } from "./documents.ts"
-import { nodeTable, witnessTable } from "./topology.ts"
+import { nodeTable, programTable, witnessTable } from "./topology.ts"
 
 type Pick = <T>(from: readonly T[]) => T | undefined
 
@@ -30,13 +30,12 @@ export function withOtherTicket(tables: Tables, pick: Pick): Tables {
     }
   const sites = listOf(tables, "site").map(({ name }) => name)
   const chosen = sites.filter(() => pick([true, true, false]) === true)
-  const [resource] = (services[0]?.resource ?? []) as readonly Tables[]
   const service = {
     name: spare,
     ticket: spare,
     proof: "self-lease",
     self_lease_margin_ms: pick([20, 500]),
-    resource: [{ ...resource, name: spare }],
+    resource: [programTable(spare)],
   }
   return {
     ...tables,

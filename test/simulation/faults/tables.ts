@@ -80,6 +80,46 @@ export const siteFaults = [...allFaults, [5, "change-sites"]] as const
 /** The harsh ones, and machines are cloned. */
 export const copyFaults = [...harshFaults, [12, "copy"]] as const
 
-export type FaultKind = (typeof siteFaults | typeof copyFaults)[number][1]
+/** What only matters to a service with replicas. */
+const ofReplicas = [
+  [10, "lose-site"],
+  [6, "cut-replication"],
+  [2, "cut-agents-only"],
+  [5, "instance-ends"],
+  [4, "cannot-start"],
+  [10, "accept-loss"],
+] as const
+
+export type ReplicaFaultKind = (typeof ofReplicas)[number][1]
+
+/** All faults, for a service with replicas. It gets time now and then for its replicas to join. */
+export const replicaFaults = [...siteFaults, ...ofReplicas, [3, "site-forgets"], [20, "calm"]] as const
+
+/** Few kinds, so that those meet often which together could lose writes. */
+export const dataFaults = [
+  ...ofReplicas,
+  [4, "site-forgets"],
+  [18, "calm"],
+  [10, "cut-sites"],
+  [5, "cut-witness"],
+  [4, "cut-one-way"],
+  [3, "isolate"],
+  [4, "heal"],
+  [4, "power-off"],
+  [4, "restart"],
+  [2, "kill-site"],
+  [8, "start-all"],
+  [2, "amnesia"],
+  [2, "disk-full"],
+  [2, "witness"],
+  [3, "witness-replaced"],
+  [4, "witness-rollback"],
+  [3, "posts"],
+  [2, "loss"],
+  [6, "ticket-move"],
+  [2, "move"],
+] as const
+
+export type FaultKind = (typeof replicaFaults | typeof copyFaults)[number][1]
 
 export type FaultTable = readonly (readonly [weight: number, kind: FaultKind])[]

@@ -15,12 +15,16 @@ const attemptsMax = 100
  */
 type Further = "none" | "independent" | "in-order"
 
+/** What the first service is. */
+export type Ledger = "plain" | "replicas"
+
 export function drawTopology(
   random: Random,
   further: Further = "none",
+  ledger: Ledger = "plain",
 ): { readonly config: ClusterConfig; readonly tables: Tables } {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const tables = drawTables(random, further)
+    const tables = drawTables(random, further, ledger)
     const config = readTables(tables)
     if (config !== undefined) return { config, tables }
   }
@@ -38,7 +42,11 @@ export function describeTopology(config: ClusterConfig): string {
     return `${count}${more.join("")}`
   })
   const links = config.nodes[0]?.links.length ?? 1
-  const services = config.services.map(({ proof, ticket }) => `${proof.kind}@${ticket}`)
+  const services = config.services.map(({ proof, ticket, replicas, otherSites, synchronous, alone }) => {
+    const keys = Object.entries({ replicas, other_sites: otherSites, synchronous, alone })
+    const given = keys.flatMap(([key, value]) => (value === undefined ? [] : [` ${key}=${value}`]))
+    return `${proof.kind}@${ticket}${given.join("")}`
+  })
   const witness = config.witness === undefined ? "no witness" : "witness"
   return `${sites.join(" + ")} nodes, ${witness}, ${config.profile}, ${links} links, ${services.join(", ")}`
 }
@@ -49,16 +57,23 @@ const furtherNames = ["orders", "reports", "metering"]
 const serviceNames = ["ledger", "billing", ...furtherNames]
 const siteNames = ["north", "south", "west"]
 
-function drawTables(random: Random, further: Further): Tables {
+function drawTables(random: Random, further: Further, ledger: Ledger): Tables {
   const pick = <T>(from: readonly [T, ...T[]]): T => from[Math.floor(draw(random) * from.length)] ?? from[0]
-  const sites = siteNames.slice(0, pick([1, 1, 1, 2, 2, 2, 2, 3]))
+  const hasReplicas = ledger === "replicas"
+  const sites = siteNames.slice(0, pick(hasReplicas ? [1, 2, 2, 2, 3, 3] : [1, 1, 1, 2, 2, 2, 2, 3]))
+  // A database most often has one node at each site.
+  const isSingles = hasReplicas && sites.length > 1 && draw(random) < 0.45
   const witness = draw(random) < 0.75
   const links = pick([1, 1, 2])
   const node: Tables[] = []
   const site: Tables[] = []
   for (const name of sites) {
     // Small sites are where votes are tight; large ones are rare for their price.
-    const count = sites.length === 1 ? pick([2, 2, 3, 3, 4, 5, 7]) : pick([1, 1, 2, 2, 2, 3, 4])
+    const count = isSingles
+      ? 1
+      : sites.length === 1
+        ? pick([2, 2, 3, 3, 4, 5, 7])
+        : pick([1, 1, 2, 2, 2, 3, 4])
     const first = node.length + 1
     for (let id = first; id < first + count; id++) node.push(nodeTable(id, name, links, sites.length > 1))
     const lastMan = witness && draw(random) < 0.2
@@ -91,7 +106,11 @@ function drawTables(random: Random, further: Further): Tables {
     ...(witness ? { witness: witnessTable() } : {}),
     ...(two ? { ticket: tickets } : {}),
     service: [
-      serviceTable("ledger", { ...proof, ...(two ? { ticket: "a" } : {}) }),
+      serviceTable("ledger", {
+        ...proof,
+        ...(two ? { ticket: "a" } : {}),
+        ...(hasReplicas && drawDatabase(pick, sites.length)),
+      }),
       ...(two ? [serviceTable("billing", { ...proof, ticket: "b" })] : []),
       ...(further === "none" ? [] : furtherNames).map((name, index) => {
         // The last one starts after a service that another site may run.
@@ -118,6 +137,16 @@ function drawProof(random: Random, pick: <T>(from: readonly [T, ...T[]]) => T): 
   return drawn < 0.8 ? { proof: "self-lease", self_lease_margin_ms: margin } : { proof: "gate" }
 }
 
+function drawDatabase(pick: <T>(from: readonly [T, ...T[]]) => T, sites: number): Tables {
+  return {
+    replicas: true,
+    resource: [{ kind: "postgresql", name: "data", data: "/srv/ledger" }],
+    ...(sites > 1 && pick([true, true, false]) && { other_sites: "in-sync" }),
+    ...pick<Tables>([{}, {}, {}, { synchronous: 1 }, { synchronous: 2 }]),
+    ...pick<Tables>([{}, {}, {}, { alone: "wait" }]),
+  }
+}
+
 export const witnessTable = (): Tables => ({ url: "https://witness.example.net", public_key: key(1000) })
 
 export function nodeTable(id: number, site: string, links: number, wide: boolean) {
@@ -131,16 +160,20 @@ export function nodeTable(id: number, site: string, links: number, wide: boolean
   }
 }
 
-/** What a gate is the proof of has an address of its own. */
-function serviceTable(name: string, more: Tables): Tables {
+export function programTable(name: string): Tables {
   const command = (verb: string) => ["/usr/bin/ledgerctl", verb]
-  const program = {
+  return {
     kind: "command",
     name,
     start: command("start"),
     stop: command("stop"),
     monitor: command("monitor"),
   }
+}
+
+/** What a gate is the proof of has an address of its own. */
+function serviceTable(name: string, more: Tables): Tables {
+  const program = programTable(name)
   const host = 1 + serviceNames.indexOf(name)
   const address = { kind: "ip", name: "address", address: `203.0.113.${host}/24`, device: "eth0" }
   return { name, resource: more.proof === "gate" ? [program, address] : [program], ...more }

@@ -18,6 +18,11 @@ export function waiting(config: ClusterConfig): ClusterConfig {
   return { ...config, services: config.services.map((each) => ({ ...each, alone: "wait" as const })) }
 }
 
+/** Replicas at other sites are in sync too. */
+export function everywhere(config: ClusterConfig): ClusterConfig {
+  return { ...config, services: config.services.map((each) => ({ ...each, otherSites: "in-sync" as const })) }
+}
+
 export interface ReplicaChaos {
   readonly config: ClusterConfig
   readonly seed: number

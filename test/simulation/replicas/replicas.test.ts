@@ -13,7 +13,7 @@ import { accepted, parse, service, sitesOf, witness } from "../../support/config
 import { configOf } from "../../support/layouts.ts"
 import type { Schedule } from "../schedules.ts"
 import { missed } from "./catch.ts"
-import { replicated, waiting } from "./chaos.ts"
+import { everywhere, replicated, waiting } from "./chaos.ts"
 import { replicaMutations } from "./mutations.ts"
 import { inSyncWorld, ledger, replicaSchedules, runReplicaChaos, setIn } from "./schedules.ts"
 import { setAt, twoSites } from "./site-schedules.ts"
@@ -24,9 +24,18 @@ const seeds = Array.from({ length: count }, (_, index) => first + index)
 /** In each run of a seed. */
 const faults = 20
 
-describe.each(["1x2", "1x3", "1x4", "2x2"] as const)("[I6] [I7] [P1] %s", (layout) => {
+/** Cuts between agents cut replication as well. */
+const onWorld = (world: World): void => {
+  world.replicas.sharesNetwork = true
+}
+
+describe.each([
+  ...(["1x2", "1x3", "1x4", "2x1", "2x2", "3x1"] as const).map((layout) => [layout, "follow"] as const),
+  ...(["2x1", "2x2", "3x1"] as const).map((layout) => [layout, "in-sync"] as const),
+])("[I6] [I7] [P1] %s, other sites %s", (layout, otherSites) => {
   test.each(seeds)("seed %i", (seed) => {
-    const { violations, stuck } = runReplicaChaos({ config: configOf(layout), seed, faults })
+    const config = otherSites === "follow" ? configOf(layout) : everywhere(configOf(layout))
+    const { violations, stuck } = runReplicaChaos({ config, seed, faults, onWorld })
     expect({ layout, seed, violations, stuck }).toEqual({ layout, seed, violations: [], stuck: undefined })
   })
 })
@@ -231,7 +240,7 @@ test("[RS14] a move sends everything to its target first, and goes to an in-sync
 
 test("[RS16] data are replaced on nodes outside the in-sync set, and from a primary that is open", () => {
   let replaced = 0
-  const onWorld = (world: World): void => {
+  const watch = (world: World): void => {
     const carryOut = world.replicas.carryOut.bind(world.replicas)
     world.replicas.carryOut = (host, effect) => {
       carryOut(host, effect)
@@ -243,7 +252,7 @@ test("[RS16] data are replaced on nodes outside the in-sync set, and from a prim
       expect(host.node?.view?.phases.get(primary)?.get(ledger)?.phase).toBe("running")
     }
   }
-  runReplicaChaos({ config: configOf("1x3"), seed: 4, until: "violation", onWorld })
+  runReplicaChaos({ config: configOf("1x3"), seed: 4, until: "violation", onWorld: watch })
   expect(replaced).toBeGreaterThan(0)
 })
 

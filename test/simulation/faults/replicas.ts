@@ -1,0 +1,65 @@
+/** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who gives writes up. */
+import type { Host } from "../../../node-agent/simulation/machine.ts"
+import type { World } from "../../../node-agent/simulation/world.ts"
+import { serviceName } from "../../../protocol/units.ts"
+import type { ReplicaFaultKind } from "./tables.ts"
+
+const ledger = serviceName("ledger")
+
+type Pick = <T>(from: readonly T[]) => T
+
+export function doReplicaFault(world: World, kind: ReplicaFaultKind, pick: Pick): void {
+  const { replicas } = world
+  const hosts = [...world.hosts.values()].filter(({ suspendedAt }) => suspendedAt === undefined)
+  if (hosts.length === 0) return
+  // Half of the faults hit the primary.
+  const primary = hosts.find(({ id }) => replicas.instance(id, ledger).role === "primary")
+  const host = pick([pick(hosts), primary ?? pick(hosts)])
+  switch (kind) {
+    case "lose-site":
+      return world.powerOff(...hosts.filter(({ site }) => site === host.site).map(({ id }) => id))
+    case "cut-replication": {
+      const other = pick(hosts)
+      const way = pick([`${host.id}>${other.id}`, `${other.id}>${host.id}`])
+      replicas.cuts.add(way)
+      return world.after(pick([100, 900, 1_500, 8_000]), () => replicas.cuts.delete(way))
+    }
+    case "cut-agents-only":
+      replicas.sharesNetwork = false
+      return world.after(pick([2_000, 15_000]), () => {
+        replicas.sharesNetwork = true
+      })
+    case "instance-ends":
+      world.die(host.id, ledger)
+      return replicas.end(host, ledger)
+    case "cannot-start": {
+      const key = `${host.id}:${ledger}`
+      const broken = pick([replicas.unstartable, replicas.unpromotable])
+      broken.add(key)
+      world.die(host.id, ledger)
+      replicas.end(host, ledger)
+      return world.after(pick([1_000, 8_000, 30_000]), () => broken.delete(key))
+    }
+    case "accept-loss":
+      return acceptLoss(world, pick)
+  }
+}
+
+/** The operator has seen that no primary runs and that the agents of all in-sync nodes are down. */
+function acceptLoss(world: World, pick: Pick): void {
+  const hosts = [...world.hosts.values()]
+  const inSync = world.replicas.books.newest(ledger)?.nodes ?? []
+  const mayWrite = ({ id, node }: Host) =>
+    world.replicas.instance(id, ledger).role === "primary" || (node !== undefined && inSync.includes(id))
+  const up = hosts.filter(({ node, frozen }) => node !== undefined && !frozen)
+  if (up.length === 0 || hosts.some(mayWrite)) return
+  const { id } = pick(up)
+  world.command(id, { kind: "service-accept-loss", service: ledger, node: id })
+}
+
+/** Whether the primary acknowledges a write within `limit` ms. */
+export function takesWrites(world: World, limit: number): boolean {
+  const { books } = world.replicas
+  const before = books.last(ledger)
+  return world.runUntil(() => books.last(ledger) !== before && world.active(ledger).length === 1, limit)
+}
