@@ -255,6 +255,7 @@ function mustStore(
   { arbitration, current, now }: Receiving,
 ): boolean {
   if (arbitration.answers.flat().some(({ kind }) => kind !== "refused")) return true
+  if (next.leases !== record.leases) return true
   if (current.length === 0) return false
   if (pictureOf(next.watch) !== pictureOf(record.watch)) return true
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs

@@ -14,6 +14,7 @@ import { piecesOf } from "../replicated/messages.ts"
 import { markOf } from "../ring/marks.ts"
 import { order } from "../ring/token.ts"
 import type { CommandResult } from "../step/effects.ts"
+import { siteWithOutdatedSet } from "../ticket/set-voters.ts"
 import { hasMandate } from "../ticket/votes.ts"
 import { needsWitness, witnessVotes } from "../ticket/waking.ts"
 import { refused } from "./links.ts"
@@ -86,6 +87,12 @@ export function refusalOfSites(
     return refused(
       "site-behind",
       `no majority of site ${behind} is known to have the active configuration: start its nodes, and check the link to it. If all its machines are destroyed, add --destroyed ${behind}`,
+    )
+  const outdated = siteWithOutdatedSet(node, destroyed)
+  if (outdated !== undefined)
+    return refused(
+      "site-behind",
+      `site ${outdated} has not stored the newest in-sync sets yet: check its disks, and the link to it`,
     )
   const stuck = node.config.witness === undefined ? siteInMinority(node, next, destroyed) : undefined
   if (stuck !== undefined)

@@ -1,0 +1,133 @@
+/**
+ * Which rules an in-sync set was ordered under (SPEC RS26, RS29). A set that names the present voters of its
+ * ticket is kept at a majority of them (RS24). Any other set may have a successor that only one site knows.
+ */
+import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { isWitnessVoter, mandateVoters } from "../../../protocol/configuration/votes.ts"
+import type { ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
+import { compareSetNumbers, withSets } from "../replicated/in-sync.ts"
+import type { InSyncSet } from "../step/replica.ts"
+import type { TicketsState } from "./state.ts"
+import { needsMandate, witnessVoter } from "./votes.ts"
+
+type Configured = Pick<TicketsState, "config">
+
+export function storedSet({ ordered }: TicketsState, name: ServiceName): InSyncSet | undefined {
+  return ordered.inSync?.find(({ service }) => service === name)
+}
+
+export function replicatedOn({ config }: Configured, ticket: Ticket): readonly ServiceConfig[] {
+  return config.services.filter((service) => service.ticket === ticket && service.replicas === true)
+}
+
+export function otherSitesOf({ config, self }: TicketsState, ticket: Ticket): readonly SiteId[] {
+  const sites = config.tickets.find(({ name }) => name === ticket)?.sites ?? []
+  return sites.filter((site) => site !== self.site)
+}
+
+/** How a set names a ticket and its voters, for example `data:@witness,north,south`. */
+function votersOf({ config }: Configured, ticket: Ticket): string {
+  const names = mandateVoters(config, ticket).map((each) => (each.kind === "site" ? each.site : witnessVoter))
+  return `${ticket}:${names.sort().join(",")}`
+}
+
+/** Whether the set names the present voters of its service's ticket. */
+export function isAtVoters(node: Configured, set: InSyncSet | undefined): boolean {
+  if (set?.voters === undefined) return false
+  const service = node.config.services.find(({ name }) => name === set.service)
+  return service !== undefined && set.voters === votersOf(node, service.ticket)
+}
+
+/** A voter whose word would not count now. */
+export interface SilentVoter {
+  /** The name of a site, or `witnessVoter`. */
+  readonly voter: string
+  readonly reason: "older" | "lost-state" | "no-set"
+}
+
+/**
+ * The voters that would give no word that counts, as far as this member knows. A voter that is out of reach
+ * is not listed for that.
+ */
+export function silentVoters(node: TicketsState, service: ServiceConfig): readonly SilentVoter[] {
+  const state = node.tickets.get(service.ticket)
+  if (state === undefined || !needsMandate(node, service.ticket)) return []
+  const stored = storedSet(node, service.name)
+  const others = otherSitesOf(node, service.ticket).map((voter) => {
+    const told = node.sites.get(voter)?.replicas.get(service.name)
+    const counts = told === undefined ? isAtVoters(node, stored) : told.counts === true
+    return { voter, counts, isOlder: told !== undefined && told.counts === undefined }
+  })
+  const own = { voter: node.self.site, counts: isAtVoters(node, stored), isOlder: state.hasOlderAgent }
+  const sites = [own, ...others]
+  const isInUse = sites.some(({ counts }) => counts)
+  const silentSites = sites.flatMap(({ voter, counts, isOlder }): readonly SilentVoter[] => {
+    if (isOlder === true) return [{ voter, reason: "older" }]
+    return counts ? [] : [{ voter, reason: isInUse ? "lost-state" : "no-set" }]
+  })
+  const reason = silenceOfWitness(node, service)
+  return reason === undefined ? silentSites : [...silentSites, { voter: witnessVoter, reason }]
+}
+
+/** Only the holder's coordinator follows the memo. The other nodes go by what it wrote into the set. */
+function silenceOfWitness(node: TicketsState, { name, ticket }: ServiceConfig): InSyncSet["witness"] {
+  if (!isWitnessVoter(node.config, ticket)) return undefined
+  const { memo, gainedAt } = node.tickets.get(ticket) ?? {}
+  const set = storedSet(node, name)
+  if (memo === undefined || gainedAt === undefined || node.view?.coordinator !== node.self.id)
+    return set?.witness ?? (isAtVoters(node, set) ? undefined : "no-set")
+  if (memo === "older") return memo
+  return memo.sets.some((each) => each.service === name && isAtVoters(node, each)) ? undefined : "no-set"
+}
+
+/** Whether a voter is known to run a version that keeps no sets for others (SPEC RS29). */
+export function hasOlderVoter(node: TicketsState, service: ServiceConfig): boolean {
+  return silentVoters(node, service).some(({ reason }) => reason === "older")
+}
+
+/** Whether writes may begin to wait for nodes of other sites, which can then take over (SPEC RS27). */
+export function mayWaitForOtherSites(node: TicketsState, service: ServiceConfig): boolean {
+  if (service.otherSites === undefined) return false
+  return isAtVoters(node, storedSet(node, service.name)) && !hasOlderVoter(node, service)
+}
+
+export type Rules = Pick<InSyncSet, "voters" | "witness">
+
+/** What a set says of its rules. Without voters, it says of the witness only that it is too old. */
+export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: boolean): Rules {
+  const witness = needsMandate(node, service.ticket) ? silenceOfWitness(node, service) : undefined
+  if (!hasVoters) return witness === "older" ? { witness } : {}
+  return { voters: votersOf(node, service.ticket), ...(witness && { witness }) }
+}
+
+/**
+ * The sets of removed services that this site has to store, because it has older ones that name voters. Those
+ * would count again if the service came back with these voters (SPEC RS26).
+ */
+export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
+  return (node.ordered.inSync ?? []).flatMap((set) => {
+    if (set.voters === undefined || node.config.services.some(({ name }) => name === set.service)) return []
+    const newest = newestTold(node, set.service)
+    return newest !== undefined && compareSetNumbers(newest.number, set.number) > 0 ? [newest] : []
+  })
+}
+
+/** A site that has an outdated set of former voters. The voters change only when there is none (SPEC RS26). */
+export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly SiteId[]): SiteId | undefined {
+  const isOutdated = (set: InSyncSet | undefined): boolean =>
+    set?.voters !== undefined &&
+    !isAtVoters(node, set) &&
+    compareSetNumbers(set.number, newestTold(node, set.service)?.number ?? set.number) < 0
+  if (node.ordered.inSync?.some(isOutdated)) return node.self.site
+  return [...node.sites.values()].find(
+    ({ site, replicas }) =>
+      !destroyed.includes(site) &&
+      [...replicas.values()].some(({ set, counts }) => counts !== undefined && isOutdated(set)),
+  )?.site
+}
+
+/** The newest set that is stored here or that another site has told. */
+export function newestTold(node: TicketsState, name: ServiceName): InSyncSet | undefined {
+  const told = [...node.sites.values()].map(({ replicas }) => replicas.get(name)?.set)
+  return withSets(node.ordered.inSync, told)?.find(({ service }) => service === name)
+}

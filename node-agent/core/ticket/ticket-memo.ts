@@ -1,0 +1,77 @@
+/** The memo of a ticket at the witness, which holds the witness's words (SPEC RS25, RS26). */
+import type { Instant, Ticket } from "../../../protocol/units.ts"
+import { type LeaseSummary, mandateLease } from "../../../protocol/witness/lease.ts"
+import { withSets } from "../replicated/in-sync.ts"
+import { asciiJson, parseJson } from "../step/json.ts"
+import type { InSyncSet } from "../step/replica.ts"
+import { updateTicket } from "./pledges.ts"
+import { isAtVoters, replicatedOn, silentVoters, storedSet } from "./set-voters.ts"
+import type { TicketState, TicketsState } from "./state.ts"
+import { hasMandate, witnessVoter } from "./votes.ts"
+import { isCertain, isOfThisGrant, noteWord } from "./words.ts"
+
+function ticketOf({ tickets }: TicketsState, { name }: LeaseSummary): Ticket | undefined {
+  return [...tickets.keys()].find((ticket) => mandateLease(ticket) === name)
+}
+
+function setsIn({ memo }: LeaseSummary): readonly InSyncSet[] {
+  const value = parseJson(memo?.text || "[]")
+  return Array.isArray(value) ? value : []
+}
+
+/** `lease` is from the reply that brought the vote. A memo without the service gives no word. */
+export function noteWordsOfWitness(node: TicketsState, lease: LeaseSummary, until: Instant): void {
+  const ticket = ticketOf(node, lease)
+  if (ticket === undefined) return
+  for (const set of setsIn(lease)) {
+    const { service, number } = set
+    const counts = isAtVoters(node, set)
+    noteWord(node, ticket, { voter: witnessVoter, service, epoch: lease.epoch, number, counts, until })
+  }
+}
+
+/** Each reply shows the memo, so a site that lacks the data knows that before it claims. */
+export function noteTicketMemo(node: TicketsState, lease: LeaseSummary): void {
+  const ticket = ticketOf(node, lease)
+  if (ticket === undefined || replicatedOn(node, ticket).length === 0) return
+  if (node.witness.watches.get(lease.name)?.lease !== lease) return
+  const memo = lease.memo === undefined ? "older" : { version: lease.memo.version, sets: setsIn(lease) }
+  updateTicket(node, ticket, () => ({ memo }))
+}
+
+function hasWordOn(node: TicketsState, { memo }: TicketState, name: string): boolean {
+  return typeof memo === "object" && memo.sets.some((set) => set.service === name && isAtVoters(node, set))
+}
+
+/** What the next claim writes into the ticket's memo; undefined: nothing. */
+export function memoDue(
+  node: TicketsState,
+  state: TicketState,
+  now: Instant,
+): { readonly base: number; readonly text: string } | undefined {
+  const { memo } = state
+  if (typeof memo !== "object" || !hasMandate(node, state, now)) return undefined
+  const due = replicatedOn(node, state.ticket).flatMap(({ name }) => {
+    const set = storedSet(node, name)
+    if (set === undefined || !isAtVoters(node, set)) return []
+    if (!hasWordOn(node, state, name)) return isCertain(state, name) ? [set] : []
+    // The claim is repeated while writes wait, because the vote that brought the word may have ended.
+    return set.leaving !== undefined && isOfThisGrant(node, state, set) ? [set] : []
+  })
+  if (due.length === 0) return undefined
+  return { base: memo.version, text: asciiJson(withSets(memo.sets, due)) }
+}
+
+/** Whether the holder wakes the witness's vote: to write the memo, or for the word that a site cannot give. */
+export function needsMemo(node: TicketsState, state: TicketState, now: Instant): boolean {
+  if (memoDue(node, state, now) !== undefined) return true
+  return (
+    hasMandate(node, state, now) &&
+    replicatedOn(node, state.ticket).some(
+      (service) =>
+        !isCertain(state, service.name) &&
+        hasWordOn(node, state, service.name) &&
+        silentVoters(node, service).length > 0,
+    )
+  )
+}
