@@ -37,6 +37,13 @@ export class Instance {
     this.confirmed.clear()
   }
 
+  /** No order outlives the machine. Numbers of sets begin again if all records are lost meanwhile. */
+  powerOff(): void {
+    this.end()
+    this.ordered = "0"
+    this.set = "0"
+  }
+
   /** An order that was overtaken by a newer one must not come true (SPEC RS6). */
   waitFor(set: string, nodes: readonly NodeId[], missing: number): boolean {
     if (compareActivations(set, this.set) < 0) return false

@@ -258,7 +258,8 @@ export class WorldReplicas {
   }
 
   powerOff(host: Host): void {
-    for (const { name, replicas } of host.config.services) if (replicas === true) this.end(host, name)
+    for (const { name, replicas } of host.config.services)
+      if (replicas === true) this.instance(host.id, name).powerOff()
   }
 
   /** The last writes never reached the disk, or a person restored an old backup. */

@@ -55,14 +55,19 @@ export class Voters {
     const config = this.#stores.config()
     const ticket = config.services.find(({ name }) => name === newest.service)?.ticket
     if (ticket === undefined) return []
-    const stored = mandateVoters(config, ticket).flatMap((voter): readonly Stored[] => {
+    const voters = mandateVoters(config, ticket)
+    // So many voters include one of each majority.
+    const needed = voters.length - mandateMajority(config, ticket) + 1
+    const stored = voters.flatMap((voter): readonly Stored[] => {
       const site = voter.kind === "site" ? voter.site : undefined
       const set = site === undefined ? this.#memoOf(ticket, newest.service) : this.setAt(site, newest.service)
-      return this.#remembers(site, set, newest) && set !== undefined ? [{ site, set }] : []
+      // A set of other voters, or of none, is not read by a majority: all sites are asked (SPEC RS29).
+      const isKept = set?.voters !== undefined && set.voters === newest.voters
+      return this.#remembers(site, set, newest) && isKept ? [{ site, set }] : []
     })
     return stored.flatMap(({ set }) => {
       const readers = stored.filter((each) => compareSetNumbers(each.set.number, set.number) <= 0)
-      if (readers.length < mandateMajority(config, ticket)) return []
+      if (readers.length < needed) return []
       const isAtReader = (node: NodeId) =>
         readers.some(({ site }) => site !== undefined && site === this.#stores.hosts.get(node)?.site)
       return set.nodes.filter(isAtReader).map((node) => ({ node, set }))

@@ -1,7 +1,7 @@
 /** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who gives writes up. */
 import type { Host } from "../../../node-agent/simulation/machine.ts"
 import type { World } from "../../../node-agent/simulation/world.ts"
-import { serviceName } from "../../../protocol/units.ts"
+import { serviceName, siteId } from "../../../protocol/units.ts"
 import type { ReplicaFaultKind } from "./tables.ts"
 
 const ledger = serviceName("ledger")
@@ -55,6 +55,19 @@ function acceptLoss(world: World, pick: Pick): void {
   if (up.length === 0 || hosts.some(mayWrite)) return
   const { id } = pick(up)
   world.command(id, { kind: "service-accept-loss", service: ledger, node: id })
+}
+
+/** Other services keep a shared ticket at a site without the data (SPEC RS21.2). An operator moves it. */
+export function moveSharedTicket(world: World): void {
+  const { services } = world.newest
+  const { ticket } = services.find(({ name }) => name === ledger) ?? {}
+  const [primary] = world.replicas.books.newest(ledger)?.nodes ?? []
+  const isShared = services.some((each) => each.name !== ledger && each.ticket === ticket)
+  if (ticket === undefined || primary === undefined || !isShared) return
+  const to = siteId(world.host(primary).site)
+  for (const { id, site, node } of world.hosts.values())
+    if (site !== to && node?.tickets.get(ticket)?.gainedAt !== undefined)
+      world.command(id, { kind: "ticket-move", ticket, to })
 }
 
 /** Whether the primary acknowledges a write within `limit` ms. */

@@ -7,6 +7,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import type { Schedule } from "../schedules.ts"
 import { replicated, waiting } from "./chaos.ts"
+import { hazardSchedules } from "./hazard-schedules.ts"
 import { siteSchedules } from "./site-schedules.ts"
 
 export { runReplicaChaos } from "./chaos.ts"
@@ -230,5 +231,6 @@ export const replicaSchedules = {
   overtaken: { layout: "1x2", play: overtaken },
   "stood-still": { layout: "1x2", play: stoodStill },
   "accepted-once": { layout: "1x3", play: acceptedOnce },
+  ...hazardSchedules,
   ...siteSchedules,
 } satisfies Record<string, Schedule>

@@ -131,6 +131,14 @@ describe("memo", () => {
     expect(current).toMatchObject({ kind: "renewed", memo: { version: 2, text: "second" } })
   })
 
+  it("[RS25] the memo of a ticket is not written on another base either", () => {
+    const arbiter = new TestArbiter()
+    arbiter.claim(1, mandate("a", 1, { words: true, memo: { base: 0, text: "first" } }))
+    const stale = mandate("a", 1, { words: true, seen: tag(1, 1), memo: { base: 0, text: "stale" } })
+    expect(arbiter.claim(1, stale)).toMatchObject({ kind: "renewed" })
+    expect(arbiter.state.leases["mandate:main"]?.memo).toEqual({ version: 1, text: "first" })
+  })
+
   it("[W4] a repeated grant writes no memo", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, voice([1, 2], 5))
