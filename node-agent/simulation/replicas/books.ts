@@ -36,6 +36,8 @@ export class Books {
   readonly #dataOf: (node: NodeId, service: ServiceName) => Data
   readonly #violated: (rule: string, what: string) => void
   #sets: readonly InSyncSet[] | undefined
+  /** All records of these services were lost, so the next activation may have a lower epoch (SPEC V12.10). */
+  readonly #renumbered = new Set<ServiceName>()
   #accepted: readonly AcceptedLoss[] = []
 
   constructor(
@@ -70,7 +72,8 @@ export class Books {
 
   acknowledge(node: NodeId, service: ServiceName, write: Write): void {
     const before = this.#acknowledged.get(service)
-    if (before !== undefined && compareActivations(write.epoch, before.epoch) < 0) {
+    const isRenumbered = write.epoch !== before?.epoch && this.#renumbered.delete(service)
+    if (before !== undefined && !isRenumbered && compareActivations(write.epoch, before.epoch) < 0) {
       if (contains(before, write)) return
       this.#violated("I7", `node ${node} acknowledges at ${write.epoch}, after ${before.epoch}`)
     } else if (!contains(write, before)) this.#lost(node, service, "acknowledges a write")
@@ -101,12 +104,21 @@ export class Books {
 
   /** Called often. Compares the stored sets with the data of their nodes. */
   check(): void {
+    this.#dropForgotten()
     for (const { disk } of this.#hosts.values()) this.#sets = withSets(this.#sets, disk?.inSync ?? [])
     this.#accepted = this.#accepted.filter((loss) => !this.#settle(loss))
     for (const newest of this.#sets ?? []) {
       for (const node of newest.nodes) this.#checkNode(node, newest)
       for (const { node, set } of this.#voters.candidates(newest)) this.#checkNode(node, set)
     }
+  }
+
+  /** No node can read a set that is on no disk any more. The acknowledged writes stay in the books. */
+  #dropForgotten(): void {
+    const hosts = [...this.#hosts.values()]
+    if (this.#sets === undefined || hosts.some(({ disk }) => disk?.inSync !== undefined)) return
+    for (const { service } of this.#sets) this.#renumbered.add(service)
+    this.#sets = undefined
   }
 
   #checkNode(node: NodeId, { service, number }: InSyncSet): void {

@@ -17,7 +17,10 @@ export function doReplicaFault(world: World, kind: ReplicaFaultKind, pick: Pick)
   const host = pick([pick(hosts), primary ?? pick(hosts)])
   switch (kind) {
     case "lose-site":
-      return world.powerOff(...hosts.filter(({ site }) => site === host.site).map(({ id }) => id))
+      // A machine that is set up for a change has not been switched on yet.
+      for (const { id, site, life, node } of hosts)
+        if (site === host.site && (life > 0 || node !== undefined)) world.powerOff(id)
+      return
     case "cut-replication": {
       const other = pick(hosts)
       const way = pick([`${host.id}>${other.id}`, `${other.id}>${host.id}`])

@@ -230,6 +230,8 @@ function recover(
   let recovered = isRecovered()
   while (!recovered && world.now - from < bound && world.violations.length === 0) {
     for (const [id, host] of world.hosts) {
+      // A node that was added needs the file that names it (SPEC LC7).
+      if (hasDatabase && !host.config.nodes.some((node) => node.id === id)) host.config = world.newest
       if (host.node === undefined) world.start(id)
       world.command(id, { kind: "witness-accept" })
       world.command(id, { kind: "node-online", node: host.id })
