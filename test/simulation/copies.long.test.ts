@@ -1,7 +1,7 @@
 /** Copies of machines in larger clusters, and amid more random faults. `SEEDS=100` tries more seeds. */
 import { expect, test } from "vitest"
 import { calmRing } from "../support/calm.ts"
-import { configOf } from "../support/layouts.ts"
+import { configOf, layoutNames } from "../support/layouts.ts"
 import { watchedPair } from "./copy-schedules.ts"
 import { runChaos } from "./faults/chaos.ts"
 import { copyFaults } from "./faults/tables.ts"
@@ -15,9 +15,7 @@ test("[CP3] a copy is refused at a site that leaves its signs of life to another
 })
 
 const seeds = Array.from({ length: Number(process.env.SEEDS ?? 8) }, (_, index) => index + 1)
-const runs = (["1x2", "1x3", "1x4", "2x2"] as const).flatMap((layout) =>
-  seeds.map((seed) => [layout, seed] as const),
-)
+const runs = layoutNames.flatMap((layout) => seeds.map((seed) => [layout, seed] as const))
 
 test.each(runs)("[CP1] [CP3] no copy acts amid random faults in %s, seed %i", (layout, seed) => {
   const { violations, stuck } = runChaos({ config: configOf(layout), seed, table: copyFaults })

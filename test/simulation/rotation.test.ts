@@ -1,7 +1,7 @@
 /** SPEC KR: the ring key is replaced while the cluster runs, and neither a membership nor a lease notices. */
 import { describe, expect, test } from "vitest"
 import { World } from "../../node-agent/simulation/world.ts"
-import { configOf, type LayoutName } from "../support/layouts.ts"
+import { configOf, layoutsOr } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import { patch } from "../support/taken-out.ts"
 import { runChaos } from "./faults/chaos.ts"
@@ -171,7 +171,7 @@ test("[KR8] two operators who left each other's nodes out: nodes with different 
 const seeds = Number(process.env.SEEDS ?? 1)
 const rotations: FaultTable = [...harshFaults, [25, "rotate-key"], [6, "leave-out-of-rotation"]]
 
-test.each(["1x3", "2x2"] satisfies LayoutName[])(
+test.each(layoutsOr("1x3", "2x2"))(
   "[KR2] [KR3] amid all faults in %s, every node can open what another one seals, and rotations end",
   (layout) => {
     for (let seed = 1; seed <= seeds; seed++) {

@@ -6,7 +6,7 @@ import { expect, test } from "vitest"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"
 import { World } from "../../node-agent/simulation/world.ts"
 import { calmConfigOf } from "../support/calm.ts"
-import type { LayoutName } from "../support/layouts.ts"
+import { layoutsOr } from "../support/layouts.ts"
 import { pictureOf } from "./faults/chaos.ts"
 import { Faults } from "./faults/faults.ts"
 
@@ -20,7 +20,7 @@ const faults = [
 /** The longest wait between two looks, and a new membership of all nodes. */
 const bound = 15_000
 
-const layouts: readonly LayoutName[] = ["1x3", "1x2", "2x2"]
+const layouts = layoutsOr("1x3", "1x2", "2x2")
 const seeds = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, seed) => seed)
 const runs = layouts.flatMap((layout) => seeds.map((seed) => ({ layout, seed })))
 

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest"
 import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { service } from "../support/config-builder.ts"
-import { configOf, type LayoutName } from "../support/layouts.ts"
+import { configOf, type LayoutName, layoutsOr } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import type * as chaos from "./faults/chaos.ts"
 import { runChaos } from "./faults/chaos.ts"
@@ -29,7 +29,7 @@ function watched(layout: LayoutName) {
 
 const seeds = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, index) => index + 1)
 
-describe.each(["1x2", "1x3", "2x2"] as const)("[WD5] random faults, %s", (layout) => {
+describe.each(layoutsOr("1x2", "1x3", "2x2"))("[WD5] random faults, %s", (layout) => {
   test.each(seeds)("seed %i", (seed) => {
     const { violations, stuck } = runChaos({ config: watched(layout), seed, faults: 20 })
     expect({ violations, stuck }).toEqual({ violations: [], stuck: undefined })
