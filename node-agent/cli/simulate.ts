@@ -58,8 +58,8 @@ ${optionTable(options)}
 
 Example: quorumbeat simulate cluster.toml --down site:north
 
-The time that a service itself needs to start is not included. Services in mode manual are left out, because the cluster
-does not start them.
+The time that a service itself needs to start is not included, nor the time that writes wait for a lost replica, which
+\`quorumbeat config check\` shows. Services in mode manual are left out, because the cluster does not start them.
 
 Exit status: 0 done; 1 an invariant was broken (please report it), or the cluster does not form; 2 wrong options or
 configuration.`

@@ -50,6 +50,7 @@ const table: readonly Row[] = [
   serviceDue.replicas,
   serviceDue.rights,
   serviceDue.activations,
+  serviceDue.replicaSites,
   serviceDue.looks,
   serviceDue.commands,
   configurationDue.request,

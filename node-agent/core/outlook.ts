@@ -9,13 +9,16 @@
 import type { ServiceConfig } from "../../protocol/configuration/cluster.ts"
 import { mandateMajority, mandateVoters } from "../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../protocol/proof-sheet/grade.ts"
+import { othersOnTicket } from "../../protocol/proof-sheet/site-loss.ts"
 import type { Instant, NodeId, SiteId } from "../../protocol/units.ts"
 import { layoutsOf, siteStanding } from "./quorum/rights.ts"
 import type { View } from "./quorum/state.ts"
+import { witnessTrouble } from "./quorum/witness-trouble.ts"
 import { isInMaintenance } from "./replicated/apply.ts"
 import type { ServiceRecord } from "./replicated/state.ts"
 import { type Candidacy, obstaclesHere, rivalOn, targetOf } from "./service/candidates.ts"
 import { type Safety, safetyOf } from "./service/grade.ts"
+import { siteLossOf } from "./service/replicas/site-loss.ts"
 import type { NodeState } from "./state.ts"
 import { isTermsOpen } from "./ticket/open-terms.ts"
 
@@ -75,12 +78,16 @@ type QuorumAfterLosses = ReadonlyMap<
 
 function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook {
   const { service, view, owner, quorum } = situation
-  const { grade, takeover_ms, site_takeover_ms } = safetyOf(node, service)
+  const { grade, takeover_ms } = safetyOf(node, service)
   const elsewhere = siteHeir(node, situation)
   const isQuorate = quorum.get(owner)?.trouble === undefined
   const isTakenOver = isQuorate && heldBack(node, situation) === undefined
   const heir = isTakenOver ? targetOf(node, withoutOwner(situation)) : undefined
-  const site = !isQuorate && "site" in elsewhere ? elsewhere.site : undefined
+  const isLeft = !isQuorate || (isTakenOver && heir === undefined && takesTicketAlong(node, service))
+  const away = isLeft && "site" in elsewhere ? elsewhere : undefined
+  // A site with quorum first finds that it has no node for the service, and then lets the ticket end.
+  const awayIn =
+    away?.takeover_ms === undefined ? undefined : away.takeover_ms + (isQuorate ? (takeover_ms ?? 0) : 0)
   const threats = [
     ...view.members.flatMap((member) => threatBy(node, situation, member, elsewhere)),
     ...witnessThreat(node, situation),
@@ -92,8 +99,8 @@ function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook
     service: service.name,
     owner: nameOf(node, owner),
     next_node: heir === undefined ? undefined : nameOf(node, heir),
-    next_site: site,
-    takeover_ms: heir !== undefined ? takeover_ms : site !== undefined ? site_takeover_ms : undefined,
+    next_site: away?.site,
+    takeover_ms: heir !== undefined ? takeover_ms : awayIn,
     fencing: grade,
     needs_witness: quorum.get(owner)?.needsWitness ?? false,
     threats,
@@ -121,11 +128,19 @@ function threatBy(
   const held = heldBack(node, situation)
   if (held !== undefined) return [{ loss, ...held }]
   const candidacy = withoutOwner(situation)
-  if (targetOf(node, candidacy) === undefined) return [{ loss, ...noHeir(node, candidacy) }]
+  if (targetOf(node, candidacy) === undefined)
+    return "site" in elsewhere && takesTicketAlong(node, service)
+      ? []
+      : [{ loss, ...noHeir(node, candidacy) }]
   if (safetyOf(node, service).grade !== "operator-only") return []
   // Otherwise fence devices should do it, and do not answer.
   const by_design = gradeOf(node.config, service).word === "operator-only"
   return [{ loss, reason: "a person has to confirm that it is off", by_design }]
+}
+
+/** Whether the ticket goes to another site when no node here has all writes (SPEC RS21). */
+function takesTicketAlong({ config }: NodeState, service: ServiceConfig): boolean {
+  return service.otherSites !== undefined && othersOnTicket(config, service).length === 0
 }
 
 /** Why the rest of the site would not start the service, however able its nodes are. */
@@ -179,21 +194,6 @@ function quorumAfterLosses(node: NodeState, view: View): QuorumAfterLosses {
   return new Map(view.members.map((member) => [member, quorumWithout(member)]))
 }
 
-/** Why the witness would not give its vote to these members; undefined if one of them can ask for it. */
-function witnessTrouble({ witness, self, health, peers }: NodeState, members: readonly NodeId[]) {
-  const { quarantine, pin, reason = "", refused } = witness
-  if (quarantine !== undefined) return "the witness, whose vote is then needed, is in quarantine"
-  if (pin === undefined) return "the witness, whose vote is then needed, is not known yet"
-  if (reason.startsWith("configuration-"))
-    return "the witness, whose vote is then needed, refuses this configuration"
-  const reaches = (id: NodeId): boolean => {
-    const isOwn = id === self.id
-    const uplink = isOwn ? health.uplink : peers.get(id)?.health?.uplink
-    return uplink !== "failing" && !refused.includes(id) && !(isOwn && witness.lost)
-  }
-  return members.some(reaches) ? undefined : "the witness, whose vote is then needed, cannot be reached"
-}
-
 /** The witness is needed now, so its loss would end the site's rights. */
 function witnessThreat(node: NodeState, { service, view }: Situation): readonly Threat[] {
   const lost = { loss: "the witness", by_design: false }
@@ -206,9 +206,17 @@ function witnessThreat(node: NodeState, { service, view }: Situation): readonly 
     : [{ ...lost, reason: `the site has ticket ${service.ticket} only with its vote` }]
 }
 
+interface SiteHeir {
+  readonly site: SiteId
+  readonly takeover_ms: number | undefined
+}
+
 /** The site that would get the ticket if this one were lost, or what is in the way. */
-function siteHeir(node: NodeState, { service, view }: Situation): { readonly site: SiteId } | Trouble {
+function siteHeir(node: NodeState, { service, view, now }: Situation): SiteHeir | Trouble {
   const { config } = node
+  const loss = service.otherSites === undefined ? undefined : siteLossOf(node, service, now)
+  if (loss?.outcome === "survived") return { site: loss.next_site, takeover_ms: loss.takeover_ms }
+  if (loss !== undefined) return { reason: loss.reason, by_design: false }
   const others = otherSites(node, service)
   const able = others.filter((site) => service.nodes.some((id) => siteOf(node, id) === site))
   if (service.replicas === true && able.length > 0)
@@ -226,12 +234,13 @@ function siteHeir(node: NodeState, { service, view }: Situation): { readonly sit
   )
   if (site === undefined)
     return { reason: `no node of ${able.join(" or ")} that may run it is heard`, by_design: false }
-  if (heard.length >= majority) return { site }
+  const heir = { site, takeover_ms: safetyOf(node, service).site_takeover_ms }
+  if (heard.length >= majority) return heir
   if (heard.length + (witnessVotes ? 1 : 0) < majority)
     return { reason: "too few of the other sites are heard to vote for its ticket", by_design: false }
   // How the other sites reach the witness is not known here, so the way of this site's nodes counts.
   const reason = witnessTrouble(node, view.members)
-  return reason === undefined ? { site } : { reason, by_design: false }
+  return reason === undefined ? heir : { reason, by_design: false }
 }
 
 function hasOtherSites(node: NodeState, service: ServiceConfig): boolean {

@@ -146,6 +146,8 @@ export const linkThresholds: LinkThresholds = {
 export const clockLimit = millis(50)
 
 export const defaults = {
+  /** Time that writes wait for a replica that does not confirm them (SPEC RS10). */
+  patience: millis(1_000),
   postgresqlPort: 5432,
   profile: "industrial",
   /** Half a site does nothing without the witness's vote, which is what operators expect. */

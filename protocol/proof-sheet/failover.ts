@@ -11,10 +11,12 @@
 import { never } from "../assert.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig, SiteConfig } from "../configuration/cluster.ts"
 import { enabledFences } from "../configuration/hazards.ts"
+import { defaults } from "../configuration/profiles.ts"
 import { mandateVoters, siteLayout, standingIn } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
 import { resetSurelyAfter } from "../watchdog.ts"
+import { othersOnTicket, siteLossLimit } from "./site-loss.ts"
 
 /** Assumptions about the network outside the ring, printed next to the bounds. */
 export const assumed = {
@@ -192,7 +194,7 @@ function nodeFaults(scene: Scene, site: SiteConfig): readonly FaultBound[] {
     if (standing === "minority") return [siteStops(scene, site, `${who} dies`)]
     return [
       ...(here.length > 0 ? [ownerDies(scene, who, standing)] : []),
-      ...(away.length > 0 ? [noHeir(site, who)] : []),
+      ...(away.length > 0 ? [noHeir(scene, site, who)] : []),
       ...(nodes.length > 1 ? [bystanderDies(scene, who, standing)] : []),
     ]
   })
@@ -250,9 +252,17 @@ function bystanderDies({ times }: Scene, who: string, standing: string): FaultBo
   }
 }
 
-function noHeir(site: SiteConfig, who: string): FaultBound {
+function noHeir(scene: Scene, site: SiteConfig, who: string): FaultBound {
+  const { config, service, times } = scene
+  const fault = `${who} dies, running the service`
+  // The site lets the ticket end, once it has a membership without the node (SPEC RS21).
+  if (siteLossLimit(config, service) === undefined && othersOnTicket(config, service).length === 0) {
+    const { worst, figures, ...lost } = siteLost(scene, fault)
+    const { total } = newView(times, "needs-witness")
+    return { ...lost, worst: worst && millis(total + worst), figures: `view ${figure(total)} + ${figures}` }
+  }
   return {
-    fault: `${who} dies, running the service`,
+    fault,
     outcome: `stops until an operator moves the ticket, because no other node of ${site.name} can run the service`,
     worst: undefined,
     figures: "",
@@ -289,22 +299,20 @@ function siteFaults(scene: Scene): readonly FaultBound[] {
   if (sites.length < 2) return []
   const witnessVotes = mandateVoters(config, service.ticket).some(({ kind }) => kind === "witness")
   const goesOn = sites.length > 2 || witnessVotes
-  const none = millis(0)
+  const unless = (outcome: string, stays: string) =>
+    goesOn ? withoutOtherSite(scene, stays) : { outcome, worst: undefined, figures: "" }
   return [
     siteLost(scene, "the site that holds the ticket is lost"),
     {
       fault: "another site is lost",
-      outcome: goesOn ? "stays" : "stops, because one of two sites is no majority",
-      worst: goesOn ? none : undefined,
-      figures: "",
+      ...unless("stops, because one of two sites is no majority", "stays"),
     },
     {
       fault: sites.length > 2 ? "a site without the ticket is cut off from the others" : "the WAN is cut",
-      outcome: goesOn
-        ? "stays at the site that holds the ticket"
-        : "stops everywhere, because no witness breaks the tie",
-      worst: goesOn ? none : undefined,
-      figures: "",
+      ...unless(
+        "stops everywhere, because no witness breaks the tie",
+        "stays at the site that holds the ticket",
+      ),
     },
     ...(witnessVotes
       ? [
@@ -324,6 +332,13 @@ function siteLost({ config, sites, service, times }: Scene, fault: string): Faul
   const voters = mandateVoters(config, service.ticket)
   if (sites.length === 2 && voters.length === 2)
     return { fault, outcome: "stops, because one of two sites is no majority", worst: undefined, figures: "" }
+  if (service.replicas === true && service.otherSites === undefined)
+    return {
+      fault,
+      outcome: "stops until the site is back, or until `quorumbeat service accept-loss` at another one",
+      worst: undefined,
+      figures: "",
+    }
   if (times.margin === undefined) return blocked(fault)
   const ttl = stretched(t.mandateTtl, t.rho)
   // A vote binds from its delivery. The vote of the witness rests, unless the sites did not hear each other
@@ -335,14 +350,43 @@ function siteLost({ config, sites, service, times }: Scene, fault: string): Faul
   // A claim that meets a higher epoch is made a second time.
   const claim = 2 * (2 * assumed.wanDelay + assumed.witnessAnswer + times.order + assumed.write)
   const ranks = sites.length > 2 ? ` + rank ${figure((sites.length - 1) * t.claimStagger)}` : ""
+  const isReplicated = service.replicas === true
+  const set = isReplicated ? leavingOf(times) : 0
   return {
     fault,
-    outcome: "the next site in order takes over",
-    worst: millis(free + claim + times.margin + times.order),
-    figures: `mandate_ttl' ${figure(ttl)} + seen ${figure(seen)}${ranks} + claim ${figure(claim)} + margin ${figure(times.margin)} + order ${figure(times.order)}`,
+    outcome: `the next site in order takes over${isReplicated ? ", with all writes if it is in sync" : ""}`,
+    worst: millis(free + claim + times.margin + times.order + set),
+    figures: `mandate_ttl' ${figure(ttl)} + seen ${figure(seen)}${ranks} + claim ${figure(claim)} + margin ${figure(times.margin)} + order ${figure(times.order)}${isReplicated ? ` + set ${figure(set)}` : ""}`,
     heir: "site",
   }
 }
+
+/** Until the voters have stored a set with a leaving node, and the next set is ordered (SPEC RS24). */
+function leavingOf({ order }: Times): number {
+  return Math.max(assumed.witnessAnswer, 2 * assumed.wanDelay + order) + 2 * (assumed.write + order)
+}
+
+/** What a primary does that loses the replicas of another site. */
+function withoutOtherSite(
+  { config, service, sites, times }: Scene,
+  stays: string,
+): Omit<FaultBound, "fault"> {
+  if (service.otherSites === undefined) return { outcome: stays, worst: millis(0), figures: "" }
+  const { alone, synchronous = 1, patience = defaults.patience } = service
+  const nodes = config.nodes.filter(({ id }) => service.nodes.includes(id))
+  const fewest = Math.min(...sites.map(({ name }) => nodes.filter(({ site }) => site !== name).length))
+  if (alone === "wait" && fewest <= synchronous)
+    return { outcome: `${stays}, and takes no writes (alone = "wait")`, worst: undefined, figures: "" }
+  const set = leavingOf(times)
+  return {
+    outcome: `${stays}, and writes pause`,
+    worst: millis(patience + 2 * progressInterval + set),
+    figures: `patience ${figure(patience)} + progress ${figure(2 * progressInterval)} + set ${figure(set)}`,
+  }
+}
+
+/** Time in ms between two reports of a primary. It takes one to miss a replica, and one to give it up. */
+const progressInterval = 250
 
 function witnessFaults({ config, sites }: Scene): readonly FaultBound[] {
   if (config.witness === undefined) return []

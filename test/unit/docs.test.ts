@@ -36,11 +36,12 @@ describe("configurations on the pages", () => {
   const isAlerts = ({ text }: Block): boolean => text.startsWith("# alerts.toml")
 
   it.each(toml.filter((block) => !isAlerts(block)))(
-    "$page:$line fits into the README's cluster",
+    "$page:$line is a whole file, or fits into the README's cluster",
     ({ text }) => {
       const part = plainOfText(text)
       expect(part).toBeDefined()
-      expect(parse(merged(plainOfText(readmeCluster()), part))).toMatchObject({ kind: "ok" })
+      const isWhole = text.startsWith("# /etc/quorumbeat/cluster.toml")
+      expect(parse(merged(isWhole ? {} : plainOfText(readmeCluster()), part))).toMatchObject({ kind: "ok" })
     },
   )
 

@@ -123,6 +123,8 @@ export const catalogue: Readonly<Record<string, CatalogueEntry>> = {
     "service-blocked",
     "service-lapsed",
     "service-down",
+    // A primary that has started reports these again if they hold.
+    ...["service-exposed", "service-stalled"],
   ),
   "service-failed": opens("critical", "service", "has failed"),
   "service-stop-failed": opens("critical", "service", "cannot be stopped"),
@@ -144,6 +146,12 @@ export const catalogue: Readonly<Record<string, CatalogueEntry>> = {
   ),
   "service-waits": opens("critical", "service", "takes no writes: too few replicas are in sync"),
   "service-in-sync": ends("service", "has replicas in sync again", "service-alone", "service-waits"),
+  "service-exposed": opens("warning", "service", "would not survive the loss of its site", {
+    forMs: millis(30_000),
+  }),
+  "service-covered": ends("service", "no longer lacks a site that takes over", "service-exposed"),
+  "service-stalled": opens("critical", "service", "takes no writes: it cannot go on without another site"),
+  "service-unstalled": ends("service", "no longer waits for another site", "service-stalled"),
   "data-diverged": opens("warning", "node", "keeps writes that may be acknowledged and are nowhere else"),
   "diverged-data-removed": ends("node", "keeps no diverged data any more", "data-diverged"),
   "service-unblocked": ends("service", "is no longer blocked", "service-blocked"),

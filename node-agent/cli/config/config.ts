@@ -22,6 +22,7 @@ import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { applyConfiguration, resumeChange } from "./apply.ts"
 import { proofSheet } from "./proof-sheet.ts"
+import { siteLossLines } from "./site-loss.ts"
 import { spareLines } from "./spare-lines.ts"
 import { readConfiguration } from "./this-node.ts"
 import { warningsOf } from "./warnings.ts"
@@ -171,6 +172,7 @@ function describe(configuration: ClusterConfig): string {
     ...configuration.sites.flatMap(({ name }) => spareLines(configuration, name)),
     configuration.witness === undefined ? "no witness" : `witness ${configuration.witness.url}`,
     ...services,
+    ...siteLossLines(configuration),
     ...clones,
     `checksum ${configuration.checksum}`,
   ].join("\n")

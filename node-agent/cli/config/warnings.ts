@@ -13,13 +13,14 @@ import {
   type ServiceConfig,
 } from "../../../protocol/configuration/cluster.ts"
 import { hazardWarnings } from "../../../protocol/configuration/hazards.ts"
+import { siteLossWarnings } from "./site-loss.ts"
 
 export function warningsOf(config: ClusterConfig): readonly string[] {
   const { services, clones = [], fences = [] } = config
   return [
     ...hazardWarnings(config),
     ...services.flatMap((service) =>
-      [...unfencedData(service), ...overwrittenVariables(service)].map(
+      [...unfencedData(service), ...siteLossWarnings(config, service), ...overwrittenVariables(service)].map(
         (text) => `service ${service.name}: ${text}`,
       ),
     ),

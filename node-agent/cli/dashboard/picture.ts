@@ -6,6 +6,7 @@ import type { LinkRow, NodeRow, Picture, ServiceRow, TicketRow } from "../../../
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/local-api.ts"
 import { nextFailureLines } from "../status/headline.ts"
+import { siteLossWords } from "../status/site-loss.ts"
 import { judge } from "../status/verdict.ts"
 
 /** `now` is an instant of this machine's wall clock. */
@@ -18,7 +19,7 @@ export function pictureOf(answer: StatusAnswer, config: ClusterConfig, now: numb
     from: node.name,
     verdict: {
       kind: verdict.kind,
-      problems: [...verdict.not_running, ...verdict.faults, ...verdict.threats],
+      problems: [...verdict.not_running, ...verdict.faults, ...verdict.threats, ...verdict.site_loss],
       next: nextFailureLines(status, { ...verdict, threats: [] }),
     },
     services: status.services.map((service) => serviceRow(service, status, config)),
@@ -65,6 +66,9 @@ function serviceRow(
       ...failures.map((each) => `failures on ${each.node}: ${each.count} of ${service.migration_threshold}`),
       ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
       ...(reason === undefined ? [] : [reason]),
+      ...(service.site_loss === undefined
+        ? []
+        : siteLossWords(service.site_loss).map((text, index) => (index === 0 ? `site loss ${text}` : text))),
     ],
     replicas: replicas.map((replica) => ({
       node: replica.node,

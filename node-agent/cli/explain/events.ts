@@ -29,6 +29,8 @@ export const eventAdvice: Readonly<Record<string, string>> = {
   "service-blocked": "Make sure that the lost node is off, then run `quorumbeat fence confirm NODE --yes`.",
   "service-alone": "Bring back its other nodes; `quorumbeat status` shows how far their replicas are.",
   "service-waits": "Bring back its other nodes; `quorumbeat status` shows how far their replicas are.",
+  "service-exposed": "The line `site loss` of `quorumbeat status` says why, and what to do.",
+  "service-stalled": "Repair the link between the sites, or the way to the witness; see `quorumbeat status`.",
   "data-diverged":
     "Read the `README` in the folder that the event names, take over what is missing, and remove it.",
   "fence-needed": "Turn the node off, then run `quorumbeat fence confirm NODE --yes`.",

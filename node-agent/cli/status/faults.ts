@@ -4,6 +4,7 @@ import type { CloneStatus } from "../../core/service/clones.ts"
 import type { StatusAnswer } from "../../host/control/local-api.ts"
 import { unableAdvice, witnessAdvice } from "../explain/advice.ts"
 import { defaultPaths } from "../paths.ts"
+import { stalledWrites } from "./site-loss.ts"
 import type { Problem } from "./verdict.ts"
 
 type Status = StatusAnswer["status"]
@@ -35,6 +36,7 @@ export function faultsIn({
     ...maintenanceIn(status),
     ...services.flatMap(unableNodes),
     ...services.flatMap(waitingWrites),
+    ...services.flatMap(stalledWrites),
     ...(status.clones ?? []).flatMap(brokenClones),
     ...services.flatMap(({ name, safety }) =>
       (safety?.problems ?? []).map((text) => problem(`service ${name}: ${text}`)),

@@ -1,5 +1,6 @@
 /** The first lines of `quorumbeat status`: the verdict, what is wrong, and the next failure. */
 import type { StatusAnswer } from "../../host/control/local-api.ts"
+import { siteLossLines } from "./site-loss.ts"
 import { judge, type Problem, type Verdict } from "./verdict.ts"
 import { duration, labelled } from "./words.ts"
 
@@ -14,6 +15,7 @@ export function headline(answer: StatusAnswer): readonly string[] {
     ...labelled("services", servicesLines(answer.status, verdict)),
     ...labelled("faults", verdict.faults.flatMap(withFix)),
     ...labelled("next failure", nextFailureLines(answer.status, verdict)),
+    ...labelled("site loss", siteLossLines(answer.status, verdict).flatMap(withFix)),
     "",
   ]
 }
@@ -37,10 +39,11 @@ function servicesLines(status: StatusAnswer["status"], { kind, not_running }: Ve
 
 export function nextFailureLines(
   { outlook = [] }: StatusAnswer["status"],
-  { kind, threats, limits }: Verdict,
+  { kind, threats, limits, site_loss }: Verdict,
 ): readonly string[] {
   if (outlook.length === 0 || kind === "no-rights" || kind === "hangs") return []
   if (threats.length > 0) return ["NOT SURVIVED", ...threats.flatMap(withFix)]
+  if (site_loss.length > 0) return ["NOT SURVIVED if it is the loss of the site", ...limits]
   if (limits.length > 0) return ["not always survived, as the configuration has it", ...limits]
   const [first] = outlook
   const heir = first?.next_node ?? (first?.next_site === undefined ? undefined : `site ${first.next_site}`)

@@ -152,8 +152,8 @@ function servicesTable({ services, outlook = [] }: NodeStatus): readonly string[
 /** The instances of services with replicas. */
 function replicasTable({ services }: NodeStatus): readonly string[] {
   const rows = services.flatMap(({ name, replicas = [] }) =>
-    replicas.map(({ node, role, in_sync, behind, timeline, diverged }) => [
-      ...[name, node, role, in_sync ? "in sync" : "may lack writes"],
+    replicas.map(({ node, role, in_sync, transition, behind, timeline, diverged }) => [
+      ...[name, node, role, in_sync ? "in sync" : `may lack writes${transition ? `, ${transition}` : ""}`],
       behind === undefined ? "-" : behind === 0 ? "0" : `${behind / 2 ** 20} MiB`,
       timeline === undefined ? "-" : String(timeline),
       diverged === undefined ? "" : `kept ${diverged.path}`,

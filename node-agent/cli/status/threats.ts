@@ -6,8 +6,13 @@ type Status = StatusAnswer["status"]
 
 /** Agents of version 0.1.0 send no outlook. */
 export function threatsIn(status: Status): Pick<Verdict, "threats" | "limits"> {
+  const ownSite = `site ${status.node.site}`
+  const hasOwnLine = (service: string): boolean =>
+    status.services.some(({ name, site_loss }) => name === service && site_loss?.synchronous === true)
   const threats = (status.outlook ?? []).flatMap((each) =>
-    each.threats.map(({ loss, reason, by_design }) => ({ service: each.service, loss, reason, by_design })),
+    each.threats
+      .filter(({ loss }) => loss !== ownSite || !hasOwnLine(each.service))
+      .map(({ loss, reason, by_design }) => ({ service: each.service, loss, reason, by_design })),
   )
   const textsOf = (by_design: boolean): readonly string[] =>
     linesOf(threats.filter((threat) => threat.by_design === by_design))

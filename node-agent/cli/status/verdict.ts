@@ -6,6 +6,7 @@ import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../../host/control/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
 import { faultsIn } from "./faults.ts"
+import { siteLossProblems } from "./site-loss.ts"
 import { threatsIn } from "./threats.ts"
 import { shownReason } from "./words.ts"
 
@@ -27,6 +28,8 @@ export interface Verdict {
   readonly threats: readonly Problem[]
   /** Failures that the configuration does not provide for. They do not make a status degraded. */
   readonly limits: readonly string[]
+  /** Services with `other_sites = "in-sync"` that are not known to survive the loss of their site. */
+  readonly site_loss: readonly Problem[]
 }
 
 /** Age in ms from which the real-time process is considered to hang. A status arrives every second. */
@@ -41,7 +44,7 @@ const holdAdvice: Readonly<Record<StartHold["kind"], string>> = {
 
 export function judge(answer: StatusAnswer): Verdict {
   const { age_ms, status } = answer
-  const nothing = { not_running: [], faults: [], threats: [], limits: [] }
+  const nothing = { not_running: [], faults: [], threats: [], limits: [], site_loss: [] }
   if (age_ms > ageMax) {
     const text = `the real-time process has not reported for ${age_ms} ms`
     return { ...nothing, kind: "hangs", faults: [{ text, fix: "Read the agent's log, then restart it." }] }
@@ -63,14 +66,24 @@ export function judge(answer: StatusAnswer): Verdict {
     const text = "this membership has no quorum, so nothing may run here"
     return { ...nothing, kind: "no-rights", faults: [{ text, fix }, ...faultsIn(answer)] }
   }
-  const found = { not_running: notRunning(status), faults: faultsIn(answer), ...threatsIn(status) }
-  const isHealthy = found.not_running.length + found.faults.length + found.threats.length === 0
+  const found = {
+    not_running: notRunning(status),
+    faults: faultsIn(answer),
+    ...threatsIn(status),
+    site_loss: siteLossProblems(status),
+  }
+  const isHealthy = reasonsOf(found).length === 0
   return { kind: isHealthy ? "healthy" : "degraded", ...found }
 }
 
 /** What keeps a status from being healthy, in the order of its urgency. */
-export function reasonsOf({ not_running, faults, threats }: Verdict): readonly string[] {
-  return [...not_running, ...faults, ...threats].map(({ text }) => text)
+export function reasonsOf({
+  not_running,
+  faults,
+  threats,
+  site_loss,
+}: Omit<Verdict, "kind">): readonly string[] {
+  return [...not_running, ...faults, ...threats, ...site_loss].map(({ text }) => text)
 }
 
 type Service = StatusAnswer["status"]["services"][number]
@@ -100,7 +113,16 @@ function whyNotRunning({ name, state, reason, owner, down, expected }: Service):
   return `service ${name} is ${state}${owner === undefined || state === "stopped" ? "" : ` on ${owner}`}${why}`
 }
 
-function remedyFor({ name, state, reason = "", failures, unable = [] }: Service): string | undefined {
+function remedyFor({
+  name,
+  state,
+  reason = "",
+  failures,
+  unable = [],
+  awaited_sites,
+}: Service): string | undefined {
+  if (awaited_sites !== undefined)
+    return `Bring back ${awaited_sites.join(" or ")}, or the link to it. If it is destroyed: quorumbeat service accept-loss ${name} NODE --yes`
   if (reason.includes("quorumbeat fence confirm"))
     return "Make sure that these nodes are off, then run quorumbeat fence confirm NODE --yes."
   if (reason.includes("is not the only node with data"))

@@ -27,6 +27,7 @@ import {
 import { sendPhases } from "./phases.ts"
 import { onFormerServiceTold } from "./replace.ts"
 import { onReplicaTold, tendReplicas } from "./replicas/instance.ts"
+import { watchSites } from "./replicas/site-watch.ts"
 import type { ServiceStep } from "./state.ts"
 import { onSuspended } from "./suspend.ts"
 import { nextWatchdogWork, onWatchdogArmed, onWatchdogFailed, tendWatchdog } from "./watchdog.ts"
@@ -118,6 +119,8 @@ function onMachineChecked(step: ServiceStep, fault: string | undefined): void {
 export const serviceDue = {
   /** Directs the instances of services with replicas. A primary knows whom to wait for before it starts. */
   replicas: { run: tendReplicas, next: noWakeUp },
+  /** A primary tells its progress several times a second, so its node needs no timer for this. */
+  replicaSites: { run: watchSites, next: noWakeUp },
   /** Directs the services that run on all nodes, and tells the members where they run. */
   clones: { run: tendClones, next: noWakeUp },
   /** Extends the rights of running services for as long as the membership and its site have theirs. */

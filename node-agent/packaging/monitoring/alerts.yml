@@ -25,6 +25,20 @@ groups:
         annotations:
           summary: "only one node has all writes of {{ $labels.service }}"
           description: "If that node fails, the service waits for it. quorumbeat status shows the replicas."
+      - alert: QuorumbeatSiteLossNotSurvived
+        expr: min by (service) (quorumbeat_site_loss_survived{other_sites="in-sync"}) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.service }} would not survive the loss of its site"
+          description: "quorumbeat status says why, in the line site loss."
+      - alert: QuorumbeatWritesWait
+        expr: max by (service) (quorumbeat_writes_waiting) == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.service }} takes no writes, because it waits for replicas"
+          description: "On a node of its site: quorumbeat status."
       - alert: QuorumbeatDataDiverged
         expr: max by (service, node) (quorumbeat_replica_diverged) == 1
         labels: { severity: warning }

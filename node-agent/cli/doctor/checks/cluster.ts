@@ -33,9 +33,9 @@ export const clusterChecks: readonly Check[] = [
     why: "A cluster is there for the next failure of a node, a site or the witness.",
     find: ({ agent }) => {
       if (agent === undefined) return []
-      const { threats, limits } = judge(agent)
+      const { threats, site_loss, limits } = judge(agent)
       const chosen = limits.length === 0 ? "" : `, except as the configuration has it: ${limits.join("; ")}`
-      return faultsOr(warnings(threats), `survived by all services${chosen}`)
+      return faultsOr(warnings([...threats, ...site_loss]), `survived by all services${chosen}`)
     },
   },
   {

@@ -1,5 +1,5 @@
 /** What this node knows of its own instance of a service with replicas (SPEC RS). */
-import type { Instant, NodeId } from "../../../../protocol/units.ts"
+import type { Instant, NodeId, WallTime } from "../../../../protocol/units.ts"
 import type { ToldReplica } from "../../replicated/messages.ts"
 import type { InstanceDetails, Position } from "../../step/replica.ts"
 
@@ -27,6 +27,18 @@ export interface Instance {
   readonly details: InstanceDetails | undefined
   /** As primary: whether it was told to prepare its end, and has. */
   readonly preparation: "none" | "ordered" | "done"
+}
+
+/** What a node has seen of a service with replicas at several sites. No decision rests on it. */
+export interface SiteWatch {
+  /** Whether the in-sync set has nodes of several sites, and since when if this node saw that change. */
+  readonly isSpread: boolean
+  readonly since: WallTime | undefined
+  /** As primary: since when writes wait for a node that cannot leave the set. */
+  readonly stalledAt: Instant | undefined
+  /** As primary: the conditions that people were told of. */
+  readonly isStalled: boolean
+  readonly isExposed: boolean
 }
 
 /**

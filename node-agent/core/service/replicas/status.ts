@@ -1,10 +1,14 @@
 /** What people see of the instances of a service with replicas. */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import type { NodeId } from "../../../../protocol/units.ts"
+import type { Instant, NodeId } from "../../../../protocol/units.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
-import { newestSet, primaryElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
+import type { InSyncSet } from "../../step/replica.ts"
+import { isWithoutTicket, newestSet, primaryElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
+import { unheardSites } from "../../ticket/words.ts"
 import type { ServiceState } from "../state.ts"
 import { missingReplicas, primaryHere, toldBy } from "./sets.ts"
+import { type SiteLoss, siteLossOf } from "./site-loss.ts"
+import { type Stall, stallOf } from "./site-watch.ts"
 
 export interface ReplicaStatus {
   readonly node: string
@@ -15,6 +19,8 @@ export interface ReplicaStatus {
   readonly role: "primary" | "opening" | "following" | "waiting" | "away"
   /** Has every acknowledged write, so it may become the primary. */
   readonly in_sync: boolean
+  /** It is not in sync, and writes wait for it while it enters or leaves the set. Left out otherwise. */
+  readonly transition?: "joining" | "leaving"
   /**
    * How far the primary is ahead, rounded down; for PostgreSQL in bytes. 0 below 2^20. Known for replicas
    * that are connected, at the site of the primary.
@@ -34,19 +40,30 @@ export interface ReplicationStatus {
    * Replicas that have to be in sync before the primary takes writes (`alone = "wait"`). Left out for none.
    */
   readonly writes_wait_for?: number | undefined
+  /** Writes wait for nodes that do not confirm them and cannot leave the set. Known at the primary's site. */
+  readonly stalled?: Stall | undefined
+  /** This site has the ticket, and promotes no node before it knows that these sites have no newer data. */
+  readonly awaited_sites?: readonly string[] | undefined
+  /** What the loss of the primary's site would do. Left out if the replicas are meant for one site. */
+  readonly site_loss?: SiteLoss | undefined
 }
 
 export function replicationStatus(
   node: ServiceState,
   service: ServiceConfig,
   record: ServiceRecord,
+  now: Instant,
 ): ReplicationStatus {
   const set = newestSet(node, service)
   const missing = set === undefined ? 0 : missingReplicas(service, set)
   const isWaiting = missing > 0 && primaryHere(node, service, record)?.isOpen === true
+  const awaited = isWithoutTicket(node, service) ? [] : unheardSites(node, service)
   return {
-    replicas: replicasOf(node, service, record, set?.nodes ?? []),
+    replicas: replicasOf(node, service, record, set),
     writes_wait_for: isWaiting ? missing : undefined,
+    stalled: stallOf(node, service),
+    awaited_sites: awaited.length > 0 ? awaited : undefined,
+    site_loss: siteLossOf(node, service, now),
   }
 }
 
@@ -54,12 +71,14 @@ function replicasOf(
   node: ServiceState,
   service: ServiceConfig,
   record: ServiceRecord,
-  inSync: readonly NodeId[],
+  set: InSyncSet | undefined,
 ): readonly ReplicaStatus[] {
   return service.nodes.map((id) => ({
     node: node.config.nodes.find((each) => each.id === id)?.name ?? String(id),
     role: roleOf(node, service, record, id),
-    in_sync: inSync.includes(id),
+    in_sync: set?.nodes.includes(id) === true,
+    ...(set?.joining.includes(id) ? ({ transition: "joining" } as const) : {}),
+    ...(set?.leaving?.includes(id) ? ({ transition: "leaving" } as const) : {}),
     ...detailsOf(node, service, record, id),
   }))
 }

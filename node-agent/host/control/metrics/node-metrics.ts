@@ -151,6 +151,25 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
         value: flag(diverged?.acknowledged === true),
       })),
     ),
+    gauge(
+      "site_loss_survived",
+      "Whether another site is known to take a service with replicas over, with all writes, if the primary's site is lost.",
+      services.flatMap(({ name: service, site_loss: loss }) => {
+        if (loss === undefined) return []
+        const labels = { service, other_sites: loss.synchronous ? "in-sync" : "follow" }
+        return [{ labels, value: flag(loss.outcome === "survived") }]
+      }),
+    ),
+    gauge(
+      "writes_waiting",
+      "Whether the primary at this site acknowledges no writes, because it waits for replicas.",
+      services
+        .filter((service) => service.replicas !== undefined)
+        .map(({ name: service, stalled, writes_wait_for }) => ({
+          labels: { service },
+          value: flag((stalled ?? writes_wait_for) !== undefined),
+        })),
+    ),
     counter(
       "takeovers_total",
       "Changes of a service's owner, by cause.",

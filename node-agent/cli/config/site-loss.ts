@@ -1,0 +1,68 @@
+/** What `config check` says about services with replicas at several sites. */
+import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { isWitnessVoter } from "../../../protocol/configuration/votes.ts"
+import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
+import {
+  concernsSites,
+  limitTexts,
+  othersOnTicket,
+  siteLossLimit,
+  sitesWithNodes,
+} from "../../../protocol/proof-sheet/site-loss.ts"
+import { limitAdvice, roundTrip } from "../status/site-loss.ts"
+import { duration } from "../status/words.ts"
+
+export function siteLossLines(config: ClusterConfig): readonly string[] {
+  return config.services
+    .filter((service) => concernsSites(config, service))
+    .flatMap((service) => linesOf(config, service).map((text) => `service ${service.name}: ${text}`))
+}
+
+function linesOf(config: ClusterConfig, service: ServiceConfig): readonly string[] {
+  const sites = sitesWithNodes(config, service)
+  const cost = service.otherSites !== undefined && sites.length > 1 ? [roundTrip] : []
+  const why = obstacleOf(config, service)
+  const time = gradeOf(config, service).takeover.site
+  if (why !== undefined || time === undefined) return [`site loss not survived: ${why}`, ...cost]
+  const vote = sites.length === 2 && isWitnessVoter(config, service.ticket) ? ", by the witness's vote" : ""
+  return [
+    `site loss survived while the replicas are in sync: ${sites.length === 2 ? "the other" : "another"} site takes over within ${duration(time)}${vote}, with all writes`,
+    ...cost,
+  ]
+}
+
+function obstacleOf(config: ClusterConfig, service: ServiceConfig): string | undefined {
+  const limit = siteLossLimit(config, service)
+  if (limit !== undefined) return limitTexts[limit]
+  if (service.mode === "manual") return "an operator has to start it (mode manual)"
+  const others = othersOnTicket(config, service)
+  const sites = config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
+  const bare = sites.filter((site) => !sitesWithNodes(config, service).includes(site))
+  if (others.length === 0 || bare.length === 0) return undefined
+  return `${bare.join(" or ")} has no replica, and may take the ticket for ${others.join(", ")}`
+}
+
+/** Where `other_sites = "in-sync"` does not give what it is written for. */
+export function siteLossWarnings(config: ClusterConfig, service: ServiceConfig): readonly string[] {
+  if (service.otherSites === undefined) return []
+  const limit = siteLossLimit(config, service)
+  const others = othersOnTicket(config, service)
+  const [first] = service.resources
+  const unkept = 'other_sites = "in-sync" gives no automatic takeover by another site'
+  if (first?.kind === "ocf")
+    return [`${unkept}: ${first.agent} replicates within one site only. Remove the key`]
+  return [
+    ...(limit === undefined ? [] : [`${unkept}: ${limitTexts[limit]}. ${limitAdvice[limit]}`]),
+    ...(service.mode === "manual" ? [`${unkept}: its mode is manual`] : []),
+    ...(others.length === 0 || limit === "one-site"
+      ? []
+      : [
+          `ticket ${service.ticket} is also that of ${others.join(", ")}, for which a site keeps it even if ${service.name} cannot run there. Give ${service.name} a ticket of its own`,
+        ]),
+    ...(first?.kind === "command"
+      ? [
+          `a takeover by another site keeps all writes only if the action wait-for of ${first.name} makes the primary wait for the nodes there as well`,
+        ]
+      : []),
+  ]
+}

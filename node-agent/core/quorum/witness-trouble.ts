@@ -1,0 +1,21 @@
+/** Whether the witness would give its vote if it were needed. People read it; no right rests on it. */
+import type { NodeId } from "../../../protocol/units.ts"
+import type { QuorumState } from "./state.ts"
+
+/** Why the witness would not give its vote to these members; undefined if one of them can ask for it. */
+export function witnessTrouble(
+  { witness, self, health, peers }: QuorumState,
+  members: readonly NodeId[],
+): string | undefined {
+  const { quarantine, pin, reason = "", refused } = witness
+  if (quarantine !== undefined) return "the witness, whose vote is then needed, is in quarantine"
+  if (pin === undefined) return "the witness, whose vote is then needed, is not known yet"
+  if (reason.startsWith("configuration-"))
+    return "the witness, whose vote is then needed, refuses this configuration"
+  const reaches = (id: NodeId): boolean => {
+    const isOwn = id === self.id
+    const uplink = isOwn ? health.uplink : peers.get(id)?.health?.uplink
+    return uplink !== "failing" && !refused.includes(id) && !(isOwn && witness.lost)
+  }
+  return members.some(reaches) ? undefined : "the witness, whose vote is then needed, cannot be reached"
+}

@@ -1,0 +1,169 @@
+/**
+ * Whether this site would take a service with replicas over if the primary's site were lost now. Only the
+ * site itself knows its nodes, what operators have ordered there, and its way to the witness, so it tells the
+ * others. People read it; no right rests on it.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { isWitnessVoter, mandateMajority } from "../../../../protocol/configuration/votes.ts"
+import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
+import { elapsed, type Instant, type NodeId, type SiteId } from "../../../../protocol/units.ts"
+import { mandateLease, restTtl } from "../../../../protocol/witness/lease.ts"
+import { hasVoice } from "../../quorum/rights.ts"
+import { witnessTrouble } from "../../quorum/witness-trouble.ts"
+import { isInMaintenance, isInStandby } from "../../replicated/apply.ts"
+import { haveSameConfiguration } from "../../ring/marks.ts"
+import type { Readiness, Unreadiness } from "../../step/replica.ts"
+import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import { isTermsOpen } from "../../ticket/open-terms.ts"
+import { type SilentVoter, silentVoters } from "../../ticket/set-voters.ts"
+import { witnessVoter } from "../../ticket/votes.ts"
+import { obstacleOf } from "../candidates.ts"
+import type { ServiceState } from "../state.ts"
+
+/** Undefined while the service never had a primary. */
+export function readinessHere(
+  node: ServiceState,
+  service: ServiceConfig,
+  now: Instant,
+): Readiness | undefined {
+  const inSync = newestSet(node, service)?.nodes ?? []
+  const lost = siteOf(node, inSync[0])
+  const { site } = node.self
+  if (lost === undefined) return undefined
+  if (lost === site) return { kind: "primary", isAwake: isAwakeHere(node, service) }
+  const here = inSync.filter((id) => siteOf(node, id) === site)
+  if (here.length === 0) return { kind: "unready", ...notInSync(node, service, [site]) }
+  const told = readinessAt(node, service, lost, now)
+  if (told?.kind !== "primary") {
+    const reason = `no primary at ${lost} is heard, so it may have gone on without ${namesOf(node.config, here)}`
+    return { kind: "unready", cause: "primary-unheard", reason }
+  }
+  const obstacles = here.map((id) => obstacleOn(node, service, id, now))
+  const nodes = here.filter((_, index) => obstacles[index] === undefined)
+  const trouble =
+    heldBack(node, service, now) ??
+    (nodes.length === 0 ? unable(node, here, obstacles) : undefined) ??
+    voterTrouble(node, service, lost)
+  return trouble === undefined
+    ? { kind: "ready", nodes, isAwake: told.isAwake }
+    : { kind: "unready", ...trouble }
+}
+
+/** Heartbeats after which a site's word counts as unknown: one may be lost, and the next one late. */
+const heartbeatsFresh = 2.5
+
+/** What another site has told; undefined if that is too long ago. */
+export function readinessAt(
+  { sites, config }: ServiceState,
+  { name }: ServiceConfig,
+  site: SiteId,
+  now: Instant,
+): Readiness | undefined {
+  const told = sites.get(site)?.replicas.get(name)?.readiness
+  return told && elapsed(told.at, now) <= heartbeatsFresh * config.timings.wanHeartbeat ? told : undefined
+}
+
+/** Only the coordinator posts regularly. Until it has seen the vote, the longer takeover is assumed. */
+export function isAwakeHere(node: ServiceState, { ticket }: ServiceConfig): boolean {
+  if (node.view?.coordinator !== node.self.id || !needsWitnessWithoutOne(node, ticket)) return false
+  const lease = node.witness.watches.get(mandateLease(ticket))?.lease
+  return lease === undefined || (lease.holder !== undefined && lease.ttl > restTtl)
+}
+
+function needsWitnessWithoutOne(node: ServiceState, ticket: ServiceConfig["ticket"]): boolean {
+  return sitesOfTicket(node, ticket).length - 1 < mandateMajority(node.config, ticket)
+}
+
+export function sitesOfTicket({ config }: ServiceState, ticket: ServiceConfig["ticket"]): readonly SiteId[] {
+  return config.tickets.find(({ name }) => name === ticket)?.sites ?? []
+}
+
+export function notInSync(node: ServiceState, service: ServiceConfig, sites: readonly SiteId[]): Unreadiness {
+  const nodes = service.nodes.filter((id) => sites.some((site) => site === siteOf(node, id)))
+  const reason = `${namesOf(node.config, nodes)} ${nodes.length === 1 ? "is" : "are"} not in sync`
+  return { cause: "not-in-sync", reason: reason.slice(0, reasonMax), nodes }
+}
+
+/** In characters, so that a reason fits into one datagram with the in-sync set. */
+const reasonMax = 160
+
+/** Why the site would not start the service, however able its nodes are. */
+function heldBack(node: ServiceState, service: ServiceConfig, now: Instant): Unreadiness | undefined {
+  const { site } = node.self
+  const record = node.ordered.services.find((each) => each.service === service.name)
+  if (!hasVoice(node, now)) return { cause: "no-quorum", reason: `${site} has no quorum` }
+  if (isInMaintenance(node.ordered, service.name))
+    return { cause: "maintenance", reason: `it is in maintenance at ${site}` }
+  if (record?.wanted === "stopped") return { cause: "stopped", reason: `an operator stopped it at ${site}` }
+  if (record?.mode === "manual" && !record.summoned)
+    return { cause: "manual", reason: `an operator has to start it at ${site} (mode manual)` }
+  if (isTermsOpen(node, service) || !haveSameConfiguration(node))
+    return { cause: "configuration-differs", reason: `not all nodes have the configuration of ${site}` }
+  return undefined
+}
+
+/** As for any service, because the node is in sync and tells its position only once the primary is gone. */
+function obstacleOn(
+  node: ServiceState,
+  service: ServiceConfig,
+  id: NodeId,
+  now: Instant,
+): string | undefined {
+  const { view } = node
+  const record = node.ordered.services.find((each) => each.service === service.name)
+  if (view === undefined || record === undefined) return "is away"
+  const { replicas: _, ...plain } = service
+  return obstacleOf(node, { service: plain, record, view, planned: new Map(), condemned: undefined, now }, id)
+}
+
+function unable(
+  { config, ordered }: ServiceState,
+  here: readonly NodeId[],
+  obstacles: readonly (string | undefined)[],
+): Unreadiness {
+  const reasons = here.map((id, index) => `${namesOf(config, [id])} ${obstacles[index]}`)
+  const reason = reasons.join(", ").slice(0, reasonMax)
+  const resting = here.filter((id) => isInStandby(ordered, id))
+  return resting.length > 0 ? { cause: "standby", reason, nodes: resting } : { cause: "unable", reason }
+}
+
+/** Why no majority would vote for this site and name its in-sync set (SPEC RS19). */
+function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId): Unreadiness | undefined {
+  const { config, self, sites, view } = node
+  const silent = silentVoters(node, service)
+  const troubleOf = (voter: string): Unreadiness | undefined => {
+    const found = silent.find((each) => each.voter === voter)
+    return found && silenceOf(found)
+  }
+  const ofSite = (site: SiteId): Unreadiness | undefined => {
+    const { heard, silent: isSilent } = sites.get(site) ?? {}
+    if (site === self.site || (heard !== undefined && !isSilent)) return troubleOf(site)
+    return { cause: "site-unheard", reason: `${self.site} does not hear ${site}, whose vote is then needed` }
+  }
+  const away = witnessTrouble(node, view?.members ?? [])
+  const ofWitness: Unreadiness | undefined =
+    away === undefined
+      ? troubleOf(witnessVoter)
+      : { cause: "witness-unreachable", reason: `at ${self.site}, ${away}` }
+  const troubles = [
+    ...sitesOfTicket(node, service.ticket)
+      .filter((site) => site !== lost)
+      .map(ofSite),
+    ...(isWitnessVoter(config, service.ticket) ? [ofWitness] : []),
+  ]
+  const words = troubles.filter((trouble) => trouble === undefined).length
+  return words >= mandateMajority(config, service.ticket) ? undefined : troubles.find(Boolean)
+}
+
+export function silenceOf({ voter, reason }: SilentVoter): Unreadiness {
+  if (voter === witnessVoter)
+    return reason === "older"
+      ? { cause: "witness-older", reason: "the witness is too old to store an in-sync set" }
+      : { cause: "witness-no-set", reason: "the witness knows no in-sync set (new, replaced or set back)" }
+  return reason === "older"
+    ? { cause: "older-agents", reason: `${voter} has agents of an older release` }
+    : {
+        cause: "lost-state",
+        reason: `${voter} ${reason === "no-set" ? "has" : "has lost its state, and has"} not stored the in-sync set yet`,
+      }
+}

@@ -1,0 +1,163 @@
+/**
+ * What the loss of the primary's site would do to a service with replicas, as a node of any site knows it:
+ * from the configuration, the newest in-sync set, and what each other site says of itself (`readiness.ts`).
+ * People read it; no right rests on it.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { gradeOf, namesOf } from "../../../../protocol/proof-sheet/grade.ts"
+import {
+  concernsSites,
+  limitTexts,
+  othersOnTicket,
+  type SiteLossLimit,
+  siteLossLimit,
+  sitesWithNodes,
+} from "../../../../protocol/proof-sheet/site-loss.ts"
+import {
+  type Instant,
+  type NodeId,
+  type SiteId,
+  stretched,
+  type WallTime,
+} from "../../../../protocol/units.ts"
+import { awaitedIn } from "../../replicated/in-sync.ts"
+import type { Readiness, Unreadiness } from "../../step/replica.ts"
+import { hasDataAt, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import { silentVoters } from "../../ticket/set-voters.ts"
+import { witnessVoter } from "../../ticket/votes.ts"
+import type { ServiceState } from "../state.ts"
+import { isAwakeHere, notInSync, readinessAt, readinessHere, silenceOf, sitesOfTicket } from "./readiness.ts"
+
+export type SiteLoss = {
+  /** The site of the primary; undefined before the first one. */
+  readonly site: string | undefined
+  /** The service has `other_sites = "in-sync"`, so it is meant to survive. */
+  readonly synchronous: boolean
+  /** The primary waits for a node of another site now. */
+  readonly commits_cross_sites: boolean
+} & (Survived | NotSurvived)
+
+interface Survived {
+  readonly outcome: "survived"
+  readonly next_site: SiteId
+  /** The one with the furthest data takes over (SPEC RS7). */
+  readonly next_nodes: readonly string[]
+  /** The longest time until then. The promotion itself comes on top. */
+  readonly takeover_ms: number
+  /** The witness's vote was needed lately. Waiting it out is part of `takeover_ms` (SPEC M12). */
+  readonly witness_awake: boolean
+}
+
+interface NotSurvived {
+  readonly outcome: "not-survived" | "unknown"
+  readonly cause: SiteLossLimit | Unreadiness["cause"] | "no-primary" | "ticket-shared"
+  readonly reason: string
+  /** Where an operator has to look or act. */
+  readonly about_site?: string | undefined
+  readonly about_nodes?: readonly string[] | undefined
+  /** Of `not-in-sync`, if this agent saw it begin. */
+  readonly since_ms?: WallTime | undefined
+}
+
+/** Undefined if the replicas are meant for one site. */
+export function siteLossOf(node: ServiceState, service: ServiceConfig, now: Instant): SiteLoss | undefined {
+  if (!concernsSites(node.config, service)) return undefined
+  const set = newestSet(node, service)
+  const site = siteOf(node, set?.nodes[0])
+  return {
+    site,
+    synchronous: service.otherSites !== undefined,
+    commits_cross_sites: awaitedIn(set).some((id) => siteOf(node, id) !== site),
+    ...outcomeOf(node, service, site, now),
+  }
+}
+
+function outcomeOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  lost: SiteId | undefined,
+  now: Instant,
+): Survived | NotSurvived {
+  const { config } = node
+  const outcome = "not-survived"
+  const limit = siteLossLimit(config, service)
+  if (limit !== undefined) return { outcome, cause: limit, reason: limitTexts[limit] }
+  if (lost === undefined) return { outcome, cause: "no-primary", reason: "it has had no primary yet" }
+  const others = sitesOfTicket(node, service.ticket).filter((site) => site !== lost)
+  const [first, ...more] = others.filter((site) => hasDataAt(node, service, site))
+  if (first === undefined) return withoutData(node, service, lost)
+  const outcomes = [outcomeAt(node, service, { site: first, lost }, now)].concat(
+    more.map((site) => outcomeAt(node, service, { site, lost }, now)),
+  )
+  // A site that could run any service of the ticket claims it, whether or not it starts this one.
+  const rivals = othersOnTicket(config, service)
+  const mayClaim = (each: Survived | NotSurvived) =>
+    each.outcome !== outcome || rivals.length > 0 || each.cause === "stopped" || each.cause === "manual"
+  const found = outcomes.find(mayClaim) ?? outcomeAt(node, service, { site: first, lost }, now)
+  const bare = others.filter((site) => !hasDataAt(node, service, site))
+  if (found.outcome !== "survived" || rivals.length === 0 || bare.length === 0) return found
+  const reason = `${bare.join(" or ")} is not in sync, and may take the ticket for ${rivals.join(", ")}`
+  return { outcome, cause: "ticket-shared", reason }
+}
+
+/** An older voter keeps replicas from joining (SPEC RS27), so it is named first. */
+function withoutData(node: ServiceState, service: ServiceConfig, lost: SiteId): NotSurvived {
+  const older = silentVoters(node, service).find(({ reason }) => reason === "older")
+  if (older !== undefined)
+    return described(node, silenceOf(older), older.voter === witnessVoter ? undefined : older.voter)
+  const sites = sitesWithNodes(node.config, service).filter((site) => site !== lost)
+  const watch = node.siteWatches?.get(service.name)
+  const since_ms = watch?.isSpread === false ? watch.since : undefined
+  return { ...described(node, notInSync(node, service, sites), sites[0]), since_ms }
+}
+
+function outcomeAt(
+  node: ServiceState,
+  service: ServiceConfig,
+  { site, lost }: { readonly site: SiteId; readonly lost: SiteId },
+  now: Instant,
+): Survived | NotSurvived {
+  const { config, self } = node
+  const told = site === self.site ? readinessHere(node, service, now) : readinessAt(node, service, site, now)
+  if (told?.kind === "unready")
+    return described(node, told, told.cause === "primary-unheard" && site === self.site ? lost : site)
+  const nodes = stillInSync(node, service, told)
+  const time = gradeOf(config, service).takeover.site
+  if (told?.kind !== "ready" || nodes.length === 0 || time === undefined)
+    return described(
+      node,
+      { cause: "site-unheard", reason: `${site} has not said that it would take over` },
+      site,
+    )
+  const isAwake = told.isAwake || (lost === self.site && isAwakeHere(node, service))
+  return {
+    outcome: "survived",
+    next_site: site,
+    next_nodes: nodes.map((id) => namesOf(config, [id])),
+    takeover_ms: Math.ceil(time + (isAwake ? stretched(config.timings.voiceTtl, config.timings.rho) : 0)),
+    witness_awake: isAwake,
+  }
+}
+
+/** The site may have spoken before it knew the newest set. */
+function stillInSync(
+  node: ServiceState,
+  service: ServiceConfig,
+  told: Readiness | undefined,
+): readonly NodeId[] {
+  const inSync = newestSet(node, service)?.nodes ?? []
+  return told?.kind === "ready" ? told.nodes.filter((id) => inSync.includes(id)) : []
+}
+
+function described(
+  { config }: ServiceState,
+  { cause, reason, nodes }: Unreadiness,
+  site: string | undefined,
+): NotSurvived {
+  const isUnknown = cause === "primary-unheard" || cause === "site-unheard"
+  return {
+    outcome: isUnknown ? "unknown" : "not-survived",
+    ...{ cause, reason, about_site: site },
+    about_nodes: nodes?.map((id) => namesOf(config, [id])),
+  }
+}

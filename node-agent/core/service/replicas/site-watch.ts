@@ -1,0 +1,122 @@
+/**
+ * Tells people when a service with replicas would not survive the loss of its site, and when its writes wait
+ * for a node that cannot leave the in-sync set (SPEC RS24). The primary's node reports. A start of the
+ * service ends both incidents, so a primary begins with nothing reported.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { isWitnessVoter } from "../../../../protocol/configuration/votes.ts"
+import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
+import { elapsed, millis } from "../../../../protocol/units.ts"
+import { report } from "../../step/notices.ts"
+import { withEntry } from "../../step/step.ts"
+import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
+import { silentVoters } from "../../ticket/set-voters.ts"
+import { needsMandate, witnessVoter } from "../../ticket/votes.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+import { silenceOf, sitesOfTicket } from "./readiness.ts"
+import { presentAssignment, setOf, toldBy } from "./sets.ts"
+import { siteLossOf } from "./site-loss.ts"
+import type { SiteWatch } from "./state.ts"
+
+export interface Stall {
+  readonly nodes: readonly string[]
+  readonly reason: string
+  /** The witness could end the wait. */
+  readonly witness_counts: boolean
+}
+
+/** Undefined if no primary at this site waits for a leaving node that does not confirm its writes. */
+export function stallOf(node: ServiceState, service: ServiceConfig): Stall | undefined {
+  const { view, config, self } = node
+  const leaving = setOf(node, service)?.leaving
+  if (leaving === undefined || view === undefined) return undefined
+  const record = node.ordered.services.find((each) => each.service === service.name)
+  const assignment = record && presentAssignment(record, view)
+  if (assignment === undefined || assignment.revoked) return undefined
+  const primary = toldBy(view, service, assignment.owner)?.primary
+  const confirming = primary?.epoch === assignment.epoch ? primary.confirming : []
+  const nodes = leaving.filter((id) => !confirming.includes(id)).map((id) => namesOf(config, [id]))
+  if (nodes.length === 0) return undefined
+  const hasWitness = isWitnessVoter(config, service.ticket)
+  const sites = sitesOfTicket(node, service.ticket).filter((site) => site !== self.site)
+  const voters = [...sites, ...(hasWitness ? ["the witness"] : [])]
+  const who =
+    voters.length === 2 ? `neither ${voters.join(" nor ")} has` : "too few voters of its ticket have"
+  const silent = silentVoters(node, service)
+  const reasons = silent.map((each) => silenceOf(each).reason)
+  return {
+    nodes,
+    reason: [`${who} stored that ${nodes.join(", ")} left`, ...reasons].join("; "),
+    witness_counts: hasWitness && !silent.some(({ voter }) => voter === witnessVoter),
+  }
+}
+
+/** Time for which a leaving node holds writes up before people are told: several posts to the witness. */
+const stalledAfter = millis(3_000)
+
+/** Called in each step. */
+export function watchSites(step: ServiceStep): void {
+  const { node } = step
+  for (const service of node.config.services) {
+    if (service.replicas !== true) continue
+    const before = node.siteWatches?.get(service.name)
+    if (before === undefined && service.otherSites === undefined && !needsMandate(node, service.ticket))
+      continue
+    const watch = {
+      ...watchSpread(node, service, before),
+      ...watchStall(step, service, before),
+      isExposed: watchExposure(step, service, before?.isExposed === true),
+    }
+    if (before === undefined || !isSame(before, watch))
+      node.siteWatches = withEntry(node.siteWatches ?? new Map(), service.name, watch)
+  }
+}
+
+function isSame(a: SiteWatch, b: SiteWatch): boolean {
+  return (
+    a.isSpread === b.isSpread &&
+    a.stalledAt === b.stalledAt &&
+    a.isStalled === b.isStalled &&
+    a.isExposed === b.isExposed
+  )
+}
+
+function watchSpread(
+  node: ServiceState,
+  service: ServiceConfig,
+  before: SiteWatch | undefined,
+): Pick<SiteWatch, "isSpread" | "since"> {
+  const nodes = newestSet(node, service)?.nodes ?? []
+  const isSpread = nodes.some((id) => siteOf(node, id) !== siteOf(node, nodes[0]))
+  return { isSpread, since: before === undefined || before.isSpread === isSpread ? before?.since : node.wall }
+}
+
+function watchStall(
+  step: ServiceStep,
+  service: ServiceConfig,
+  before: SiteWatch | undefined,
+): Pick<SiteWatch, "stalledAt" | "isStalled"> {
+  const { node, now } = step
+  const phase = node.activations.get(service.name)?.phase
+  const stall = phase === "starting" || phase === "running" ? stallOf(node, service) : undefined
+  // Between two memberships nothing is known of the primary, and the wait may go on.
+  if (phase === "running" && node.view === undefined && before !== undefined) return before
+  const stalledAt = stall && (before?.stalledAt ?? now)
+  const isStalled = stalledAt !== undefined && elapsed(stalledAt, now) >= stalledAfter
+  const wasStalled = before?.isStalled === true
+  if (stall !== undefined && isStalled && !wasStalled)
+    report(step, "critical", "service-stalled", service.name, stall.reason)
+  if (wasStalled && !isStalled && phase === "running")
+    report(step, "info", "service-unstalled", service.name, "")
+  return { stalledAt, isStalled }
+}
+
+function watchExposure(step: ServiceStep, service: ServiceConfig, wasExposed: boolean): boolean {
+  const { node, now } = step
+  if (node.activations.get(service.name)?.phase !== "running") return false
+  const loss = service.otherSites && siteLossOf(node, service, now)
+  const reason = loss === undefined || loss.outcome === "survived" ? undefined : loss.reason
+  if (reason !== undefined && !wasExposed) report(step, "warning", "service-exposed", service.name, reason)
+  if (reason === undefined && wasExposed) report(step, "info", "service-covered", service.name, "")
+  return reason !== undefined
+}

@@ -1,0 +1,229 @@
+/** What the status says about the loss of the primary's site, compared with what happens when it is lost. */
+import { expect, test } from "vitest"
+import { headline } from "../../../node-agent/cli/status/headline.ts"
+import { judge } from "../../../node-agent/cli/status/verdict.ts"
+import { statusOf } from "../../../node-agent/core/status.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/local-api.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { whatIf } from "../../../node-agent/simulation/what-if.ts"
+import { World } from "../../../node-agent/simulation/world.ts"
+import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { calmConfigOf } from "../../support/calm.ts"
+import type { LayoutName } from "../../support/layouts.ts"
+import { replicated } from "./chaos.ts"
+
+const ledger = serviceName("ledger")
+const inSync = { otherSites: "in-sync" } as const
+const timings = { mandate_ttl_ms: 4_000, wan_silent_ms: 3_000, voice_ttl_ms: 15_000 }
+
+function configWith(layout: LayoutName, keys: Partial<ServiceConfig>): ClusterConfig {
+  const config = replicated(calmConfigOf(layout, { timings }))
+  return { ...config, services: config.services.map((each) => ({ ...each, ...keys })) }
+}
+
+/** Node 1 is the primary. */
+function started(layout: LayoutName, keys: Partial<ServiceConfig> = inSync): World {
+  const world = new World(configWith(layout, keys), { seed: 1 })
+  world.start()
+  expect(world.runUntil(() => world.active(ledger)[0] === 1, 60_000)).toBe(true)
+  if (keys.otherSites !== undefined) untilSurvived(world)
+  return world
+}
+
+function answerAt(world: World, id: number): StatusAnswer {
+  const status = statusOf(world.core(id), localTime(world.host(id), world.now))
+  return { age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+}
+
+const lossAt = (world: World, id: number) => answerAt(world, id).status.services[0]?.site_loss
+const textAt = (world: World, id: number): string => headline(answerAt(world, id)).join("\n")
+const kindAt = (world: World, id: number): string => judge(answerAt(world, id)).kind
+const running = (world: World) => [...world.hosts.values()].flatMap(({ id, node }) => (node ? [id] : []))
+
+function until(world: World, condition: () => boolean): void {
+  for (let tries = 0; tries < 600 && !condition(); tries += 1) world.run(100)
+  expect(
+    condition(),
+    running(world)
+      .map((id) => textAt(world, id))
+      .join("\n"),
+  ).toBe(true)
+}
+
+function untilSurvived(world: World): void {
+  until(world, () => running(world).every((id) => lossAt(world, id)?.outcome === "survived"))
+}
+
+function cutWan(world: World): void {
+  world.cut(1, 2)
+  world.replicas.cuts.add("1>2").add("2>1")
+}
+
+function heal(world: World): void {
+  world.heal()
+  world.replicas.cuts.clear()
+}
+
+const lastEvent = (world: World, pattern: RegExp) =>
+  world.log.findLast(({ event }) => pattern.test(event))?.event
+const exposure = (world: World) => lastEvent(world, /^service-(exposed|covered)$/)
+
+test.each([
+  ["2x1", 0],
+  ["2x1", 20_000],
+  ["2x2", 20_000],
+  ["3x1", 0],
+] as const)(
+  "%s, %i ms after it is in sync: a node that all nodes name takes over in their time",
+  (layout, wait) => {
+    const world = started(layout)
+    world.run(wait)
+    const claims = running(world).flatMap((id) => {
+      const loss = lossAt(world, id)
+      expect(kindAt(world, id), textAt(world, id)).toBe("healthy")
+      expect(textAt(world, id)).toMatch(
+        /site loss +ledger: survived: .*, with all writes\n +each commit takes a round/,
+      )
+      return loss?.outcome === "survived" ? [loss] : []
+    })
+    const time = Math.min(...claims.map(({ takeover_ms }) => takeover_ms))
+    if (wait > 0) expect(time).toBeLessThan(7_000)
+    const lost = world.config.nodes.filter(({ site }) => site === claims[0]?.site).map(({ id }) => id)
+    world.powerOff(...lost)
+    const before = world.replicas.books.count(ledger)
+    const heir = () =>
+      world.config.nodes.find(({ id }) => world.active(ledger).includes(id) && !lost.includes(id))
+    const isWritten = () => heir() !== undefined && world.replicas.books.count(ledger) > before
+    expect(world.runUntil(isWritten, time)).toBe(true)
+    for (const { next_nodes } of claims) expect(next_nodes).toContain(heir()?.name)
+    expect(world.violations).toEqual([])
+  },
+)
+
+test("without the key the status says that a takeover needs accept-loss, and stays healthy", () => {
+  const world = started("2x1", {})
+  world.run(8_000)
+  for (const id of [1, 2]) {
+    expect(kindAt(world, id), textAt(world, id)).toBe("healthy")
+    expect(lossAt(world, id)).toMatchObject({ cause: "asynchronous", commits_cross_sites: false })
+    expect(textAt(world, id)).toMatch(/not survived: .* needs accept-loss/)
+  }
+  expect(exposure(world)).toBeUndefined()
+  world.powerOff(1)
+  world.run(22_000)
+  expect(world.active(ledger)).toEqual([])
+})
+
+test("after a cut no site says survived, and the alert ends when the other site is in sync again", () => {
+  const world = started("2x1")
+  world.cut(2, "@witness")
+  cutWan(world)
+  world.run(2_600)
+  expect(lossAt(world, 1)).toMatchObject({ outcome: "not-survived", cause: "not-in-sync" })
+  expect(textAt(world, 1)).toMatch(/not survived: n2 is not in sync since \d{4}-/)
+  expect(lossAt(world, 2)).toMatchObject({ outcome: "unknown", cause: "primary-unheard" })
+  expect([kindAt(world, 1), kindAt(world, 2), exposure(world)]).toEqual([
+    "degraded",
+    "degraded",
+    "service-exposed",
+  ])
+  heal(world)
+  untilSurvived(world)
+  expect(exposure(world)).toBe("service-covered")
+})
+
+test.each([
+  [
+    "standby",
+    "node online n2",
+    { kind: "node-standby", node: nodeId(2) },
+    { kind: "node-online", node: nodeId(2) },
+  ],
+  [
+    "stopped",
+    "service start ledger",
+    { kind: "service-stop", service: ledger },
+    { kind: "service-start", service: ledger },
+  ],
+  [
+    "manual",
+    "service auto ledger",
+    { kind: "service-manual", service: ledger },
+    { kind: "service-automatic", service: ledger },
+  ],
+  [
+    "maintenance",
+    "maintenance off",
+    { kind: "maintenance-on", service: undefined },
+    { kind: "maintenance-off", service: undefined },
+  ],
+] as const)(
+  "both sites know of an order at the other site, and name its remedy: %s",
+  (cause, fix, done, undone) => {
+    const world = started("2x1")
+    world.command(2, done)
+    world.run(2_000)
+    for (const id of [1, 2]) {
+      expect(lossAt(world, id)).toMatchObject({ outcome: "not-survived", cause })
+      expect(textAt(world, id)).toContain(`-> At site south: quorumbeat ${fix}`)
+    }
+    world.command(2, undone)
+    untilSurvived(world)
+  },
+)
+
+test("the primary's site learns that the other one does not reach the witness", () => {
+  const world = started("2x1")
+  world.cut(2, "@witness")
+  world.event(nodeId(2), { kind: "uplink-checked", problem: "no route" })
+  until(world, () => lossAt(world, 1)?.outcome !== "survived")
+  expect(lossAt(world, 1)).toMatchObject({ cause: "witness-unreachable", about_site: "south" })
+  world.powerOff(1)
+  world.run(22_000)
+  expect(world.active(ledger)).toEqual([])
+})
+
+test("[RS24] writes that wait for a leaving node are shown and reported, until it has left", () => {
+  // The witness's vote is still awake from the start, so the ticket outlasts the cut.
+  const world = started("2x1")
+  const stall = () => lastEvent(world, /^service-(un)?stalled$/)
+  world.witness.up = false
+  cutWan(world)
+  until(world, () => stall() === "service-stalled")
+  expect(textAt(world, 1)).toContain("wait: neither south nor the witness has stored that n2 left")
+  expect(answerAt(world, 1).status.services[0]?.replicas?.[1]).toMatchObject({ transition: "leaving" })
+  const before = world.replicas.books.count(ledger)
+  world.run(200)
+  expect(world.replicas.books.count(ledger)).toBe(before)
+  world.witness.up = true
+  until(world, () => stall() === "service-unstalled" && world.replicas.books.count(ledger) > before)
+  expect(textAt(world, 1)).not.toContain("writes to service")
+})
+
+test("a replaced witness would not let the other site take over, and the status says so", () => {
+  const world = started("2x1")
+  world.witness.replace()
+  until(world, () => lossAt(world, 1)?.outcome === "not-survived")
+  expect(textAt(world, 1)).toMatch(/site loss +ledger: not survived: .*witness/)
+})
+
+test("the alerts end when the key is switched off while the primary is alone", () => {
+  const world = started("2x1")
+  const company = () => lastEvent(world, /^service-(alone|in-sync)$/)
+  world.replicas.cuts.add("1>2")
+  until(world, () => exposure(world) === "service-exposed" && company() === "service-alone")
+  const node = world.core(1)
+  const services = node.config.services.map(({ otherSites: _, ...rest }) => rest)
+  Object.assign(node, { config: { ...node.config, services } })
+  until(world, () => exposure(world) === "service-covered" && company() === "service-in-sync")
+})
+
+test("`quorumbeat simulate` shows a takeover by the other site only with the key", () => {
+  const after = (keys: Partial<ServiceConfig>) => {
+    const parts = [{ kind: "node", node: nodeId(1) }] as const
+    const options = { tries: 1, seed: 1, wanDelay: 10, witnessDelay: 30 }
+    return whatIf(configWith("2x1", keys), parts, options).services[0]?.after
+  }
+  expect([after(inSync), after({})]).toEqual([[2], []])
+})
