@@ -203,6 +203,11 @@ export const namedSeeds: readonly NamedSeed[] = [
     table: siteFaults,
     why: "[LC6] two sites whose files had no witness each accepted a change, and the simulated operator did not apply the next version",
   },
+  {
+    seed: 1097,
+    ledger: "replicas",
+    why: "[RS25] [P1] a member that woke the witness's vote emptied the memo, which a site that had lost its state needed",
+  },
 ]
 
 export function replayNamed({
