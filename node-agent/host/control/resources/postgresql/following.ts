@@ -75,8 +75,14 @@ async function allPlayed(instance: Instance, signal: AbortSignal): Promise<void>
 /** How the server of this node connects to the primary, in its settings. */
 export function connectionOf(instance: Instance, primary: Peer, source: Source): string {
   const name = replicaName(instance.options.network.node, primary.epoch)
-  return connectionString({ ...source, application_name: name })
+  return connectionString({ ...source, application_name: name, tcp_user_timeout: String(receiverTimeout) })
 }
+
+/**
+ * Time in ms for an attempt of the WAL receiver to connect. It ignores `connect_timeout`, and TCP doubles its
+ * pauses, so it would notice the end of a long cut up to a minute late.
+ */
+const receiverTimeout = 10_000
 
 /** The epoch keeps out replicas of a former activation, and those of other clusters (SPEC RS15). */
 export function replicaName(node: string, epoch: string): string {

@@ -49,6 +49,12 @@ export interface Source extends Readonly<Record<string, string>> {
   readonly password: string
 }
 
+/**
+ * A connection to another node ends when that node has not answered for 30 s. Otherwise a rewind or a
+ * comparison that waits for an answer would notice a cut WAN after two hours.
+ */
+const keepalives = { keepalives_idle: "10", keepalives_interval: "5", tcp_user_timeout: "30000" }
+
 /** The owner opens the log, because it is in a directory of the owner. */
 const withOutput = ["sh", "-c", 'log=$1 && shift && exec "$@" >>"$log" 2>&1', "sh"]
 
@@ -296,7 +302,7 @@ export class Instance {
   /** Finds out which password the server of another node takes, if there are several. */
   async sourceAt(address: string): Promise<Source> {
     const sources = this.options.network.passwords().map((password) => {
-      return { host: address, port: String(this.options.config.port), user: role, password }
+      return { host: address, port: String(this.options.config.port), user: role, ...keepalives, password }
     })
     const [first, ...others] = sources
     if (first !== undefined && others.length === 0) return first
