@@ -14,7 +14,7 @@ import { now, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../support/cluster/workplace.ts"
 import { LoopbackRelay } from "../support/loopback-relay.ts"
 import { Namespaces } from "../support/namespaces.ts"
-import { connect, Writer } from "../support/postgresql/servers.ts"
+import { connect, joinsSoon, Writer } from "../support/postgresql/servers.ts"
 import { inContainer } from "./container.ts"
 import { quickSites, useLab } from "./lab.ts"
 
@@ -59,12 +59,6 @@ for (const [index, name] of names.entries()) {
   execFileSync("unshare", ["--mount", ...withFolders(name), "sh", "-c", prepare], { stdio: "ignore" })
 }
 
-/** Each test waits for a replica to join the in-sync set. Simulations show that this takes 5 s otherwise (SPEC RS10). */
-const joinsSoon = {
-  file: "node-agent/core/service/replicas/keep.ts",
-  find: "const steadyFor = millis(5_000)",
-  replace: "const steadyFor = millis(1_000)",
-}
 const workplace = await createWorkplace("postgresql", [joinsSoon])
 
 const lab = useLab({

@@ -6,10 +6,13 @@ import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import type { Machine, Machines } from "../../support/postgresql/machines.ts"
 import type { QuorumbeatDatabase } from "../../support/postgresql/quorumbeat.ts"
+import type { Watched } from "../../support/postgresql/watched.ts"
 
 export interface Scene {
   readonly machines: Machines
   readonly database: QuorumbeatDatabase
+  /** The application. */
+  readonly client: Watched
   readonly random: Random
 }
 
@@ -36,6 +39,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   async "server-killed"(scene) {
     const machine = await anyOf(scene)
+    // Another fault may have ended it.
+    if (machine.serverProcesses().length === 0) return `${machine.name}, where none ran`
     const { server } = machine
     // Without one of its children it recovers from a crash by itself.
     const pid = pick(scene, [server, machine.serverProcesses().find((each) => each !== server) ?? server])
@@ -135,7 +140,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
 }
 
-/** What else happens to a pair with a witness. */
+/** What else happens where there is a witness. */
 export const pairFaults: Readonly<Record<string, Fault>> = {
   async "cut-off"(scene) {
     const machine = await anyOf(scene)
@@ -156,7 +161,7 @@ export const pairFaults: Readonly<Record<string, Fault>> = {
 }
 
 /** Writes to a file until not one more page fits. */
-function fill(file: string): void {
+export function fill(file: string): void {
   for (let size = 1 << 24; size >= 4_096; size /= 2) {
     const bytes = Buffer.alloc(size)
     try {
@@ -175,7 +180,7 @@ async function lostPower({ database, ...scene }: Scene, { name }: Machine): Prom
   return `${name} for ${seconds(pause)}`
 }
 
-async function primaryOf({ machines, database }: Scene): Promise<Machine> {
+export async function primaryOf({ machines, database }: Scene): Promise<Machine> {
   const what = "a primary"
   const name = await waitFor({ what, limit: primaryLimit }, async () => (await database.shown())?.owner)
   return machines.of(name)
@@ -199,7 +204,7 @@ export function pick<T>({ random }: Pick<Scene, "random">, list: readonly T[]): 
   return found
 }
 
-const between = ({ random }: Pick<Scene, "random">, least: number, most: number): number =>
+export const between = ({ random }: Pick<Scene, "random">, least: number, most: number): number =>
   Math.round(least + draw(random) * (most - least))
 
 const shuffled = <T>({ random }: Scene, list: readonly T[]): readonly T[] =>
@@ -208,7 +213,7 @@ const shuffled = <T>({ random }: Scene, list: readonly T[]): readonly T[] =>
     .sort((a, b) => a.place - b.place)
     .map(({ each }) => each)
 
-const seconds = (time: number): string => `${(time / 1_000).toFixed(1)} s`
+export const seconds = (time: number): string => `${(time / 1_000).toFixed(1)} s`
 
 function signal(processes: readonly number[], name: NodeJS.Signals): void {
   for (const pid of processes) {

@@ -1,8 +1,9 @@
 /**
- * `npm run soak:postgresql`: a database on two or three machines with real agents, to which one random fault after the other
- * happens while a client writes. After each fault all machines have to be in sync again, with every write that was
+ * `npm run soak:postgresql`: a database at one site or at two with real agents, to which one random fault after the other
+ * happens while clients write. After each fault all machines have to be in sync again, with every write that was
  * acknowledged, and no two of them may have accepted writes at once.
  */
+import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { createRandom } from "../../../node-agent/core/step/random.ts"
 import { describeMachine } from "../../bench/machine.ts"
@@ -10,20 +11,37 @@ import { formatStatistics, statisticsOf } from "../../bench/statistics.ts"
 import { now } from "../../support/cluster/waiting.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { type Fault, faults, pairFaults, pick } from "./faults.ts"
-import { type Recovery, Soak } from "./soak.ts"
+import { siteFaults } from "./site-faults.ts"
+import { type Layout, type Recovery, Soak } from "./soak.ts"
 
 const usage = `Usage: npm run soak:postgresql -- [options]
 
-Needs root, nftables and PostgreSQL 15 (apt-get install nftables postgresql-15). Reaches no network but its own.
+Needs root, nftables, socat and PostgreSQL 15 (apt-get install nftables socat postgresql-15). Reaches no network but its own.
 
   --minutes=N     how long faults happen (10)
   --seed=S        chooses the faults (another one each time)
-  --pair          two machines and a witness, instead of three machines
+  --layout=NAME   1x3: three machines at one site (the default)
+                  1x2: two machines and a witness; --pair means the same
+                  2x1, 2x2: two sites with one or two machines each, a witness, and other_sites = "in-sync"
+  --round-trip=N  milliseconds from one site to the other and back (10)
   --faults=LIST   of ${Object.keys(faults).join(", ")};
-                  with --pair also ${Object.keys(pairFaults).join(", ")} (all)
+                  with a witness also ${Object.keys(pairFaults).join(", ")};
+                  with two sites also ${Object.keys(siteFaults).join(", ")} (all)
   --profile=NAME  timings of the cluster: industrial, energy or relaxed (industrial)`
 
 const profiles = ["industrial", "energy", "relaxed"] as const
+
+const atTwoSites = { ...faults, ...pairFaults, ...siteFaults }
+const faultsOf: Readonly<Record<Layout, Readonly<Record<string, Fault>>>> = {
+  "1x3": faults,
+  "1x2": { ...faults, ...pairFaults },
+  "2x1": atTwoSites,
+  "2x2": atTwoSites,
+}
+const isLayout = (name: string): name is Layout => Object.hasOwn(faultsOf, name)
+
+/** Two thirds of the faults at two sites are those of sites, and overlapping ones are the most frequent. */
+const weightOf = (fault: string): number => (fault === "overlapping" ? 8 : fault in siteFaults ? 2 : 1)
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
@@ -31,28 +49,39 @@ async function main(): Promise<number> {
       minutes: { type: "string", default: "10" },
       seed: { type: "string", default: String(process.hrtime.bigint() % 1_000_000n) },
       pair: { type: "boolean", default: false },
+      layout: { type: "string" },
+      "round-trip": { type: "string", default: "10" },
       faults: { type: "string" },
       profile: { type: "string", default: "industrial" },
       help: { type: "boolean", short: "h", default: false },
     },
   })
-  const [minutes, seed, isPair] = [Number(values.minutes), Number(values.seed), values.pair]
-  const possible = isPair ? { ...faults, ...pairFaults } : faults
-  const chosen = values.faults?.split(",") ?? Object.keys(possible)
+  const [minutes, seed, roundTrip] = [
+    Number(values.minutes),
+    Number(values.seed),
+    Number(values["round-trip"]),
+  ]
+  const layout = values.layout ?? (values.pair ? "1x2" : "1x3")
+  const possible = isLayout(layout) ? faultsOf[layout] : {}
+  const chosen =
+    values.faults?.split(",") ??
+    Object.keys(possible).flatMap((name) => Array<string>(weightOf(name)).fill(name))
   const profile = profiles.find((name) => name === values.profile)
   const areKnown = chosen.every((name) => Object.hasOwn(possible, name))
-  if (values.help || profile === undefined || !areKnown || !(minutes > 0) || !Number.isInteger(seed)) {
+  const areNumbers = minutes > 0 && Number.isInteger(seed) && Number.isFinite(roundTrip) && roundTrip >= 0
+  if (values.help || profile === undefined || !isLayout(layout) || !areKnown || !areNumbers) {
     say(usage)
     return values.help ? 0 : 2
   }
   endEverythingAtExit()
   for (const line of describeMachine()) say(line)
+  say(`layout     ${layout}${possible === atTwoSites ? `, round trip ${roundTrip} ms` : ""}`)
   say(`seed       ${seed}\n`)
   const workplace = await createWorkplace("soak")
   const recoveries = new Map<string, Recovery[]>()
   let soak: Soak | undefined
   try {
-    soak = await Soak.open({ workplace, profile, isPair, random: createRandom(seed) })
+    soak = await Soak.open({ workplace, profile, layout, roundTrip, random: createRandom(seed) })
     await run(soak, { possible, chosen, end: now() + minutes * 60_000 }, recoveries)
     report(recoveries, soak.acknowledged)
     if ([...recoveries.values()].flat().every(isHarmless)) {
@@ -84,9 +113,10 @@ async function run(
   while (now() < end) {
     const name = pick(soak.scene, chosen)
     const from = now()
-    const what = (await possible[name]?.(soak.scene)) ?? ""
-    say(`${name}: ${what}`)
-    const recovery = await soak.recovered(from)
+    // In UTC, as in the logs.
+    say(`${new Date().toISOString().slice(11, 19)} ${name}`)
+    say(`  ${await inTime(possible[name]?.(soak.scene))}`)
+    const recovery = await inTime(soak.recovered(from))
     recoveries.set(name, [...(recoveries.get(name) ?? []), recovery])
     const { pause, duration, lost, doubled } = recovery
     say(`  ${pause.toFixed(0)} ms without writes, all in sync after ${(duration / 1_000).toFixed(1)} s`)
@@ -96,13 +126,23 @@ async function run(
   }
 }
 
+/** Time in ms that no fault and no recovery needs. A run that hangs has to fail, and name its logs. */
+const stepLimit = 600_000
+
+async function inTime<T>(step: T | Promise<T>): Promise<T> {
+  const late = sleep(stepLimit, undefined, { ref: false }).then(() => {
+    throw new Error(`this step has not ended within ${stepLimit / 1_000} s`)
+  })
+  return await Promise.race([step, late])
+}
+
 const isHarmless = ({ lost, doubled }: Recovery): boolean => lost.length + doubled.length === 0
 
 function report(recoveries: ReadonlyMap<string, readonly Recovery[]>, acknowledged: number): void {
   say("\ntime without writes: min / median / p95 / max")
   const all = [...recoveries.values()].flat()
   for (const [name, own] of [...recoveries, ["all faults", all] as const])
-    say(`  ${name.padEnd(21)}${formatStatistics(statisticsOf(own.map(({ pause }) => pause)))}`)
+    say(`  ${name.padEnd(24)}${formatStatistics(statisticsOf(own.map(({ pause }) => pause)))}`)
   const lost = all.reduce((count, each) => count + each.lost.length, 0)
   const twice = all.filter(({ doubled }) => doubled.length > 0).length
   say(`\n${acknowledged} writes acknowledged, ${lost} of them lost`)

@@ -1,5 +1,5 @@
 /** The database under test, its client, and what is checked after each fault. */
-import { rmSync } from "node:fs"
+import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Random } from "../../../node-agent/core/step/random.ts"
@@ -7,8 +7,13 @@ import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { lastWords } from "../../support/cluster/last-words.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
-import { Machines } from "../../support/postgresql/machines.ts"
-import { port, QuorumbeatDatabase } from "../../support/postgresql/quorumbeat.ts"
+import { Machines, twoSites } from "../../support/postgresql/machines.ts"
+import {
+  type DatabasePlan,
+  port,
+  QuorumbeatDatabase,
+  siteTimings,
+} from "../../support/postgresql/quorumbeat.ts"
 import { connect } from "../../support/postgresql/servers.ts"
 import { Watched } from "../../support/postgresql/watched.ts"
 import { doubled, missing, type Write } from "../../support/postgresql/writes.ts"
@@ -22,8 +27,15 @@ const interval = 20
 const diskMegabytes = 1_000
 const settings = { shared_buffers: "16MB", max_wal_size: "96MB", min_wal_size: "32MB", wal_keep_size: "64MB" }
 
+/** Time in ms between two writes of the clients at the sites. */
+const siteInterval = 100
+/** Time in ms. A takeover soon after another fault waits for the witness's vote, which lasts 40 s in a new cluster. */
+const voteTtl = 10_000
+
 /** Time in ms after which a write that is missing counts as lost. */
 const lossLimit = 20_000
+/** Time in ms. */
+const overlap = 5_000
 
 export interface Recovery {
   /** The longest time in ms in which an application could not write. */
@@ -36,44 +48,77 @@ export interface Recovery {
   readonly doubled: readonly string[]
 }
 
-export interface SoakPlan {
+/** `SITESxNODES`. All but the first have a witness. */
+export const layouts = {
+  "1x3": { names: ["a1", "a2", "a3"] },
+  "1x2": { names: ["a1", "a2"] },
+  "2x1": twoSites(1),
+  "2x2": twoSites(2),
+}
+
+export type Layout = keyof typeof layouts
+
+export interface SoakPlan extends Pick<DatabasePlan, "timings" | "serviceKeys"> {
   readonly workplace: Workplace
   readonly profile: ProfileName
-  /** Two machines and a witness, instead of three machines. */
-  readonly isPair: boolean
+  readonly layout: Layout
+  /** Time in ms between two sites and back. */
+  readonly roundTrip: number
   readonly random: Random
 }
 
 export class Soak {
   readonly scene: Scene
   readonly #client: Watched
-  /** How many writes were acknowledged when it was last checked that no two servers accepted some. */
+  /** With the application, one at each site, which still reaches its nodes when the site is cut off. */
+  readonly #clients: readonly Watched[]
+  /** Writes that were acknowledged before this time were checked for two servers at once. */
   #checked = 0
 
-  private constructor(scene: Scene, client: Watched) {
+  private constructor(scene: Scene, atSites: readonly Watched[]) {
     this.scene = scene
-    this.#client = client
+    this.#client = scene.client
+    this.#clients = [scene.client, ...atSites]
   }
 
   /** Resolves when the client writes. */
-  static async open({ workplace, profile, isPair, random }: SoakPlan): Promise<Soak> {
+  static async open({ workplace, profile, layout, roundTrip, random, ...own }: SoakPlan): Promise<Soak> {
     const { directory, program } = workplace
     const folder = join(directory, "machines")
-    const names = isPair ? ["a1", "a2"] : ["a1", "a2", "a3"]
-    const machines = new Machines({ label: "soak", names, folder, diskMegabytes })
+    const machines = new Machines({ label: "soak", ...layouts[layout], roundTrip, folder, diskMegabytes })
     await Promise.all(machines.all.map((machine) => machine.turnOn()))
-    const plan = { machines, directory, program, profile, settings, hasWitness: isPair, segmentMegabytes: 1 }
-    const database = await QuorumbeatDatabase.prepare(plan)
+    const plan = { machines, directory, program, profile, settings, hasWitness: layout !== "1x3" }
+    const ofSites = {
+      serviceKeys: { other_sites: "in-sync", ...own.serviceKeys },
+      timings: { ...siteTimings(profile), voice_ttl_ms: voteTtl, ...own.timings },
+    }
+    const database = await QuorumbeatDatabase.prepare({
+      ...plan,
+      segmentMegabytes: 1,
+      ...(machines.hasWan ? ofSites : {}),
+    })
     database.cluster.startAgents()
     const primary = await database.inSync(recoveryLimit)
     const session = connect(machines.of(primary).folder("sockets"), port)
     await session.query("CREATE TABLE written (number int)")
     session.close()
-    const addresses = [QuorumbeatDatabase.address]
+    const { addresses } = database
     const others = machines.all.map(({ address }) => address)
     const client = new Watched({ machines, folder: directory, port, addresses, others, interval })
+    const atSites = (machines.hasWan ? machines.sites : []).map(({ name: site }) => {
+      const own = machines.at(site).map(({ address }) => address)
+      return new Watched({
+        machines,
+        folder: directory,
+        port,
+        addresses: own,
+        others: [],
+        interval: siteInterval,
+        site,
+      })
+    })
     await client.writing(recoveryLimit)
-    return new Soak({ machines, database, random }, client)
+    return new Soak({ machines, database, client, random }, atSites)
   }
 
   /** Waits until everything is well after a fault that began at `from`. Rejects if that takes too long. */
@@ -81,7 +126,7 @@ export class Soak {
     const { database, machines } = this.scene
     await database.inSync(recoveryLimit)
     await this.#client.writing(recoveryLimit)
-    const writes = [...this.#client.all()]
+    const writes = this.#writes()
     const limit = recoveryLimit
     const lost = await this.#lostOf(writes)
     // A status may be older than the fault, so the data have the last word.
@@ -95,9 +140,15 @@ export class Soak {
     for (const machine of machines.all)
       rmSync(join(machine.folder("data"), "15/main.diverged"), { recursive: true, force: true })
     const pause = this.#client.pauseSince(from)
-    const fresh = writes.slice(this.#checked)
-    this.#checked = writes.length
+    const fresh = writes.filter(({ acknowledged }) => acknowledged >= this.#checked)
+    // The last writes are checked again with the next ones, so that no change of the primary falls in between.
+    this.#checked = (writes.at(-1)?.acknowledged ?? 0) - overlap
     return { pause, duration, lost, doubled: doubled(fresh) }
+  }
+
+  /** Of all clients, in the order in which they were acknowledged. */
+  #writes(): readonly Write[] {
+    return this.#clients.flatMap((client) => client.all()).sort((a, b) => a.acknowledged - b.acknowledged)
   }
 
   /**
@@ -114,23 +165,26 @@ export class Soak {
   }
 
   async close(): Promise<void> {
-    await this.#client.end()
+    await Promise.all(this.#clients.map((client) => client.end()))
     await this.scene.database.end()
     await this.scene.machines.remove()
   }
 
   /** How many writes were acknowledged. */
   get acknowledged(): number {
-    return this.#client.all().length
+    return this.#writes().length
   }
 
-  /** What the agents complained of. Their last minutes are kept beside their logs. */
+  /** What the agents complained of. Their status and their last minutes are kept beside their logs. */
   async lastWords(): Promise<string> {
     const { cluster } = this.scene.database
-    for (const { node } of cluster.agents)
-      await cluster
-        .quorumbeat("blackbox", "keep", "--runtime-dir", node.runtimeDirectory)
-        .catch(() => undefined)
+    for (const { node } of cluster.agents) {
+      const ask = (...words: readonly string[]): Promise<string> =>
+        cluster.quorumbeat(...words, "--runtime-dir", node.runtimeDirectory).catch(String)
+      await ask("blackbox", "keep")
+      const status = await cluster.agent(node.name).status()
+      writeFileSync(join(node.directory, "status.json"), JSON.stringify(status ?? "no answer", undefined, 2))
+    }
     return await lastWords(cluster.agents)
   }
 

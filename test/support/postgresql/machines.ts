@@ -4,7 +4,7 @@
  * written to its disks stays.
  */
 import { execFileSync } from "node:child_process"
-import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs"
+import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs"
 import { join } from "node:path"
 import { ownerOf } from "../../../node-agent/host/control/resources/postgresql/owner.ts"
 import { childrenOf, commandLine } from "../cluster/agent.ts"
@@ -31,7 +31,7 @@ export interface MachinesPlan {
   /** At most four letters, unlike those of other networks. */
   readonly label: string
   readonly names: readonly string[]
-  /** For their disks and logs. The user of PostgreSQL gets access to the folder above. */
+  /** For their disks and logs. The user of PostgreSQL gets access through the two folders above. */
   readonly folder: string
   /** For the data of each, which are in memory. */
   readonly diskMegabytes: number
@@ -64,6 +64,8 @@ export class Machines {
   constructor({ label, names, folder, diskMegabytes, sites, roundTrip = 10 }: MachinesPlan) {
     mkdirSync(folder, { recursive: true })
     chmodSync(join(folder, ".."), 0o755)
+    const temporary = join(folder, "../..")
+    chmodSync(temporary, statSync(temporary).mode | 0o011)
     this.network = new Namespaces(label)
     this.sites = sites ?? [{ name: "a", nodes: names }]
     const locations = [...this.sites.map(({ name }) => name), third]

@@ -39,7 +39,7 @@ export interface DatabasePlan {
 }
 
 /** As the file of a new cluster has them. */
-const siteTimings = (profile: ProfileName): Readonly<Record<string, number>> =>
+export const siteTimings = (profile: ProfileName): Readonly<Record<string, number>> =>
   profile === "relaxed" ? { ...timingsOfNewClusters, mandate_ttl_ms: 6_000 } : timingsOfNewClusters
 
 export type Shown = StatusAnswer["status"]["services"][number]

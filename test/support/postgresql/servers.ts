@@ -19,6 +19,13 @@ const programs = "/usr/lib/postgresql/15/bin"
 /** Whose data these are. */
 const owner = ownerOf("/")
 
+/** A patch for tests that wait for a replica to join the in-sync set. Simulations show that this takes 5 s otherwise (SPEC RS10). */
+export const joinsSoon = {
+  file: "node-agent/core/service/replicas/keep.ts",
+  find: "const steadyFor = millis(5_000)",
+  replace: "const steadyFor = millis(1_000)",
+}
+
 export class Server {
   readonly name: string
   readonly data: string

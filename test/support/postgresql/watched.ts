@@ -75,6 +75,13 @@ export class Watched {
     })
   }
 
+  /** Resolves with the first write of an application that was sent after `from`. */
+  async writtenAfter(from: number, limit: number): Promise<Write> {
+    return await waitFor({ what: "writes continue", limit, interval: 100 }, () =>
+      this.#ofApplication().find(({ sent }) => sent > from),
+    )
+  }
+
   async end(): Promise<void> {
     await this.#client.kill()
   }

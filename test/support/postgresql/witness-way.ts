@@ -26,21 +26,26 @@ export class WitnessWay {
     for (const { name } of layout.nodes) this.openFrom(name)
   }
 
-  /** Needed again after each start of the machine. */
+  /** The relay ends with the machine. A second one finds the port taken, and ends at once. */
   openFrom(node: string): void {
-    if (this.#relays.get(node)?.isRunning) return
     const machine = this.#machines.of(node)
     const port = this.#layout.sites.find(({ name }) => name === machine.location)?.forwarderPort ?? 0
     const far = `TCP:${this.#address}:${this.#layout.witnessPort},nodelay,connect-timeout=5`
-    this.#relay(node, machine.inside, listening("127.0.0.1", port), far)
+    // No parent stays outside the machine. It would stop when the relay is frozen, and then hold up a power failure.
+    const detached = ["setsid", "--fork", "sh", "-c", 'exec socat "$@" >>"$0" 2>&1', this.#logFile]
+    machine.run(...detached, listening("127.0.0.1", port), far)
   }
 
   async close(): Promise<void> {
     await Promise.all([...this.#relays.values()].map((relay) => relay.kill()))
   }
 
+  get #logFile(): string {
+    return join(this.#layout.directory, "witness-relays.log")
+  }
+
   #relay(name: string, wrapper: readonly string[], from: string, to: string): void {
-    const logFile = join(this.#layout.directory, "witness-relays.log")
+    const logFile = this.#logFile
     this.#relays.set(name, new Child({ name, program: [...wrapper, "socat", from, to], logFile }))
   }
 }
