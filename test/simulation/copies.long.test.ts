@@ -15,7 +15,10 @@ test("[CP3] a copy is refused at a site that leaves its signs of life to another
 })
 
 const seeds = Array.from({ length: Number(process.env.SEEDS ?? 8) }, (_, index) => index + 1)
-const runs = layoutNames.flatMap((layout) => seeds.map((seed) => [layout, seed] as const))
+/** The witness cannot tell a copy of a node that is alone in its site (SPEC CP, the first bound). */
+const runs = layoutNames
+  .filter((layout) => !layout.endsWith("x1"))
+  .flatMap((layout) => seeds.map((seed) => [layout, seed] as const))
 
 test.each(runs)("[CP1] [CP3] no copy acts amid random faults in %s, seed %i", (layout, seed) => {
   const { violations, stuck } = runChaos({ config: configOf(layout), seed, table: copyFaults })
