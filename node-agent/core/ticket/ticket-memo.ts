@@ -51,10 +51,11 @@ export function memoDue(
 ): { readonly base: number; readonly text: string } | undefined {
   const { memo } = state
   if (typeof memo !== "object" || !hasMandate(node, state, now)) return undefined
-  const due = replicatedOn(node, state.ticket).flatMap(({ name }) => {
+  const due = replicatedOn(node, state.ticket).flatMap((service) => {
+    const { name } = service
     const set = storedSet(node, name)
     if (set === undefined || !isAtVoters(node, set)) return []
-    if (!hasWordOn(node, state, name)) return isCertain(state, name) ? [set] : []
+    if (!hasWordOn(node, state, name)) return isCertain(node, service) ? [set] : []
     // The claim is repeated while writes wait, because the vote that brought the word may have ended.
     return set.leaving !== undefined && isOfThisGrant(node, state, set) ? [set] : []
   })
@@ -69,7 +70,7 @@ export function needsMemo(node: TicketsState, state: TicketState, now: Instant):
     hasMandate(node, state, now) &&
     replicatedOn(node, state.ticket).some(
       (service) =>
-        !isCertain(state, service.name) &&
+        !isCertain(node, service) &&
         hasWordOn(node, state, service.name) &&
         silentVoters(node, service).length > 0,
     )

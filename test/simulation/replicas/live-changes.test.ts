@@ -1,7 +1,9 @@
 /** Live changes of services with replicas at two sites (SPEC LC8, RS19). */
 import { expect, test } from "vitest"
+import { refusalOfSites } from "../../../node-agent/core/configuration/other-sites.ts"
+import { highestEpoch } from "../../../node-agent/core/ticket/open-terms.ts"
 import { World } from "../../../node-agent/simulation/world.ts"
-import { serviceName, siteId, ticketName } from "../../../protocol/units.ts"
+import { epoch, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import {
   accepted,
@@ -113,4 +115,54 @@ test.each([
   world.start(older)
   world.run(10_000)
   expect(change(world, 1, next)).toContain("version 2 is active")
+})
+
+test("[RS26] former voters come back only when no site has an outdated set that names them", () => {
+  const all = ["n1", "n2", "n3", "n4"]
+  const world = new World(accepted(parse(pairs(1, all, "north", "south"))), {
+    seed: 1,
+    readConfiguration: readDocument,
+  })
+  const storedAt = (id: number) => world.core(id).durable.state.inSync?.[0]
+  const remove = (version: number) => {
+    world.command(1, { kind: "service-stop", service: ledger })
+    world.run(3_000)
+    expect(change(world, 1, pairs(version, []))).toContain(`version ${version} is active`)
+  }
+  world.start()
+  expect(
+    world.runUntil(() => setAt(world, 1).length === 2 && storedAt(3)?.voters !== undefined, 60_000),
+  ).toBe(true)
+  remove(2)
+  const outdated = storedAt(3)
+  expect(change(world, 1, pairs(3, ["n1", "n2"], "north"))).toContain("version 3 is active")
+  expect(world.runUntil(() => storedAt(1)?.voters === undefined, 60_000)).toBe(true)
+  world.run(10_000)
+  remove(4)
+  world.run(2_000)
+  expect(storedAt(3)).toEqual(storedAt(1))
+  expect(storedAt(3)).not.toEqual(outdated)
+
+  const north = world.core(1)
+  const gate = (node: typeof north) =>
+    refusalOfSites({ node, now: node.steppedAt }, node.config, { needsAllSites: true, destroyed: [] })
+  const told = { through: epoch(0), counts: false, set: outdated, primary: undefined, positions: [] }
+  const sites = new Map(
+    [...north.sites].map(([name, site]) => [name, { ...site, replicas: new Map([[ledger, told]]) }]),
+  )
+  expect(gate({ ...north, sites })).toMatchObject({ reason: "site-behind" })
+  expect(gate(north)).toBeUndefined()
+  expect(world.violations).toEqual([])
+})
+
+test("[RS26] a site claims above the epoch of each set that it knows", () => {
+  const world = new World(accepted(parse(pairs(1, ["n1", "n2", "n3", "n4"], "north", "south"))), { seed: 1 })
+  world.start()
+  expect(world.runUntil(() => setAt(world, 3).length > 0, 60_000)).toBe(true)
+  const south = world.core(3)
+  const inSync = south.ordered.inSync?.map((set) => ({ ...set, number: "7.0.1.1" }))
+  const highest = [...south.tickets.values()].map((state) =>
+    highestEpoch({ ...south, ordered: { ...south.ordered, inSync } }, state),
+  )
+  expect(highest).toContain(7)
 })

@@ -9,6 +9,7 @@ import type { Schedule } from "../schedules.ts"
 import { replicated, waiting } from "./chaos.ts"
 import { hazardSchedules } from "./hazard-schedules.ts"
 import { siteSchedules } from "./site-schedules.ts"
+import { voterSchedules } from "./voter-schedules.ts"
 
 export { runReplicaChaos } from "./chaos.ts"
 
@@ -233,4 +234,5 @@ export const replicaSchedules = {
   "accepted-once": { layout: "1x3", play: acceptedOnce },
   ...hazardSchedules,
   ...siteSchedules,
+  ...voterSchedules,
 } satisfies Record<string, Schedule>

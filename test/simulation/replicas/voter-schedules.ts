@@ -1,0 +1,231 @@
+/** Courses of events in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
+import { World } from "../../../node-agent/simulation/world.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
+import { protocolVersions } from "../../../protocol/version.ts"
+import { calmRing } from "../../support/calm.ts"
+import type { Schedule } from "../schedules.ts"
+import { everywhere, replicated } from "./chaos.ts"
+import { setAt } from "./site-schedules.ts"
+
+const ledger = serviceName("ledger")
+const main = ticketName("main")
+
+function must(isTrue: boolean, what: string): void {
+  if (!isTrue) throw new Error(what)
+}
+
+function nodesAt(world: World, site: string): number[] {
+  return [...world.hosts.values()].flatMap(({ id, config }) =>
+    config.nodes.some((each) => each.id === id && each.site === site) ? [id] : [],
+  )
+}
+
+/** Whether a node of the site acknowledges writes before `limit`. */
+function writesAt(world: World, site: string, limit = 60_000): boolean {
+  if (!world.runUntil(() => nodesAt(world, site).includes(world.active(ledger)[0] ?? 0), limit)) return false
+  const before = world.replicas.books.count(ledger)
+  return world.runUntil(() => world.replicas.books.count(ledger) > before, 10_000)
+}
+
+function untilAllInSync(world: World, at: number): void {
+  must(
+    world.runUntil(() => setAt(world, at).length === world.hosts.size, 90_000),
+    `not all in sync: ${setAt(world, at)}`,
+  )
+  world.run(3_000)
+}
+
+function inSync(config: ClusterConfig): World {
+  const world = new World(everywhere(replicated(config)), { seed: 1 })
+  world.replicas.sharesNetwork = true
+  world.start()
+  untilAllInSync(world, 1)
+  return world
+}
+
+function move(world: World, from: string, to: string): void {
+  world.command(nodesAt(world, from)[0] ?? 0, { kind: "ticket-move", ticket: main, to: siteId(to) })
+  must(writesAt(world, to, 15_000), `the ticket did not move to ${to}`)
+}
+
+/** South has the primary and goes on alone. North still takes its nodes for being in sync. */
+function southAlone(config: ClusterConfig): World {
+  const world = inSync(config)
+  move(world, "north", "south")
+  const [south = 0] = nodesAt(world, "south")
+  untilAllInSync(world, south)
+  world.powerOff(...nodesAt(world, "north"))
+  world.run(5_000)
+  must(writesAt(world, "south"), "south does not go on alone")
+  return world
+}
+
+function acceptWitness(world: World, at: number): void {
+  world.run(15_000)
+  world.witness.accept()
+  world.command(at, { kind: "witness-accept" })
+  world.run(1_000)
+  world.command(at, { kind: "witness-accept" })
+}
+
+function outcome(world: World, isAsExpected: boolean, otherwise: string): string | undefined {
+  return world.violations[0] ?? (isAsExpected ? undefined : otherwise)
+}
+
+/** The witness is made again after it alone was told that north is behind. */
+function blankWitness(config: ClusterConfig): string | undefined {
+  const world = southAlone(config)
+  world.powerOff(2)
+  world.witness.replace()
+  world.start(1)
+  acceptWitness(world, 1)
+  must(
+    world.runUntil(() => world.core(1).tickets.get(main)?.gainedAt !== undefined, 60_000),
+    "north does not get the ticket",
+  )
+  if (writesAt(world, "north", 15_000)) return world.violations[0] ?? "old data were promoted"
+  // The operator's decision stands in for the words, and writes the first memo.
+  world.command(1, { kind: "service-accept-loss", service: ledger, node: nodeId(1) })
+  return outcome(world, writesAt(world, "north"), "no writes after the loss was accepted")
+}
+
+/** A backup of the witness from before north fell behind is restored, and south notices that. */
+function witnessSetBack(config: ClusterConfig): string | undefined {
+  const world = inSync(config)
+  move(world, "north", "south")
+  untilAllInSync(world, 2)
+  const backup = world.witness.state
+  world.powerOff(1)
+  world.run(5_000)
+  world.witness.rollBack(backup)
+  world.run(10_000)
+  world.powerOff(2)
+  world.witness.accept()
+  world.start(1)
+  return outcome(world, !writesAt(world, "north"), "old data were promoted")
+}
+
+/** The nodes of south that know of north's being behind lose their records, and the witness is out of reach. */
+function forgetfulSite(config: ClusterConfig): string | undefined {
+  const world = southAlone(config)
+  const all = [...world.hosts.keys()]
+  world.powerOff(2)
+  world.loseDisk(2)
+  for (const id of all) world.cut(id, "@witness")
+  world.start(...all)
+  if (writesAt(world, "north")) return world.violations[0] ?? "old data were promoted"
+  world.heal()
+  // South has lost the witness's identity with its record.
+  acceptWitness(world, 2)
+  return outcome(world, writesAt(world, "south", 120_000), "south did not go on with the witness's word")
+}
+
+/** Two of three nodes at south lose their records, and the third one was away while north fell behind. */
+function forgetfulMajority(config: ClusterConfig): string | undefined {
+  const world = inSync(config)
+  move(world, "north", "south")
+  untilAllInSync(world, 4)
+  world.powerOff(1, 2, 3, 6)
+  world.run(8_000)
+  must(writesAt(world, "south"), "south does not go on alone")
+  world.powerOff(4, 5)
+  world.loseDisk(4)
+  world.loseDisk(5)
+  for (const id of world.hosts.keys()) world.cut(id, "@witness")
+  world.start(1, 2, 3, 4, 5, 6)
+  return outcome(world, !writesAt(world, "north"), "old data were promoted")
+}
+
+/** After each loss of state, the voter counts again without an operator, so the next loss of a site is survived. */
+function countsAgain(config: ClusterConfig): string | undefined {
+  const world = inSync(config)
+  world.witness.replace()
+  for (const id of [1, 2]) acceptWitness(world, id)
+  world.run(30_000)
+  world.powerOff(2)
+  world.loseDisk(2)
+  world.start(2)
+  acceptWitness(world, 2)
+  world.run(20_000)
+  untilAllInSync(world, 1)
+  world.powerOff(1)
+  return outcome(world, writesAt(world, "south", 20_000), "south did not take over")
+}
+
+/** All state directories are lost and the witness is not. The furthest data are promoted (SPEC RS18). */
+function allForget(config: ClusterConfig): string | undefined {
+  const world = inSync(config)
+  world.powerOff(1, 2)
+  for (const id of [1, 2]) world.loseDisk(id)
+  world.start(1, 2)
+  // The nodes read the memo before their amnesia ends.
+  world.run(1_000)
+  for (const id of [1, 2]) world.command(id, { kind: "witness-accept" })
+  return outcome(world, writesAt(world, "north"), "the service did not start again")
+}
+
+function restartWith(world: World, max: number, ...ids: readonly number[]): void {
+  world.powerOff(...ids)
+  for (const id of ids) world.host(id).versions = { ...protocolVersions, max }
+  world.start(...ids)
+}
+
+const votersAt = (world: World, id: number) => world.core(id).ordered.inSync?.[0]?.voters
+
+/** South goes back to version 3, takes the ticket and returns it, and is upgraded again. */
+function olderSite(config: ClusterConfig): string | undefined {
+  const world = new World(replicated(config), { seed: 1 })
+  world.replicas.sharesNetwork = true
+  world.start()
+  must(writesAt(world, "north"), "no start")
+  world.run(5_000)
+  must(votersAt(world, 1) !== undefined, "the set names no voters")
+  restartWith(world, 3, 2)
+  world.run(20_000)
+  if (votersAt(world, 1) !== undefined) return "the set names a voter that keeps no sets"
+  move(world, "north", "south")
+  world.run(10_000)
+  if (world.witness.state.leases["mandate:main"]?.memo.text !== "") return "the witness kept its word"
+  move(world, "south", "north")
+  world.run(30_000)
+  // Neither site has to be asked about a set that north has ordered at its last epoch.
+  world.powerOff(2)
+  restartWith(world, protocolVersions.max, 1)
+  if (!writesAt(world, "north")) return "north did not go on without south"
+  restartWith(world, protocolVersions.max, 2)
+  world.run(20_000)
+  return outcome(world, votersAt(world, 2) !== undefined, "the set names no voters after the upgrade")
+}
+
+/** Version 3 at south goes on alone, and neither north nor the witness is told. */
+function olderHolderLost(config: ClusterConfig): string | undefined {
+  const world = new World(replicated(config), { seed: 1 })
+  world.replicas.sharesNetwork = true
+  world.host(2).versions = { ...protocolVersions, max: 3 }
+  world.start()
+  must(writesAt(world, "north"), "no start")
+  world.run(10_000)
+  world.command(1, { kind: "ticket-move", ticket: main, to: siteId("south") })
+  must(
+    world.runUntil(() => world.core(2).tickets.get(main)?.gainedAt !== undefined, 10_000),
+    "the ticket did not move",
+  )
+  world.cut(1, 2)
+  must(writesAt(world, "south"), "south does not go on alone")
+  world.powerOff(2)
+  return outcome(world, !writesAt(world, "north"), "old data were promoted")
+}
+
+const singles = { layout: "2x1", config: { timings: calmRing } } as const
+
+export const voterSchedules = {
+  "blank-witness": { ...singles, play: blankWitness },
+  "witness-set-back": { ...singles, play: witnessSetBack },
+  "forgetful-site": { ...singles, play: forgetfulSite },
+  "forgetful-majority": { ...singles, layout: "2x3", play: forgetfulMajority },
+  "counts-again": { ...singles, play: countsAgain },
+  "all-forget": { ...singles, play: allForget },
+  "older-site": { ...singles, play: olderSite },
+  "older-holder-lost": { ...singles, play: olderHolderLost },
+} satisfies Record<string, Schedule>

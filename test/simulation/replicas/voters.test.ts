@@ -1,0 +1,94 @@
+/** Voters that lose their state or change (SPEC RS26, RS29): each rule is taken out, and a schedule then fails. */
+import { expect, test } from "vitest"
+import { patch } from "../../support/taken-out.ts"
+import { missed } from "./catch.ts"
+import type { voterSchedules } from "./voter-schedules.ts"
+
+const ticket = "node-agent/core/ticket"
+
+const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeof patch>[]][] = [
+  [
+    "[RS26] a memo without the service gives no word",
+    "blank-witness",
+    [
+      patch(
+        `${ticket}/ticket-memo.ts`,
+        "for (const set of setsIn(lease)) {",
+        'for (const set of [...(node.ordered.inSync ?? []).map((each) => ({ ...each, number: "0" })), ...setsIn(lease)]) {',
+      ),
+    ],
+  ],
+  [
+    "[RS26] an accepted loss stands in for the words",
+    "blank-witness",
+    [patch(`${ticket}/words.ts`, "!isLossAccepted(node, service) && ", "")],
+  ],
+  [
+    "[RS26] a witness that was set back empties its memos",
+    "witness-set-back",
+    [patch("worker/arbiter/arbiter.ts", "current = withoutWords(current)", "current = { ...current }")],
+  ],
+  [
+    "[RS26] the word of a site without a set does not count",
+    "forgetful-site",
+    [patch(`${ticket}/words.ts`, "counts: isAtVoters(node, set) }", "counts: true }")],
+  ],
+  [
+    "[RS26] a site without a set stores one only from a holder that is certain",
+    "forgetful-site",
+    [patch(`${ticket}/words.ts`, "?.wasCertain === true)", "?.set !== undefined)")],
+  ],
+  [
+    "[RS26] a site drops its sets when a majority of its nodes forgot",
+    "forgetful-majority",
+    [patch("node-agent/core/recovery/install.ts", "  dropDoubtfulSets(step, view)\n", "")],
+  ],
+  [
+    "[RS26] a certain holder makes a forgetful site count again",
+    "counts-again",
+    [
+      patch(
+        `${ticket}/words.ts`,
+        "?.wasCertain === true)",
+        "?.wasCertain === true && !node.pinLost && node.witness.believeFrom === undefined)",
+      ),
+    ],
+  ],
+  [
+    "[RS25] sites that all have no set disregard the memo",
+    "all-forget",
+    [
+      patch(
+        `${ticket}/in-sync-sites.ts`,
+        ".every(hasSaidSo) ? undefined : written",
+        ".every(hasSaidSo) ? written : written",
+      ),
+    ],
+  ],
+  [
+    "[RS29] after a set without voters, the other sites are asked",
+    "older-holder-lost",
+    [patch(`${ticket}/words.ts`, "return mayKnowMore && through < before", "return false")],
+  ],
+  [
+    "[RS29] a claim of an older agent empties the memo",
+    "older-site",
+    [patch("worker/arbiter/arbiter.ts", "claim.words !== true", "claim.words === null")],
+  ],
+  [
+    "[RS29] a set names no voters while one of them is older",
+    "older-site",
+    [
+      patch(
+        "node-agent/core/service/replicas/keep.ts",
+        "waitsForOtherSite || !hasOlderVoter(node, service)",
+        "true",
+      ),
+    ],
+  ],
+]
+
+test.each(mutations)("without `%s`, %s fails", async (rule, schedule, patches) => {
+  const what = await missed({ name: rule, rule, patches, shown: { by: "schedule", schedule } })
+  expect(what).toBeDefined()
+})
