@@ -112,7 +112,7 @@ export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
   })
 }
 
-/** A site that has an outdated set of former voters. The voters change only when there is none (SPEC RS26). */
+/** A site with an outdated set of former voters. The voters change only if there is none (SPEC RS26). */
 export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly SiteId[]): SiteId | undefined {
   const isOutdated = (set: InSyncSet | undefined): boolean =>
     set?.voters !== undefined &&

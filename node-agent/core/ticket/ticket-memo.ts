@@ -63,7 +63,7 @@ export function memoDue(
   return { base: memo.version, text: asciiJson(withSets(memo.sets, due)) }
 }
 
-/** Whether the holder wakes the witness's vote: to write the memo, or for the word that a site cannot give. */
+/** Whether the holder wakes the witness's vote: to write the memo, or for a word that a site cannot give. */
 export function needsMemo(node: TicketsState, state: TicketState, now: Instant): boolean {
   if (memoDue(node, state, now) !== undefined) return true
   return (

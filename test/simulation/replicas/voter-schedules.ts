@@ -147,8 +147,7 @@ function countsAgain(config: ClusterConfig): string | undefined {
   world.loseDisk(2)
   world.start(2)
   acceptWitness(world, 2)
-  world.run(20_000)
-  untilAllInSync(world, 1)
+  world.run(40_000)
   world.powerOff(1)
   return outcome(world, writesAt(world, "south", 20_000), "south did not take over")
 }
@@ -160,8 +159,12 @@ function allForget(config: ClusterConfig): string | undefined {
   for (const id of [1, 2]) world.loseDisk(id)
   world.start(1, 2)
   // The nodes read the memo before their amnesia ends.
-  world.run(1_000)
-  for (const id of [1, 2]) world.command(id, { kind: "witness-accept" })
+  const hasRead = (id: number) => world.core(id).tickets.get(main)?.memo !== undefined
+  for (let tries = 0; tries < 10 && !hasRead(1); tries += 1) {
+    world.run(300)
+    for (const id of [1, 2]) world.command(id, { kind: "witness-accept" })
+  }
+  must(hasRead(1), "north has not read the memo")
   return outcome(world, writesAt(world, "north"), "the service did not start again")
 }
 

@@ -31,7 +31,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS26] the word of a site without a set does not count",
     "forgetful-site",
-    [patch(`${ticket}/words.ts`, "counts: isAtVoters(node, set) }", "counts: true }")],
+    [patch(`${ticket}/acts.ts`, "counts: isAtVoters(node, set) }", "counts: true }")],
   ],
   [
     "[RS26] a site without a set stores one only from a holder that is certain",
