@@ -123,8 +123,8 @@ export const catalogue: Readonly<Record<string, CatalogueEntry>> = {
     "service-blocked",
     "service-lapsed",
     "service-down",
-    // A primary that has started reports these again if they hold.
-    ...["service-exposed", "service-stalled"],
+    // A primary opens only when its writes do not wait.
+    "service-stalled",
   ),
   "service-failed": opens("critical", "service", "has failed"),
   "service-stop-failed": opens("critical", "service", "cannot be stopped"),

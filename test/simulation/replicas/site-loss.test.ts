@@ -227,3 +227,14 @@ test("`quorumbeat simulate` shows a takeover by the other site only with the key
   }
   expect([after(inSync), after({})]).toEqual([[2], []])
 })
+
+test("a new primary ends the alert of the former one, although it has never raised it", () => {
+  const world = started("2x2")
+  const reports = () => world.log.filter(({ event }) => /^service-(exposed|covered)$/.test(event)).length
+  const before = reports()
+  world.command(1, { kind: "service-move", service: ledger, to: nodeId(2) })
+  until(
+    world,
+    () => world.active(ledger)[0] === 2 && reports() > before && exposure(world) === "service-covered",
+  )
+})

@@ -1,7 +1,7 @@
 /**
  * Tells people when a service with replicas would not survive the loss of its site, and when its writes wait
- * for a node that cannot leave the in-sync set (SPEC RS24). The primary's node reports. A start of the
- * service ends both incidents, so a primary begins with nothing reported.
+ * for a node that cannot leave the in-sync set (SPEC RS24). The primary's node reports. A new primary
+ * does not know what the former one reported, so it says once how things stand.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter } from "../../../../protocol/configuration/votes.ts"
@@ -65,7 +65,7 @@ export function watchSites(step: ServiceStep): void {
     const watch = {
       ...watchSpread(node, service, before),
       ...watchStall(step, service, before),
-      isExposed: watchExposure(step, service, before?.isExposed === true),
+      isExposed: watchExposure(step, service, before),
     }
     if (before === undefined || !isSame(before, watch))
       node.siteWatches = withEntry(node.siteWatches ?? new Map(), service.name, watch)
@@ -111,12 +111,19 @@ function watchStall(
   return { stalledAt, isStalled }
 }
 
-function watchExposure(step: ServiceStep, service: ServiceConfig, wasExposed: boolean): boolean {
+function watchExposure(
+  step: ServiceStep,
+  service: ServiceConfig,
+  before: SiteWatch | undefined,
+): boolean | undefined {
   const { node, now } = step
-  if (node.activations.get(service.name)?.phase !== "running") return false
+  const wasExposed = before === undefined && service.otherSites === undefined ? false : before?.isExposed
+  if (node.activations.get(service.name)?.phase !== "running")
+    return service.otherSites === undefined && wasExposed === false ? false : undefined
   const loss = service.otherSites && siteLossOf(node, service, now)
   const reason = loss === undefined || loss.outcome === "survived" ? undefined : loss.reason
-  if (reason !== undefined && !wasExposed) report(step, "warning", "service-exposed", service.name, reason)
-  if (reason === undefined && wasExposed) report(step, "info", "service-covered", service.name, "")
+  if (reason !== undefined && wasExposed !== true)
+    report(step, "warning", "service-exposed", service.name, reason)
+  if (reason === undefined && wasExposed !== false) report(step, "info", "service-covered", service.name, "")
   return reason !== undefined
 }

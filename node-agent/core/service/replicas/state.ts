@@ -38,7 +38,8 @@ export interface SiteWatch {
   readonly stalledAt: Instant | undefined
   /** As primary: the conditions that people were told of. */
   readonly isStalled: boolean
-  readonly isExposed: boolean
+  /** Undefined: a former primary may have told them either. */
+  readonly isExposed: boolean | undefined
 }
 
 /**
