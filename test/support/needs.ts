@@ -18,7 +18,10 @@ export interface Need {
   readonly tests: readonly string[]
 }
 
+const databaseUpgrades = ["database-upgrade", "database-upgrade-pairs"]
+
 const withNamespaces = [
+  ...databaseUpgrades,
   ...["former-addresses", "gate-podman", "many-addresses"],
   ...["address-changes", "dashboard", "docs", "floating-ip", "gate", "gate-forwarding", "haproxy", "hosts"],
   "copies",
@@ -88,16 +91,22 @@ export const needs: readonly Need[] = [
     what: "PostgreSQL 15",
     isThere: () => existsSync("/usr/lib/postgresql/15/bin/postgres"),
     package: "postgresql-15",
-    tests: ["postgresql", "postgresql-cluster", "postgresql-sites"],
+    tests: ["postgresql", "postgresql-cluster", "postgresql-sites", ...databaseUpgrades],
   },
   {
     what: "TUN devices",
     isThere: () => existsSync("/dev/net/tun"),
     package: undefined,
-    tests: ["postgresql-sites"],
+    tests: ["postgresql-sites", ...databaseUpgrades],
   },
   program("haproxy", "haproxy", ["haproxy"]),
-  program("socat", "socat", ["gate-podman", "live-state", "postgresql-sites", "spare-links"]),
+  program("socat", "socat", [
+    "gate-podman",
+    "live-state",
+    "postgresql-sites",
+    "spare-links",
+    ...databaseUpgrades,
+  ]),
   program("chromium-headless-shell", "chromium-headless-shell", ["dashboard"]),
   program("redis-server", "redis-server", ["redis"]),
   program("cc", "gcc", ["adjusted-clocks"]),
