@@ -1,140 +1,188 @@
 /**
- * `npm run bench:postgresql`: how long a client cannot write when the primary of a database is moved, loses its power or
- * has its server killed, and whether acknowledged writes are lost or accepted by two machines: Quorumbeat, Patroni and
- * pg_auto_failover, one after the other on machines of the same kind. The others are taken from Debian's packages.
+ * `npm run bench:postgresql`: how long a client cannot write when the primary of a database is moved or fails, or when a site
+ * or the WAN is lost, and whether acknowledged writes are lost or accepted by two machines: Quorumbeat, Patroni and
+ * pg_auto_failover, one at a time on machines of the same kind. The others are taken from Debian's packages.
  */
 import { chmodSync } from "node:fs"
 import { join } from "node:path"
 import { parseArgs } from "node:util"
+import { reasonOf } from "../../../protocol/result.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { describeMachine } from "../machine.ts"
 import { statisticsOf } from "../statistics.ts"
-import { patroni } from "./patroni.ts"
-import { pgAutoFailover } from "./pg-auto-failover.ts"
-import { quorumbeat } from "./quorumbeat.ts"
-import type { System } from "./system.ts"
-import { type Fault, faults, type Outcome, Trials } from "./trials.ts"
+import { allParts, type Entry, type Part } from "./parts.ts"
+import { type Fault, faultsOfOneSite, faultsOfSites, type Outcome, Trials } from "./trials.ts"
 
-const usage = `Usage: npm run bench:postgresql -- [options] [system ...]
+const usage = `Usage: npm run bench:postgresql -- [options] [part or system ...]
 
-Needs root, nftables, and: apt-get install postgresql-15 patroni etcd-server pg-auto-failover-cli postgresql-15-auto-failover
+Needs root, nftables, and: apt-get install postgresql-15 socat patroni etcd-server pg-auto-failover-cli postgresql-15-auto-failover
 
-Systems (all of them):
-  industrial, energy                           Quorumbeat
-  patroni, patroni-fast                        Patroni with etcd
-  pg-auto-failover, pg-auto-failover-fast      pg_auto_failover
+Parts and their systems (all of them):
+  one-site                                     ${faultsOfOneSite.join(", ")}
+    industrial, energy                         Quorumbeat
+    patroni, patroni-fast                      Patroni with etcd
+    pg-auto-failover, pg-auto-failover-fast    pg_auto_failover
+  sites                                        ${faultsOfSites.join(", ")}
+    sites-1, sites-2                           Quorumbeat with one and with two nodes per site
+    patroni-sites                              Patroni with etcd at three locations
 
-  --repeats=N     faults of each kind (5)
-  --faults=LIST   of ${faults.join(", ")} (all)
-  --together      all systems at the same time, each on machines of its own. Faster, and they disturb each other.`
+  --repeats=N     faults of each kind (5, and 3 for patroni-sites)
+  --faults=LIST   only these, with commas between them
+  --together      all systems of a part at the same time, each on machines of its own. Faster, and they disturb each other.
+  --keep          keep the logs, also if nothing has failed`
 
-function allSystems(program: string): readonly System[] {
-  const patroniDefaults = { ttl: 30, loop_wait: 10, retry_timeout: 10, primary_start_timeout: 300 }
-  /** The least values that its documentation allows. */
-  const patroniLeast = { ttl: 20, loop_wait: 1, retry_timeout: 3, primary_start_timeout: 0 }
-  /** The documentation names no least values. With these, a machine is lost after two failed checks. */
-  const fast = {
-    monitor: {
-      health_check_period: 500,
-      health_check_timeout: 500,
-      health_check_max_retries: 1,
-      health_check_retry_delay: 100,
-      node_considered_unhealthy_timeout: 2_000,
-      primary_demote_timeout: 2_000,
-    },
-    keeper: { network_partition_timeout: 2, postgresql_restart_failure_max_retries: 1 },
-  }
-  return [
-    quorumbeat("industrial", program),
-    quorumbeat("energy", program),
-    patroni("patroni", "Patroni, default times", patroniDefaults),
-    patroni("patroni-fast", "Patroni, least times", patroniLeast),
-    pgAutoFailover("pg-auto-failover", "pg_auto_failover, defaults", { monitor: {}, keeper: {} }),
-    pgAutoFailover("pg-auto-failover-fast", "pg_auto_failover, short times", fast),
-  ]
-}
+const options = {
+  repeats: { type: "string" },
+  faults: { type: "string" },
+  together: { type: "boolean", default: false },
+  keep: { type: "boolean", default: false },
+  help: { type: "boolean", short: "h", default: false },
+} as const
 
 async function main(): Promise<number> {
-  const { values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: {
-      repeats: { type: "string", default: "5" },
-      faults: { type: "string", default: faults.join() },
-      together: { type: "boolean", default: false },
-      help: { type: "boolean", short: "h", default: false },
-    },
-  })
-  const repeats = Number(values.repeats)
-  const wanted = values.faults.split(",")
-  const chosen = faults.filter((fault) => wanted.includes(fault))
-  if (values.help || chosen.length !== wanted.length || !(Number.isInteger(repeats) && repeats > 0)) {
+  const { values, positionals } = parseArgs({ allowPositionals: true, options })
+  if (values.help) {
     say(usage)
-    return values.help ? 0 : 2
+    return 0
+  }
+  const choice = { names: positionals, faults: values.faults?.split(","), repeats: values.repeats }
+  const problem = problemOf(choice)
+  if (problem !== undefined) {
+    say(`${problem}\n\n${usage}`)
+    return 2
   }
   endEverythingAtExit()
   const workplace = await createWorkplace("bench-postgresql")
   // The servers' own user reads some of the files.
   chmodSync(workplace.directory, 0o755)
-  const systems = allSystems(workplace.program)
-  const unknown = positionals.filter((name) => !systems.some((system) => system.name === name))
-  if (unknown.length > 0) {
-    say(`no system ${unknown.join(", ")}\n\n${usage}`)
-    return 2
-  }
   for (const line of describeMachine()) say(line)
-  const results = new Map<System, readonly Outcome[]>()
-  const measured = systems
-    .filter(({ name }) => positionals.length === 0 || positionals.includes(name))
-    .map((system, index) => async (): Promise<boolean> => {
-      const directory = join(workplace.directory, system.name)
-      const outcomes: Outcome[] = []
-      results.set(system, outcomes)
-      try {
-        const trials = await Trials.open(system, directory, `b${index}`)
-        for (const fault of chosen)
-          for (let repeat = 0; repeat < repeats; repeat += 1) {
-            const outcome = await trials.cause(fault, repeat)
-            outcomes.push(outcome)
-            say(`${system.name}: ${textOf(outcome)}`)
-          }
-        await trials.close()
-        return true
-      } catch (cause) {
-        say(
-          `${system.name} FAILED: ${cause instanceof Error ? cause.message : String(cause)}; see ${directory}`,
-        )
-        return false
-      }
+  const measured = new Map<Part, readonly Series[]>()
+  for (const part of chosenParts(workplace.program, choice)) {
+    const all = part.entries.map((entry, index) => {
+      return new Series(entry, join(workplace.directory, entry.system.name), `b${measured.size}${index}`)
     })
-  const successes: boolean[] = []
-  if (values.together) successes.push(...(await Promise.all(measured.map((measure) => measure()))))
-  else for (const measure of measured) successes.push(await measure())
-  report(results, chosen)
-  const isComplete = successes.every((success) => success)
-  if (isComplete) removeWorkplace(workplace)
+    if (values.together) await Promise.all(all.map((series) => measure([series], part.faults)))
+    else if (part.takesTurns) await measure(all, part.faults)
+    else for (const series of all) await measure([series], part.faults)
+    measured.set(part, all)
+  }
+  for (const [part, all] of measured) report(part, all)
+  const isComplete = [...measured.values()].flat().every(({ hasFailed }) => !hasFailed)
+  if (isComplete && !values.keep) removeWorkplace(workplace)
+  else say(`\nthe logs are in ${workplace.directory}`)
   return isComplete ? 0 : 1
 }
 
-function textOf({ fault, pause, lost, doubled }: Outcome): string {
-  const loss = lost === 0 ? "" : `, ${lost} acknowledged writes LOST`
-  return [`${fault}: ${pause.toFixed(0)} ms without writes${loss}`, ...doubled].join("\n    ")
+interface Choice {
+  readonly names: readonly string[]
+  readonly faults: readonly string[] | undefined
+  readonly repeats: string | undefined
 }
 
-function report(results: ReadonlyMap<System, readonly Outcome[]>, chosen: readonly Fault[]): void {
-  const columns = [...chosen.map((fault) => `${fault} (median / worst)`), "lost", "two at once"]
+function problemOf(choice: Choice): string | undefined {
+  const { names, faults = [], repeats = "1" } = choice
+  if (!/^[1-9]\d*$/.test(repeats)) return `--repeats needs a number above 0, not "${repeats}"`
+  const known = allParts("").flatMap(({ name, entries }) => [
+    name,
+    ...entries.map(({ system }) => system.name),
+  ])
+  const unknown = names.filter((name) => !known.includes(name))
+  if (unknown.length > 0) return `no part or system ${unknown.join(", ")}`
+  const possible: readonly string[] = chosenParts("", choice).flatMap((part) => part.faults)
+  const impossible = faults.filter((fault) => !possible.includes(fault))
+  return impossible.length > 0 ? `no fault ${impossible.join(", ")} for these systems` : undefined
+}
+
+function chosenParts(program: string, { names, faults, repeats }: Choice): readonly Part[] {
+  const isChosen = (name: string): boolean => names.length === 0 || names.includes(name)
+  return allParts(program)
+    .map((part) => ({
+      ...part,
+      faults: part.faults.filter((fault) => faults?.includes(fault) ?? true),
+      entries: part.entries
+        .filter(({ system }) => isChosen(part.name) || isChosen(system.name))
+        .map((entry) => ({ ...entry, repeats: Number(repeats ?? entry.repeats) })),
+    }))
+    .filter((part) => part.faults.length > 0 && part.entries.length > 0)
+}
+
+/** In each round, one system after the other meets each fault once. */
+async function measure(all: readonly Series[], faults: readonly Fault[]): Promise<void> {
+  for (const series of all) await series.open()
+  const rounds = Math.max(...all.map(({ entry }) => entry.repeats))
+  for (let round = 0; round < rounds; round += 1)
+    for (const series of all.filter(({ entry }) => round < entry.repeats))
+      for (const fault of faults) await series.cause(fault, round)
+  for (const series of all) await series.close()
+}
+
+/** The trials of one system. Its failure ends them, and those of the others go on. */
+class Series {
+  readonly entry: Entry
+  readonly outcomes: Outcome[] = []
+  hasFailed = false
+  readonly #directory: string
+  readonly #label: string
+  #trials: Trials | undefined
+
+  constructor(entry: Entry, directory: string, label: string) {
+    this.entry = entry
+    this.#directory = directory
+    this.#label = label
+  }
+
+  async open(): Promise<void> {
+    this.#trials = await Trials.open(this.entry.system, this.#directory, this.#label).catch((cause) =>
+      this.#fail(cause),
+    )
+  }
+
+  async cause(fault: Fault, round: number): Promise<void> {
+    const outcome = await this.#trials?.cause(fault, round).catch((cause) => this.#fail(cause))
+    if (outcome === undefined) return
+    this.outcomes.push(outcome)
+    say(`${this.entry.system.name}: ${textOf(outcome)}`)
+  }
+
+  async close(): Promise<void> {
+    const trials = this.#trials
+    this.#trials = undefined
+    await trials?.close().catch((cause) => this.#fail(cause))
+  }
+
+  async #fail(cause: unknown): Promise<undefined> {
+    this.hasFailed = true
+    say(`${this.entry.system.name} FAILED: ${reasonOf(cause)}; see ${this.#directory}`)
+    await this.close()
+    return undefined
+  }
+}
+
+function textOf({ fault, pause, pauseOfRepair, lost, doubled }: Outcome): string {
+  const loss = lost === 0 ? "" : `, ${lost} acknowledged writes LOST`
+  const times = `${pause.toFixed(0)} ms without writes (${pauseOfRepair.toFixed(0)} ms during the repair)`
+  return [`${fault}: ${times}${loss}`, ...doubled].join("\n    ")
+}
+
+function report({ title, faults }: Part, all: readonly Series[]): void {
+  const columns = ["rounds", ...faults, "commit", "lost", "two at once"]
+  say(
+    `\n${title}.\nTime without writes (median / worst), and the median time of a commit as the client sees it:`,
+  )
   say(`\n| | ${columns.join(" | ")} |\n|${" --- |".repeat(columns.length + 1)}`)
-  for (const [{ title }, outcomes] of results) {
-    const times = chosen.map((fault) => {
+  for (const { entry, outcomes, hasFailed } of all) {
+    const times = faults.map((fault) => {
       const { median, max } = statisticsOf(
         outcomes.flatMap((each) => (each.fault === fault ? [each.pause] : [])),
       )
       return `${median.toFixed(0)} / ${max.toFixed(0)} ms`
     })
+    const rounds = `${Math.floor(outcomes.length / faults.length)}${hasFailed ? ", then FAILED" : ""}`
+    const commit = `${statisticsOf(outcomes.map(({ latency }) => latency)).median.toFixed(1)} ms`
     const lost = outcomes.reduce((sum, each) => sum + each.lost, 0)
     const twice = outcomes.filter(({ doubled }) => doubled.length > 0).length
-    say(
-      `| ${[title, ...times, lost, twice === 0 ? "never" : `${twice} of ${outcomes.length}`].join(" | ")} |`,
-    )
+    const atOnce = twice === 0 ? "never" : `${twice} of ${outcomes.length}`
+    say(`| ${[entry.system.title, rounds, ...times, commit, lost, atOnce].join(" | ")} |`)
   }
 }
 

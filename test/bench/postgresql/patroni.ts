@@ -1,39 +1,48 @@
 /**
- * Patroni with three members of etcd on machines of their own. Its documentation names the keys, their defaults and their
- * least values: "Dynamic Configuration Settings" and "Replication modes", on patroni.readthedocs.io.
+ * Patroni with three members of etcd. Its documentation names the keys, their defaults and their least values: "Dynamic
+ * Configuration Settings" and "Replication modes", on patroni.readthedocs.io.
+ *
+ * At one site, etcd has machines of its own. With two sites, each has a member, and the third location has the leader. That
+ * is Patroni's best case: no fault causes an election, and no request goes to a member that is lost or cut off.
  */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { run } from "../../support/cluster/child.ts"
-import { databases, launch, port, replicasOf, type Stage, type System } from "./system.ts"
+import { type Layout, launch, port, replicasOf, type Stage, type System } from "./system.ts"
 
-export interface PatroniTimings {
-  readonly ttl: number
-  readonly loop_wait: number
-  readonly retry_timeout: number
-  readonly primary_start_timeout: number
+export interface PatroniPlan extends Pick<System, "name" | "title"> {
+  readonly layout: Layout
+  readonly timings: {
+    readonly ttl: number
+    readonly loop_wait: number
+    readonly retry_timeout: number
+    readonly primary_start_timeout: number
+  }
+  /** Of PostgreSQL. */
+  readonly parameters?: Readonly<Record<string, string>>
 }
 
-const etcd = ["e1", "e2", "e3"]
-
-export function patroni(name: string, title: string, timings: PatroniTimings): System {
+export function patroni(plan: PatroniPlan): System {
+  const { name, title, layout, timings } = plan
+  const { databases, helpers } = layout
   const configuration = (stage: Stage, machine: string): string => join(stage.directory, `${machine}.json`)
-  const all = ({ machines }: Stage): readonly string[] => databases.map((each) => machines.of(each).address)
   return {
     name,
     title,
-    helpers: etcd,
-    addresses: all,
+    layout,
+    period: timings.loop_wait * 1_000,
+    addresses: ({ machines }) => databases.map((each) => machines.of(each).address),
     async begin(stage) {
-      for (const member of etcd) launchEtcd(stage, member)
-      for (const machine of databases) {
-        // Patroni reads YAML, and JSON is a part of it.
-        writeFileSync(configuration(stage, machine), JSON.stringify(settings(stage, machine, timings)))
-        await this.boot(stage, machine)
-      }
+      // Patroni reads YAML, and JSON is a part of it.
+      for (const machine of databases)
+        writeFileSync(configuration(stage, machine), JSON.stringify(settings(stage, machine, plan)))
+      for (const machine of [...helpers, ...databases]) await this.boot(stage, machine)
     },
     async boot(stage, machine) {
-      launch(stage, machine, ["patroni", configuration(stage, machine)])
+      if (etcdOf(layout).includes(machine)) launchEtcd(stage, layout, machine)
+      // As `Restart=on-failure` of systemd, because Patroni ends if it meets an etcd that has just been created.
+      const restarted = ["sh", "-c", 'until patroni "$0"; do sleep 1; done', configuration(stage, machine)]
+      if (databases.includes(machine)) launch(stage, machine, restarted)
     },
     async switchover(stage, primary) {
       const order = ["switchover", "--force", "--leader", primary, scope]
@@ -57,30 +66,52 @@ export function patroni(name: string, title: string, timings: PatroniTimings): S
 
 const scope = "bench"
 
-function launchEtcd(stage: Stage, name: string): void {
+function etcdOf({ databases, helpers, sites }: Layout): readonly string[] {
+  return sites === undefined ? helpers : [...databases, ...helpers]
+}
+
+function launchEtcd(stage: Stage, layout: Layout, name: string): void {
+  // The member with the shortest timeout wins the election, and with pre-votes a member that returns causes none.
+  const election = [
+    "--pre-vote",
+    "--initial-election-tick-advance=false",
+    "--election-timeout",
+    layout.helpers.includes(name) ? "1000" : "5000",
+  ]
   const at = (member: string, own: number): string => `http://${stage.machines.of(member).address}:${own}`
   launch(stage, name, [
     ...["etcd", "--name", name, "--data-dir", "/var/lib/postgresql/etcd"],
     ...["--listen-peer-urls", at(name, 2380), "--initial-advertise-peer-urls", at(name, 2380)],
     ...["--listen-client-urls", at(name, 2379), "--advertise-client-urls", at(name, 2379)],
-    ...["--initial-cluster", etcd.map((member) => `${member}=${at(member, 2380)}`).join()],
+    ...[
+      "--initial-cluster",
+      etcdOf(layout)
+        .map((member) => `${member}=${at(member, 2380)}`)
+        .join(),
+    ],
+    ...(layout.sites === undefined ? [] : election),
   ])
 }
 
-function settings({ machines }: Stage, name: string, timings: PatroniTimings): unknown {
+function settings({ machines }: Stage, name: string, { layout, timings, parameters }: PatroniPlan): unknown {
+  const members = etcdOf(layout).filter((each) => each === name || layout.helpers.includes(each))
   const { address } = machines.of(name)
   return {
     scope,
     name,
     restapi: { listen: `${address}:8008`, connect_address: `${address}:8008` },
-    etcd3: { hosts: etcd.map((member) => `${machines.of(member).address}:2379`) },
+    etcd3: {
+      hosts: members.map((member) => `${machines.of(member).address}:2379`),
+      // Patroni then does not look for the other members.
+      use_proxies: layout.sites !== undefined,
+    },
     bootstrap: {
       dcs: {
         ...timings,
         maximum_lag_on_failover: 1_048_576,
         // Without it Patroni does not promise that no acknowledged write is lost.
         synchronous_mode: true,
-        postgresql: { use_pg_rewind: true, use_slots: true },
+        postgresql: { use_pg_rewind: true, use_slots: true, parameters },
       },
       initdb: [{ encoding: "UTF8" }, "data-checksums"],
     },
@@ -99,10 +130,10 @@ function settings({ machines }: Stage, name: string, timings: PatroniTimings): u
       pg_hba: [
         "local all all trust",
         "host all all 127.0.0.1/32 trust",
-        "host all all 10.98.0.0/24 trust",
+        "host all all 10.98.0.0/16 trust",
         "local replication all trust",
         "host replication all 127.0.0.1/32 trust",
-        "host replication all 10.98.0.0/24 trust",
+        "host replication all 10.98.0.0/16 trust",
       ],
     },
   }

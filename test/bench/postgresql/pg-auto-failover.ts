@@ -8,7 +8,7 @@ import { asOwner, ownerOf } from "../../../node-agent/host/control/resources/pos
 import { run } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { connect } from "../../support/postgresql/servers.ts"
-import { databases, launch, port, replicasOf, type Stage, type System } from "./system.ts"
+import { launch, oneSite, port, replicasOf, type Stage, type System } from "./system.ts"
 
 export interface AutoFailoverSettings {
   /** Of the monitor, in ms or as a number, without their prefix `pgautofailover.`. */
@@ -18,6 +18,8 @@ export interface AutoFailoverSettings {
 }
 
 const monitor = "m1"
+const layout = oneSite(monitor)
+const { databases } = layout
 const data = "/var/lib/postgresql/data"
 const environment = {
   PATH: "/usr/lib/postgresql/15/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -41,7 +43,8 @@ export function pgAutoFailover(name: string, title: string, settings: AutoFailov
   return {
     name,
     title,
-    helpers: [monitor],
+    layout,
+    period: 10_000,
     addresses: ({ machines }) => databases.map((each) => machines.of(each).address),
     async begin(stage) {
       create(stage, monitor, "monitor")

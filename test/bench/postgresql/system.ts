@@ -1,12 +1,28 @@
 /** What keeps a database available, with one set of its settings: the same for all that are compared. */
 import { asOwner, ownerOf } from "../../../node-agent/host/control/resources/postgresql/owner.ts"
 import { Child } from "../../support/cluster/child.ts"
-import type { Machine, Machines } from "../../support/postgresql/machines.ts"
+import type { SitePlan } from "../../support/cluster/layout.ts"
+import { type Machine, type Machines, twoSites } from "../../support/postgresql/machines.ts"
 import { connect } from "../../support/postgresql/servers.ts"
 
-/** The machines with data. */
-export const databases = ["a1", "a2", "a3"]
 export const port = 5432
+
+export interface Layout {
+  /** The machines with data. */
+  readonly databases: readonly string[]
+  /** Machines without data. With `sites`, they are at the third location. */
+  readonly helpers: readonly string[]
+  readonly sites?: readonly SitePlan[]
+}
+
+export function oneSite(...helpers: readonly string[]): Layout {
+  return { databases: ["a1", "a2", "a3"], helpers }
+}
+
+export function sitesOf(nodesPerSite: number, ...helpers: readonly string[]): Layout {
+  const { names, sites } = twoSites(nodesPerSite)
+  return { databases: names, helpers, sites }
+}
 
 export interface Stage {
   readonly machines: Machines
@@ -17,8 +33,9 @@ export interface System {
   /** As on the command line. */
   readonly name: string
   readonly title: string
-  /** Machines without data that it needs. */
-  readonly helpers: readonly string[]
+  readonly layout: Layout
+  /** Time in ms in which its periodic checks repeat. Faults are spread over it. */
+  readonly period: number
   /** Where an application connects, as the system's documentation says. */
   readonly addresses: (stage: Stage) => readonly string[]
   /** All machines are on. Resolves when the servers are being created. */
@@ -29,6 +46,10 @@ export interface System {
   switchover(stage: Stage, primary: string): Promise<void>
   /** Every machine has its part, so that the next fault may happen. */
   isWhole(stage: Stage, primary: string): Promise<boolean>
+  /** Whether earlier faults no longer delay a failover to the other site. Without it, they never do. */
+  isSettled?(): Promise<boolean>
+  /** Ends what runs outside the machines. */
+  end?(): Promise<void>
 }
 
 /** Runs on the machine until it ends or the power fails. */

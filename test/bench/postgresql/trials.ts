@@ -1,37 +1,50 @@
-/** One system on machines of its own, with a client that writes all the time. Faults happen to it one after the other. */
+/** One system on machines of its own, with a client that writes during each trial. Faults happen one after the other. */
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import { never } from "../../../protocol/assert.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
-import { Machines } from "../../support/postgresql/machines.ts"
+import { type Machine, Machines } from "../../support/postgresql/machines.ts"
 import { connect } from "../../support/postgresql/servers.ts"
 import { Watched } from "../../support/postgresql/watched.ts"
 import { doubled, missing } from "../../support/postgresql/writes.ts"
-import { databases, port, type Stage, type System } from "./system.ts"
+import { statisticsOf } from "../statistics.ts"
+import { port, type Stage, type System } from "./system.ts"
 
-export const faults = ["switchover", "power-failure", "server-killed"] as const
-export type Fault = (typeof faults)[number]
+export const faultsOfOneSite = ["switchover", "power-failure", "server-killed"] as const
+export const faultsOfSites = ["primary-site-lost", "other-site-lost", "wan-cut", "switchover"] as const
+export type Fault = (typeof faultsOfOneSite | typeof faultsOfSites)[number]
 
 export interface Outcome {
   readonly fault: Fault
   /** The longest time in ms from one acknowledged write to the next. */
   readonly pause: number
+  /** The same from the repair until all machines have their part again. */
+  readonly pauseOfRepair: number
+  /** The median time in ms from sending a write to its acknowledgement, before the fault. */
+  readonly latency: number
   readonly lost: number
   /** In words, which servers accepted writes at the same time. */
   readonly doubled: readonly string[]
 }
+
+/** Time in ms from one location to another and back. */
+export const roundTrip = 10
 
 /** Time in ms for all machines to be there, and for a takeover. No system here needs as long. */
 const wholeLimit = 240_000
 const takeoverLimit = 120_000
 /** Time in ms for which writes have to go on before the fault counts as over. */
 const watchedAfter = 2_000
-/** Time in ms after which nothing is left of a server that was killed. */
+/** The same for a site that goes on alone, until the other site's vote has expired. */
+const watchedAlone = 4_000
+/** Time in ms for which the latency is measured before each fault. */
+const watchedBefore = 500
+/** Time in ms after which nothing is left of a server that was killed, and no earlier write counts as recent. */
 const dyingTime = 500
 /** Time in ms between two writes. */
 const interval = 5
-/** Some systems look every ten seconds. Fractions of the golden ratio fall evenly into that. */
-const phase = 10_000
+/** Its multiples spread the faults evenly over the period of a system. */
 const goldenRatio = 0.618_033_988_75
 
 export class Trials {
@@ -48,50 +61,110 @@ export class Trials {
     this.#client = client
   }
 
-  /** Resolves when all machines have their part, and the client writes. */
+  /** Resolves when all machines have their part. */
   static async open(system: System, directory: string, label: string): Promise<Trials> {
     mkdirSync(directory)
-    const names = [...databases, ...system.helpers]
+    const { databases, helpers, sites } = system.layout
+    const names = [...databases, ...helpers]
     const folder = join(directory, "machines")
-    const machines = new Machines({ label, names, folder, diskMegabytes: 2_000 })
+    const machines = new Machines({
+      label,
+      names,
+      folder,
+      diskMegabytes: 2_000,
+      ...(sites && { sites, roundTrip }),
+    })
     await Promise.all(machines.all.map((machine) => machine.turnOn()))
     const stage = { machines, directory }
     await system.begin(stage)
-    await waitFor({ what: "a primary", limit: wholeLimit, interval: 500 }, () => createTable(stage))
+    await waitFor({ what: "a primary", limit: wholeLimit, interval: 500 }, () =>
+      createTable(stage, databases),
+    )
     const others = databases.map((each) => machines.of(each).address)
     const addresses = system.addresses(stage)
     const client = new Watched({ machines, folder: directory, port, addresses, others, interval })
     const trials = new Trials(system, stage, client)
     await trials.#whole()
+    client.suspend()
     return trials
   }
 
   /** Resolves when all machines have their part again. */
   async cause(fault: Fault, repeat: number): Promise<Outcome> {
-    await sleep(phase * ((repeat * goldenRatio) % 1))
+    if (fault === "primary-site-lost") await this.#settled()
+    this.#client.resume()
+    await this.#client.writing(takeoverLimit)
+    const calm = now()
+    await sleep(watchedBefore + this.#system.period * ((repeat * goldenRatio) % 1))
     const { machine: primary } = await this.#client.writing(takeoverLimit)
-    const machine = this.#stage.machines.of(primary)
+    const before = this.#client.all().filter(({ sent }) => sent > calm)
+    const latency = statisticsOf(before.map(({ sent, acknowledged }) => acknowledged - sent)).median
     const from = now()
-    if (fault === "switchover") await this.#system.switchover(this.#stage, primary)
-    else if (fault === "power-failure") await machine.turnOff()
-    else {
-      process.kill(machine.server, "SIGKILL")
-      await sleep(dyingTime)
-    }
-    await this.#client.writing(takeoverLimit, fault === "server-killed" ? undefined : primary)
-    await sleep(watchedAfter)
+    await this.#inject(fault, this.#stage.machines.of(primary))
+    const isAlone = fault === "other-site-lost" || fault === "wan-cut"
+    const mayStay = isAlone || fault === "server-killed"
+    if (mayStay) await sleep(dyingTime)
+    await this.#client.writing(takeoverLimit, mayStay ? undefined : primary)
+    await sleep(isAlone ? watchedAlone : watchedAfter)
+    // A second pause may be under way.
+    await this.#client.writing(takeoverLimit)
     const pause = this.#client.pauseSince(from)
-    if (fault === "power-failure") {
-      await machine.turnOn()
-      await this.#system.boot(this.#stage, primary)
-    }
+    const repaired = now()
+    await this.#repair()
     await this.#whole()
-    return { fault, pause, ...(await this.#check()) }
+    const found = await this.#check()
+    await this.#client.writing(takeoverLimit)
+    const pauseOfRepair = this.#client.pauseSince(repaired - dyingTime)
+    this.#client.suspend()
+    return { fault, pause, pauseOfRepair, latency, ...found }
   }
 
   async close(): Promise<void> {
     await this.#client.end()
+    await this.#system.end?.()
     await this.#stage.machines.remove()
+  }
+
+  async #inject(fault: Fault, primary: Machine): Promise<unknown> {
+    const { machines } = this.#stage
+    const other = machines.sites.find(({ name }) => name !== primary.location)?.name ?? ""
+    switch (fault) {
+      case "switchover":
+        return await this.#system.switchover(this.#stage, primary.name)
+      case "power-failure":
+        return await primary.turnOff()
+      case "server-killed":
+        return process.kill(primary.server, "SIGKILL")
+      case "primary-site-lost":
+        return await this.#loseSite(primary.location)
+      case "other-site-lost":
+        return await this.#loseSite(other)
+      case "wan-cut":
+        return machines.wan.cut(primary.location, other)
+      default:
+        return never(fault)
+    }
+  }
+
+  async #loseSite(site: string): Promise<void> {
+    await Promise.all(this.#stage.machines.at(site).map((machine) => machine.turnOff()))
+  }
+
+  async #repair(): Promise<void> {
+    const { machines } = this.#stage
+    if (machines.hasWan) machines.wan.repair()
+    const off = machines.all.filter(({ isOn }) => !isOn)
+    await Promise.all(off.map((machine) => machine.turnOn()))
+    for (const { name } of off) await this.#system.boot(this.#stage, name)
+  }
+
+  async #settled(): Promise<void> {
+    await waitFor(
+      { what: "earlier faults have no effect any more", limit: wholeLimit, interval: 500 },
+      async () => {
+        return ((await this.#system.isSettled?.()) ?? true) || undefined
+      },
+    )
   }
 
   async #whole(): Promise<void> {
@@ -124,7 +197,7 @@ export class Trials {
 }
 
 /** Succeeds on the primary only. */
-async function createTable({ machines }: Stage): Promise<true | undefined> {
+async function createTable({ machines }: Stage, databases: readonly string[]): Promise<true | undefined> {
   for (const name of databases) {
     const session = connect(machines.of(name).folder("sockets"), port)
     const isCreated = await session.query("CREATE TABLE IF NOT EXISTS written (number int)").then(

@@ -82,6 +82,15 @@ export class Watched {
     )
   }
 
+  /** No writes until `resume`, so that the servers leave the processors to others. */
+  suspend(): void {
+    this.#client.signal("SIGSTOP")
+  }
+
+  resume(): void {
+    this.#client.signal("SIGCONT")
+  }
+
   async end(): Promise<void> {
     await this.#client.kill()
   }
