@@ -30,7 +30,7 @@ import { createDrbd } from "../resources/ocf/drbd.ts"
 import { createRedis } from "../resources/ocf/redis.ts"
 import type { ServerNetwork } from "../resources/postgresql/instance.ts"
 import { PostgresqlReplica } from "../resources/postgresql/replica.ts"
-import type { Act, Outcome, Peer, ReplicaResource } from "../resources/replica.ts"
+import type { Act, Outcome, Peer, ReplicaResource, RoleFinding } from "../resources/replica.ts"
 import type { Action, Check, Finding, Resource, ResourceContext } from "../resources/resource.ts"
 
 type Follow = ReplicaOrder & { readonly kind: "follow" }
@@ -108,6 +108,9 @@ export class ReplicaKeeper {
   /** Acts that exclude each other. The last one ends before the next begins. */
   #last: Promise<unknown> = Promise.resolve()
   #current: Act<unknown> | undefined
+  /** The start of the instance that is under way, and why it fails. */
+  #starting: Promise<string | undefined> | undefined
+  #startAct: Act | undefined
   /** The order to wait that is being carried out. It may run beside a promotion, which waits for it. */
   #wait: Act | undefined
   #timer: NodeJS.Timeout | undefined
@@ -141,7 +144,7 @@ export class ReplicaKeeper {
     switch (order.kind) {
       case "follow":
         this.#followed = order
-        if (this.#role === "replica") this.#current?.cancel()
+        if (this.#role === "replica") this.#overtake()
         return this.#tendAfter(0)
       case "wait-for":
         this.#waited = order
@@ -226,7 +229,7 @@ export class ReplicaKeeper {
     this.#role = "primary"
     this.#isOpen = false
     this.#waiting = undefined
-    this.#current?.cancel()
+    this.#overtake()
     let isCancelled = false
     const promoted = async (): Promise<string | undefined> => {
       const stopped = await this.#started()
@@ -319,16 +322,37 @@ export class ReplicaKeeper {
     return { finding, cancel }
   }
 
+  /**
+   * Cancels what an earlier order has begun. A start goes on, because the next order needs it as well, and a
+   * second server would fail beside the first one.
+   */
+  #overtake(): void {
+    if (this.#current !== this.#startAct) this.#current?.cancel()
+  }
+
   /** Starts the instance as a replica, unless it runs. Returns why it does not run. */
   async #started(): Promise<string | undefined> {
+    if (this.#starting !== undefined) return await this.#starting
     const found = await this.#replica.monitor().outcome
     if (found.kind === "done" && found.result.kind === "replica") return undefined
     this.#following = undefined
+    this.#starting ??= this.#startAfter(found).finally(() => {
+      this.#starting = undefined
+    })
+    return await this.#starting
+  }
+
+  async #startAfter(found: Outcome<RoleFinding>): Promise<string | undefined> {
+    const asPartOfStart = (begin: () => Act): Promise<Outcome<undefined>> =>
+      this.#exclusively(() => {
+        this.#startAct = begin()
+        return this.#startAct
+      })
     if (found.kind === "failed" || found.result.kind === "failed") {
-      const failure = failureIn("stop", await this.#exclusively(() => this.#replica.stop()))
+      const failure = failureIn("stop", await asPartOfStart(() => this.#replica.stop()))
       if (failure !== undefined) return failure
     }
-    const failure = failureIn("start", await this.#exclusively(() => this.#replica.start()))
+    const failure = failureIn("start", await asPartOfStart(() => this.#replica.start()))
     // A person may have removed or replaced the data meanwhile.
     if (this.#asked !== undefined) void this.#tellPosition(this.#asked)
     return failure

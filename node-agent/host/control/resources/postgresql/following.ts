@@ -49,9 +49,12 @@ export async function compare<T>(
     // This one is asked while the other one is promoted.
     const [own] = await Promise.all([
       allPlayed(instance, signal).then(() => askServer(here)),
-      until(signal, async () => !(await askServer(there)).facts.isReplica || undefined),
+      until(
+        signal,
+        async () => (await there.query("SELECT pg_is_in_recovery()"))[0]?.[0] === "f" || undefined,
+      ),
     ])
-    // Asked once more, because this one may have received what the primary has written since.
+    // Asked only now, because this one may have received what the primary has written since.
     const other = await askServer(there)
     if (own.facts.system !== other.facts.system)
       throw new Error(

@@ -4,7 +4,7 @@ import { elapsed } from "../../../../../protocol/units.ts"
 import { monotonicNow } from "../../../kernel/clock.ts"
 
 /** Time in ms between two questions: a twentieth of the time that has passed, within these limits. */
-const shortest = 20
+const shortest = 5
 const longest = 1_000
 
 /** Asks until there is an answer, and throws when the signal ends it. */

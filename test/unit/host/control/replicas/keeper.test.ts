@@ -2,6 +2,7 @@
 import { mkdtempSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { expect, test } from "vitest"
 import type { ReplicaOrder, ToldInstance } from "../../../../../node-agent/core/step/replica.ts"
 import { ReplicaKeeper } from "../../../../../node-agent/host/control/replicas/keeper.ts"
@@ -28,14 +29,18 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
   const hanging = new Set<string>()
   const diverged = new Set<string>()
   let role: "stopped" | "replica" | "primary" = "stopped"
+  /** Lets the last verb succeed. */
+  let finish = (): void => undefined
   const act = <Result>(verb: string, result: Result, change?: typeof role): Act<Result> => {
     verbs.push(verb)
     let cancel = (): void => undefined
     const outcome = new Promise<Outcome<Result>>((resolve) => {
       cancel = () => resolve({ kind: "failed", reason: "cancelled" })
-      if (hanging.has(verb)) return
-      role = change ?? role
-      resolve({ kind: "done", result })
+      finish = () => {
+        role = change ?? role
+        resolve({ kind: "done", result })
+      }
+      if (!hanging.has(verb)) finish()
     })
     return { outcome, cancel: () => cancel() }
   }
@@ -81,7 +86,7 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
   const crash = (): void => {
     role = "stopped"
   }
-  return { keeper, verbs, rights, runtimeDirectory, told, hanging, diverged, crash }
+  return { keeper, verbs, rights, runtimeDirectory, told, hanging, diverged, crash, finish: () => finish() }
 }
 
 const deadline = after(monotonicNow(), millis(60_000))
@@ -100,6 +105,25 @@ test("[RS2] [RS15] an instance starts as a replica, and follows the node that th
   expect(verbs).toEqual(["start", `follow n1 ${address} 0.0.1.2`])
   keeper.end()
 })
+
+test.each(["follow", "promote"] as const)(
+  "the order to %s lets a start go on that is under way",
+  async (verb) => {
+    const { keeper, verbs, hanging, finish } = keeperOf()
+    hanging.add("start")
+    keeper.follow({ kind: "follow", primary: undefined, mayReplace: false })
+    keeper.beReplica()
+    await eventually(() => verbs.length === 1 || undefined)
+    keeper.follow(verb === "follow" ? follow() : waitFor("0.1.1"))
+    if (verb === "promote") keeper.primary.start("0.0.1.2", deadline)
+    // After the keeper's own timer.
+    await sleep(0)
+    finish()
+    await eventually(() => verbs.at(-1)?.startsWith(verb) || undefined)
+    expect(verbs.filter((each) => each === "start")).toHaveLength(1)
+    keeper.end()
+  },
+)
 
 test("[RS14] an instance that has nothing to prepare is prepared to end", async () => {
   const { keeper, told } = keeperOf()
