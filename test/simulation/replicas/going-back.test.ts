@@ -1,5 +1,5 @@
 /**
- * An agent goes back to 0.2.0 while the site of the primary is away (SPEC RS29). That site returns with a set
+ * An agent or the witness goes back to 0.2.0 while the site of the primary is away (SPEC RS29). That site returns with a set
  * that names the voters, so the witness must not confirm that set any more.
  */
 import { expect, test } from "vitest"
@@ -40,6 +40,25 @@ function expectNoPromotion(world: World, ...north: readonly number[]): void {
   expect(world.active(ledger)).toEqual([])
 }
 
+/** The witness of 0.2.0 shows no memo of a ticket, and leaves that part of the entry as it is. */
+function withOlderWitness({ witness }: World, meanwhile: () => void): void {
+  const { receive } = witness
+  const before = witness.state.leases[lease]
+  witness.receive = (summary, answer, random) =>
+    receive.call(
+      witness,
+      summary,
+      (reply) => answer({ ...reply, leases: reply.leases.map(({ memo: _, ...rest }) => rest) }),
+      random,
+    )
+  meanwhile()
+  witness.receive = receive
+  const after = witness.state.leases[lease]
+  if (before === undefined || after === undefined) throw new Error("the ticket has no entry")
+  const entry = { ...after, memo: before.memo, memoEpoch: before.memoEpoch }
+  witness.state = { ...witness.state, leases: { ...witness.state.leases, [lease]: entry } }
+}
+
 test("[RS29] a holder with an older member empties the memo, also if its coordinator is not older", () => {
   const world = northLost("2x2", 1, 2)
   world.powerOff(4)
@@ -49,4 +68,14 @@ test("[RS29] a holder with an older member empties the memo, also if its coordin
   expect(world.core(3).view?.coordinator).toBe(3)
   world.powerOff(3, 4)
   expectNoPromotion(world, 1, 2)
+})
+
+test("[RS29] a witness empties the memo of a ticket that an older witness has granted since", () => {
+  const world = northLost("2x1", 1)
+  withOlderWitness(world, () => {
+    acceptLoss(world, 2)
+    world.powerOff(2)
+    world.run(1_000)
+  })
+  expectNoPromotion(world, 1)
 })

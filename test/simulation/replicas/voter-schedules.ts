@@ -168,6 +168,34 @@ function allForget(config: ClusterConfig): string | undefined {
   return outcome(world, writesAt(world, "north"), "the service did not start again")
 }
 
+/** South accepts a loss and fails before another voter hears of it. North goes on, and is lost later. */
+function acceptedUnheard(config: ClusterConfig): string | undefined {
+  const world = new World(replicated(config), { seed: 1 })
+  world.start()
+  must(writesAt(world, "north"), "no start")
+  world.run(10_000)
+  world.powerOff(1)
+  world.run(30_000)
+  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2) })
+  must(
+    world.runUntil(() => world.core(2).tickets.get(main)?.votes.has("@witness") === true, 30_000),
+    "no vote",
+  )
+  world.cut(2, "@witness")
+  must(
+    world.runUntil(() => world.core(2).durable.state.inSync?.[0]?.nodes[0] === 2, 3_000),
+    "no set",
+  )
+  world.run(200)
+  world.powerOff(2)
+  world.heal()
+  world.start(1)
+  must(writesAt(world, "north"), "north does not go on")
+  world.powerOff(1)
+  world.start(2)
+  return outcome(world, !writesAt(world, "south"), "old data were promoted")
+}
+
 function restartWith(world: World, max: number, ...ids: readonly number[]): void {
   world.powerOff(...ids)
   for (const id of ids) world.host(id).versions = { ...protocolVersions, max }
@@ -229,6 +257,7 @@ export const voterSchedules = {
   "forgetful-majority": { ...singles, layout: "2x3", play: forgetfulMajority },
   "counts-again": { ...singles, play: countsAgain },
   "all-forget": { ...singles, play: allForget },
+  "accepted-unheard": { ...singles, play: acceptedUnheard },
   "older-site": { ...singles, play: olderSite },
   "older-holder-lost": { ...singles, play: olderHolderLost },
 } satisfies Record<string, Schedule>

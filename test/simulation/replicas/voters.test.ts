@@ -66,6 +66,17 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     ],
   ],
   [
+    "[RS24] the first assignment of an epoch names the other nodes of other sites as leaving",
+    "accepted-unheard",
+    [
+      patch(
+        "node-agent/core/service/replicas/keep.ts",
+        "? awaitedIn(set) : service.nodes",
+        "? awaitedIn(set) : awaitedIn(set)",
+      ),
+    ],
+  ],
+  [
     "[RS29] after a set without voters, the other sites are asked",
     "older-holder-lost",
     [patch(`${ticket}/words.ts`, "return mayKnowMore && through < before", "return false")],
