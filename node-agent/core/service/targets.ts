@@ -7,7 +7,7 @@ import { siteLayout, standingIn } from "../../../protocol/configuration/votes.ts
 import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
 import { isInMaintenance } from "../replicated/apply.ts"
 import type { OperatorCommand } from "../step/events.ts"
-import { siteOf } from "../ticket/in-sync-sites.ts"
+import { abilityAt, siteOf } from "../ticket/in-sync-sites.ts"
 import { type Candidacy, obstacleOf, obstaclesHere, targetOf } from "./candidates.ts"
 import type { ServiceState } from "./state.ts"
 
@@ -18,6 +18,11 @@ export function obstacleAtSite(node: ServiceState, ticket: Ticket, to: SiteId): 
   const site = sites.get(to)
   if (site?.heard === undefined || site.silent) return `site ${to} is not heard`
   if (standingIn(siteLayout(config, to), site.members).kind === "minority") return `site ${to} has no quorum`
+  const unable = config.services.find(
+    (each) =>
+      each.ticket === ticket && each.otherSites !== undefined && abilityAt(node, each, to)?.able.length === 0,
+  )
+  if (unable !== undefined) return `no node of site ${to} is able to run ${unable.name}`
   const { stranded, others } = servicesAtSite(node, ticket, to)
   if (stranded.length === 0 || others.length > 0) return undefined
   return `no node of site ${to} that may run ${stranded.join(", ")} is up`

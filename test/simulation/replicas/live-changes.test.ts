@@ -166,3 +166,21 @@ test("[RS26] a site claims above the epoch of each set that it knows", () => {
   )
   expect(highest).toContain(7)
 })
+
+test("[RS24] [RS27] a node of another site that is taken out of the service leaves the set", () => {
+  const keys = { other_sites: "in-sync" }
+  const world = changeableWorld(withKeys(2, 1, keys), 1)
+  world.start()
+  expect(world.runUntil(() => setAt(world, 1).length === 4, 60_000)).toBe(true)
+  world.command(1, { kind: "service-stop", service: ledger })
+  world.run(2_000)
+  const fewer = withKeys(2, 2, { ...keys, nodes: ["n1", "n2", "n3"] })
+  expect(change(world, 1, fewer)).toContain("version 2 is active")
+  world.run(2_000)
+  world.command(1, { kind: "service-start", service: ledger })
+  const isRunning = () => world.active(ledger).length === 1 && setAt(world, 1).toSorted().join() === "1,2,3"
+  expect(world.runUntil(isRunning, 20_000)).toBe(true)
+  const before = world.replicas.books.count(ledger)
+  expect(world.runUntil(() => world.replicas.books.count(ledger) > before + 3, 5_000)).toBe(true)
+  expect(world.violations).toEqual([])
+})

@@ -5,7 +5,7 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type Instant, millis, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
 import type { Assignment, ServiceRecord } from "../../replicated/state.ts"
-import { moveOf } from "../../ticket/in-sync-sites.ts"
+import { isDeparting, isPresentElsewhere, moveOf } from "../../ticket/in-sync-sites.ts"
 import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { presentAssignment, setOf, toldBy } from "./sets.ts"
@@ -60,7 +60,9 @@ export function preparesToLeave(
   if (membership.kind !== "operational" || assignment?.owner !== self.id || now >= until) return false
   const { nodes = [] } = setOf(node, service) ?? {}
   const isSuccessor = (id: NodeId) =>
-    id !== self.id && view.members.includes(id) && !view.departing.includes(id)
+    id !== self.id &&
+    (view.members.includes(id) || isPresentElsewhere(node, id)) &&
+    !isDeparting(node, service, id)
   if (!nodes.some(isSuccessor)) return false
   return !view.departing.includes(self.id) || preparationOf(node, service, record, assignment) !== undefined
 }

@@ -1,0 +1,213 @@
+/**
+ * A site leaves a ticket to another one if its services cannot run here and can there (SPEC RS21.3, RS21.4).
+ *
+ * Sites tell each other which of their nodes are able. A holder without one asks for a successor, and
+ * releases the ticket when another site answers that it could promote a node now. All of this is policy: the
+ * next site promotes by RS19 like any other.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { elapsed, type Instant, millis, type NodeId, type SiteId } from "../../../../protocol/units.ts"
+import { isHeld } from "../../configuration/holds.ts"
+import type { View } from "../../quorum/state.ts"
+import { isInMaintenance } from "../../replicated/apply.ts"
+import type { ServiceRecord } from "../../replicated/state.ts"
+import type { Ability } from "../../step/replica.ts"
+import {
+  abilityAt,
+  hasDataAt,
+  isHeard,
+  lacksData,
+  newestSet,
+  tellSitesNow,
+} from "../../ticket/in-sync-sites.ts"
+import { isTermsOpen } from "../../ticket/open-terms.ts"
+import { updateTicket } from "../../ticket/pledges.ts"
+import { otherSitesOf } from "../../ticket/set-voters.ts"
+import type { TicketState } from "../../ticket/state.ts"
+import { hasMandate, needsMandate } from "../../ticket/votes.ts"
+import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
+import { type Candidacy, noNodeAble, obstacleBesideData } from "../candidates.ts"
+import { hasLasted } from "../since.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+import { awaitedPositions, dataOn, startedWithin } from "./candidates.ts"
+import { presentAssignment } from "./sets.ts"
+
+/** Time in ms that an instance has to start and tell its position, while another site is ready. */
+const answeredWithin = millis(5_000)
+
+/** Time in ms in which another site finds the ticket vacant at the witness and claims it. */
+const standsBackFor = millis(20_000)
+
+/** Coordinator: decides whether the site wants the ticket. Returns the site that is to get it. */
+export function tendHandover(step: ServiceStep, state: TicketState): SiteId | undefined {
+  const { node, now } = step
+  const situations = situationsOn(node, state, now)
+  const isHolder = hasMandate(node, state, now)
+  const isUnable = situations.length > 0 && situations.every((each) => cannotRun(node, state, each))
+  const isStalled = isHolder && situations.length > 0 && situations.every((each) => hasStalled(node, each))
+  const successor = isUnable ? successorOf(node, state, situations, isHolder ? "ready" : "able") : undefined
+  const next = successor ?? (isStalled ? otherSitesOf(node, state.ticket)[0] : undefined)
+  const stoodBackAt = isStalled ? now : standingBackSince(node, state, situations, now)
+  const isLeft = next !== undefined || stoodBackAt !== undefined
+  const handover = isLeft ? "left" : isHolder && isUnable ? "sought" : undefined
+  if (handover !== state.handover || stoodBackAt !== state.stoodBackAt)
+    updateTicket(node, state.ticket, () => ({ handover, stoodBackAt }))
+  if (handover === "sought" && state.handover !== handover) tellSitesNow(step)
+  return next
+}
+
+/** All services of the ticket, or none if there is no reason to hand it over. */
+function situationsOn(node: ServiceState, { ticket }: TicketState, now: Instant): readonly Candidacy[] {
+  if (!needsMandate(node, ticket)) return []
+  const services = node.config.services.filter((service) => service.ticket === ticket)
+  if (!services.some(({ replicas }) => replicas === true)) return []
+  const situations = services.flatMap((service) => situationOf(node, service, now) ?? [])
+  const isKept = (each: Candidacy) => isPaused(node, each) || isLossAccepted(node, each.service)
+  return situations.length < services.length || situations.some(isKept) ? [] : situations
+}
+
+function situationOf(node: ServiceState, service: ServiceConfig, now: Instant): Candidacy | undefined {
+  const { view, ordered } = node
+  const record = ordered.services.find((each) => each.service === service.name)
+  return view && record && { service, record, view, planned: view.assigning, condemned: undefined, now }
+}
+
+/** The site starts the service on none of its nodes, because an operator wants it so. */
+function isPaused(node: ServiceState, { service, record }: Candidacy): boolean {
+  if (record.wanted === "stopped" || isInMaintenance(node.ordered, service.name)) return true
+  if (record.mode === "manual" && !record.summoned) return true
+  return isHeld(node, service.name) || isTermsOpen(node, service)
+}
+
+function cannotRun(node: ServiceState, state: TicketState, situation: Candidacy): boolean {
+  const { service, record, view, now } = situation
+  if (isBlocked(node, state, situation)) return true
+  if (isAssigned(record, view)) return false
+  const candidates = candidatesOf(node, situation)
+  if (candidates.length === 0) return true
+  const isAsked = service.replicas === true && unheardSites(node, service).length === 0
+  if (!isAsked || candidates.some((id) => dataOn(node, situation, id) === "complete")) return false
+  const awaited = awaitedPositions(node, situation)
+  return awaited !== undefined && hasLasted(node, { ...awaited, wait: answeredWithin }, now)
+}
+
+function isAssigned(record: ServiceRecord, view: View): boolean {
+  return presentAssignment(record, view) !== undefined || view.assigning.has(record.service)
+}
+
+/**
+ * A member cannot write its record, so the site delivers no assignment and no in-sync set any more. If that
+ * member is not the coordinator, it shows in the site's own vote, which is not renewed.
+ */
+function isBlocked(node: ServiceState, state: TicketState, { record, view, now }: Candidacy): boolean {
+  const own = state.votes.get(node.self.site)
+  if (own !== undefined && own.until <= now && hasMandate(node, state, now)) return true
+  if (node.durable.problem === undefined) return false
+  return presentAssignment(record, view) === undefined || view.settling.has(record.service)
+}
+
+function ableNodes(node: ServiceState, situation: Candidacy): readonly NodeId[] {
+  return situation.service.nodes.filter((id) => obstacleBesideData(node, situation, id) === undefined)
+}
+
+/** Able nodes that are not known to lack acknowledged writes. */
+function candidatesOf(node: ServiceState, situation: Candidacy): readonly NodeId[] {
+  const { service } = situation
+  const set = service.replicas === true ? newestSet(node, service) : undefined
+  const hasData = (id: NodeId) => set?.nodes.includes(id) === true && dataOn(node, situation, id) !== "lost"
+  return ableNodes(node, situation).filter((id) => set === undefined || hasData(id))
+}
+
+/**
+ * The first site that has the data of all services and can use them. A silent site comes last: it may be
+ * able, and may reach the witness.
+ */
+function successorOf(
+  node: ServiceState,
+  state: TicketState,
+  situations: readonly Candidacy[],
+  needed: Needed,
+): SiteId | undefined {
+  const services = situations.map(({ service }) => service).filter(({ replicas }) => replicas === true)
+  if (!services.some((each) => each.otherSites !== undefined || lacksData(node, each))) return undefined
+  const withData = otherSitesOf(node, state.ticket).filter((site) =>
+    services.every((each) => newestSet(node, each) !== undefined && hasDataAt(node, each, site)),
+  )
+  const isAble = (site: SiteId) => services.every((each) => isAbleAt(node, each, site, needed))
+  return withData.find(isAble) ?? withData.find((site) => !isHeard(node, site))
+}
+
+/** A holder waits until the site has looked at its data, so that the ticket does not come straight back. */
+type Needed = "able" | "ready"
+
+function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, needed: Needed): boolean {
+  const told = abilityAt(node, service, site)
+  const set = newestSet(node, service)
+  if (told === undefined || set === undefined || told.isPaused === true) return false
+  return needed === "ready" ? told.readyFor === set.number : told.able.some((id) => set.nodes.includes(id))
+}
+
+/** The words of RS19 do not come, so another site may have newer data. */
+function hasStalled(node: ServiceState, situation: Candidacy): boolean {
+  const { service, record, view, now } = situation
+  const awaited = isAssigned(record, view) ? undefined : awaitedPositions(node, situation)
+  if (awaited === undefined || !hasLasted(node, { ...awaited, wait: startedWithin }, now)) return false
+  return unheardSites(node, service).length > 0
+}
+
+/** Standing back ends early when a site is heard again, or an operator accepts the loss. */
+function standingBackSince(
+  node: ServiceState,
+  { stoodBackAt }: TicketState,
+  situations: readonly Candidacy[],
+  now: Instant,
+): Instant | undefined {
+  if (stoodBackAt === undefined || situations.length === 0) return undefined
+  const isBack = [...node.sites.values()].some(({ heardSince = 0 }) => heardSince > stoodBackAt)
+  return isBack || elapsed(stoodBackAt, now) >= standsBackFor ? undefined : stoodBackAt
+}
+
+/** What the coordinator tells the other sites of the nodes here. */
+export function abilityOf(node: ServiceState, service: ServiceConfig, now: Instant): Ability | undefined {
+  const situation = situationOf(node, service, now)
+  if (situation === undefined) return undefined
+  const state = node.tickets.get(service.ticket)
+  const { departing } = situation.view
+  const isLost = (id: NodeId) => dataOn(node, situation, id) === "lost"
+  const able =
+    node.durable.problem === undefined ? ableNodes(node, situation).filter((id) => !isLost(id)) : []
+  const { number, nodes = [] } = newestSet(node, service) ?? {}
+  const isReady = able.some((id) => nodes.includes(id) && dataOn(node, situation, id) === "complete")
+  return {
+    able,
+    departing: departing.length === 0 ? undefined : departing,
+    isPaused: isPaused(node, situation) ? true : undefined,
+    seeksFor: state?.handover !== undefined && state.gainedAt !== undefined ? number : undefined,
+    readyFor: isReady ? number : undefined,
+  }
+}
+
+/** Whether a site that is heard has the data and an able node, so that people need not act. */
+export function isHandedOver(node: ServiceState, service: ServiceConfig, now: Instant): boolean {
+  const state = node.tickets.get(service.ticket)
+  if (state?.handover === undefined || state.stoodBackAt !== undefined) return false
+  const next = successorOf(node, state, situationsOn(node, state, now), "able")
+  return next !== undefined && isHeard(node, next)
+}
+
+/** Tells people why a site with the data leaves the ticket vacant; undefined if it does not. */
+export function whyLeftToSilentSite(
+  node: ServiceState,
+  service: ServiceConfig,
+  now: Instant,
+): string | undefined {
+  const state = node.tickets.get(service.ticket)
+  const situation = situationOf(node, service, now)
+  if (state?.handover !== "left" || situation === undefined) return undefined
+  if (state.stoodBackAt !== undefined)
+    return `${otherSitesOf(node, state.ticket).join(" or ")} may have newer data; to go on without: service accept-loss`
+  const isStarting = situation.view.members.some(
+    (id) => situation.view.phases.get(id)?.get(service.name)?.phase !== "stopped",
+  )
+  return isStarting || isHandedOver(node, service, now) ? undefined : noNodeAble(node, situation)
+}
