@@ -1,11 +1,11 @@
 /** `quorumbeat join TOKEN`: checks that this machine can be a node of the cluster, and makes it one. */
-import { existsSync, mkdirSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync } from "node:fs"
 import { hostname } from "node:os"
 import { dirname, resolve } from "node:path"
 import packageJson from "../../../package.json" with { type: "json" }
 import { commonVersion, protocolVersions } from "../../../protocol/version.ts"
 import { fileWithKey } from "../../host/files/node-key-files.ts"
-import { replaceFileNow } from "../../host/files/replace.ts"
+import { createFileNow, replaceFileNow } from "../../host/files/replace.ts"
 import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
 import { stateFileName } from "../../host/files/state.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
@@ -162,10 +162,10 @@ function checkWelcome(
 function writeFiles(admission: Admission, configFile: string, ringKeyFile: string): void {
   const { configuration, ringKey, companions = {} } = admission
   for (const path of [configFile, ringKeyFile]) mkdirSync(dirname(path), { recursive: true })
-  writeFileSync(ringKeyFile, `${ringKey}\n`, { flag: "wx", mode: 0o400 })
+  createFileNow(ringKeyFile, `${ringKey}\n`, 0o400)
   for (const name of ringKeyCompanions) {
     const key = companions[name]
-    if (key !== undefined) writeFileSync(`${ringKeyFile}.${name}`, `${key}\n`, { flag: "wx", mode: 0o400 })
+    if (key !== undefined) createFileNow(`${ringKeyFile}.${name}`, `${key}\n`, 0o400)
   }
   replaceFileNow(configFile, configuration, { mode: 0o644, survives: "replacement" })
   print(`${configFile}, ${ringKeyFile}: written`)

@@ -1,10 +1,12 @@
 /** Makes a new cluster from the answers of its operator, with this machine as its first node. */
-import { mkdirSync, writeFileSync } from "node:fs"
+
+import { mkdirSync } from "node:fs"
 import { dirname } from "node:path"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/reserved-addresses.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { newClusterText } from "../../host/files/cluster-text.ts"
+import { createFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
@@ -45,7 +47,7 @@ export async function createCluster(
   await refuseOwnAddresses(name, virtualIpsAt(config, site))
   await register(config)
   mkdirSync(dirname(configFile), { recursive: true })
-  writeFileSync(configFile, text, { flag: "wx", mode: 0o644 })
+  createFileNow(configFile, text, 0o644)
   print(`${configFile}: written`)
   return register
 }

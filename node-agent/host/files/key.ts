@@ -2,6 +2,7 @@
  * Secret keys on disk: the Ed25519 keys of a node and of the witness (JWK files), and the shared ring keys. A
  * file that other users can read is refused.
  */
+
 import {
   createHash,
   createPrivateKey,
@@ -10,10 +11,11 @@ import {
   type KeyObject,
   randomBytes,
 } from "node:crypto"
-import { closeSync, fstatSync, openSync, readFileSync, writeFileSync } from "node:fs"
+import { closeSync, fstatSync, openSync, readFileSync } from "node:fs"
 import { type FileHandle, open } from "node:fs/promises"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { formatRingKey, parseRingKey, type RingKey } from "./cryptography.ts"
+import { createFileNow } from "./replace.ts"
 import { decodeLeniently, decodeText, meaningfulLines, type Warn } from "./text.ts"
 
 export interface NodeKey {
@@ -149,7 +151,7 @@ export function readSecretLine(path: string): Result<string, string> {
 
 function writeSecret(path: string, content: string): Result<undefined, string> {
   try {
-    writeFileSync(path, content, { flag: "wx", mode: 0o400 })
+    createFileNow(path, content, 0o400)
     return ok(undefined)
   } catch (cause) {
     switch (codeOf(cause)) {

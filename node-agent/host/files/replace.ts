@@ -19,9 +19,20 @@ export interface Replacement {
 
 /** Blocks until the file is replaced. Throws the error of `node:fs`; the old file is still there then. */
 export function replaceFileNow(path: string, content: string, { mode, survives }: Replacement): void {
-  writeFileSync(`${path}.new`, content, writing(mode, survives))
+  // With text in UTF-8, Node writes a file in one native call, which ignores `flush`.
+  if (survives === "nothing") writeFileSync(`${path}.new`, content, { mode, encoding: "utf8" })
+  else writeFileSync(`${path}.new`, Buffer.from(content), { mode, flush: true })
   renameSync(`${path}.new`, path)
-  if (survives !== "replacement") return
+  if (survives === "replacement") flushDirectoryOf(path)
+}
+
+/** Makes a file that must not exist yet. It survives a power failure. Throws the error of `node:fs`. */
+export function createFileNow(path: string, content: string, mode: number): void {
+  writeFileSync(path, Buffer.from(content), { flag: "wx", mode, flush: true })
+  flushDirectoryOf(path)
+}
+
+function flushDirectoryOf(path: string): void {
   const directory = openSync(dirname(path), "r")
   try {
     fsyncSync(directory)
@@ -36,7 +47,7 @@ export async function replaceFile(
   content: string,
   { mode, survives }: Replacement,
 ): Promise<void> {
-  await writeFile(`${path}.new`, content, writing(mode, survives))
+  await writeFile(`${path}.new`, content, { mode, flush: survives !== "nothing" })
   await rename(`${path}.new`, path)
   if (survives !== "replacement") return
   const directory = await open(dirname(path), "r")
@@ -58,9 +69,4 @@ export function removeQuietly(path: string): boolean {
   } catch {
     return false
   }
-}
-
-/** With the encoding given and no flush, Node writes a file in one native call. */
-function writing(mode: number, survives: Replacement["survives"]) {
-  return { mode, encoding: "utf8", flush: survives !== "nothing" } as const
 }

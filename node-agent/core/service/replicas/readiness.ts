@@ -35,7 +35,7 @@ export function readinessHere(
   if (here.length === 0) return { kind: "unready", ...notInSync(node, service, [site]) }
   const told = readinessAt(node, service, lost, now)
   if (told?.kind !== "primary") {
-    const reason = `no primary at ${lost} is heard, so it may have gone on without ${namesOf(node.config, here)}`
+    const reason = `${site} hears no primary at ${lost}, so it may have gone on without ${namesOf(node.config, here)}`
     return { kind: "unready", cause: "primary-unheard", reason }
   }
   const obstacles = here.map((id) => obstacleOn(node, service, id, now))
