@@ -120,7 +120,10 @@ function remedyFor({
   failures,
   unable = [],
   awaited_sites,
+  needs_decision,
 }: Service): string | undefined {
+  if (needs_decision === true)
+    return `Too many voters have lost their state to tell which node has all writes. Choose the last primary, at its site: quorumbeat service accept-loss ${name} NODE --yes`
   if (awaited_sites !== undefined)
     return `Bring back ${awaited_sites.join(" or ")}, or the link to it. If it is destroyed: quorumbeat service accept-loss ${name} NODE --yes`
   if (reason.includes("quorumbeat fence confirm"))

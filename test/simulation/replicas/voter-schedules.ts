@@ -1,4 +1,6 @@
 /** Courses of events in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
+import { statusOf } from "../../../node-agent/core/status.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
@@ -152,6 +154,32 @@ function countsAgain(config: ClusterConfig): string | undefined {
   return outcome(world, writesAt(world, "south", 20_000), "south did not take over")
 }
 
+/** A site and the witness both lose their state. The status asks for a decision, and its advice works. */
+function twoForget(config: ClusterConfig): string | undefined {
+  const world = southAlone(config)
+  world.powerOff(2)
+  world.loseDisk(1)
+  world.witness.replace()
+  world.start(1, 2)
+  for (const id of [1, 2]) acceptWitness(world, id)
+  const status = () => statusOf(world.core(2), localTime(world.host(2), world.now)).services[0]
+  if (!world.runUntil(() => status()?.needs_decision === true, 90_000))
+    return "the status asks for no decision"
+  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2) })
+  return outcome(world, writesAt(world, "south"), "no writes after the decision")
+}
+
+/** The other site shows no primary that has ended. */
+function primaryEnded(config: ClusterConfig): string | undefined {
+  const world = inSync(config)
+  const role = () =>
+    statusOf(world.core(2), localTime(world.host(2), world.now)).services[0]?.replicas?.[0]?.role
+  must(role() === "primary", "no primary is shown")
+  world.command(1, { kind: "service-stop", service: ledger })
+  world.run(5_000)
+  return outcome(world, role() === "waiting", `north's node is shown as ${role()}`)
+}
+
 /** All state directories are lost and the witness is not. The furthest data are promoted (SPEC RS18). */
 function allForget(config: ClusterConfig): string | undefined {
   const world = inSync(config)
@@ -256,6 +284,8 @@ export const voterSchedules = {
   "forgetful-site": { ...singles, play: forgetfulSite },
   "forgetful-majority": { ...singles, layout: "2x3", play: forgetfulMajority },
   "counts-again": { ...singles, play: countsAgain },
+  "two-forget": { ...singles, play: twoForget },
+  "primary-ended": { ...singles, play: primaryEnded },
   "all-forget": { ...singles, play: allForget },
   "accepted-unheard": { ...singles, play: acceptedUnheard },
   "older-site": { ...singles, play: olderSite },

@@ -82,7 +82,7 @@ function outcomeOf(
   const outcome = "not-survived"
   const limit = siteLossLimit(config, service)
   if (limit !== undefined) return { outcome, cause: limit, reason: limitTexts[limit] }
-  if (lost === undefined) return { outcome, cause: "no-primary", reason: "it has had no primary yet" }
+  if (lost === undefined) return { outcome, cause: "no-primary", reason: "no primary of it is known yet" }
   const others = sitesOfTicket(node, service.ticket).filter((site) => site !== lost)
   const [first, ...more] = others.filter((site) => hasDataAt(node, service, site))
   if (first === undefined) return withoutData(node, service, lost)

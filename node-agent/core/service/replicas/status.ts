@@ -1,9 +1,11 @@
 /** What people see of the instances of a service with replicas. */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import type { Instant, NodeId } from "../../../../protocol/units.ts"
+import { mandateMajority } from "../../../../protocol/configuration/votes.ts"
+import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import type { InSyncSet } from "../../step/replica.ts"
 import { isWithoutTicket, newestSet, primaryElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
+import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import type { ServiceState } from "../state.ts"
 import { missingReplicas, primaryHere, toldBy } from "./sets.ts"
@@ -44,6 +46,8 @@ export interface ReplicationStatus {
   readonly stalled?: Stall | undefined
   /** This site has the ticket, and promotes no node before it knows that these sites have no newer data. */
   readonly awaited_sites?: readonly string[] | undefined
+  /** These sites are heard, but too many voters have lost their state. Only an operator can end the wait. */
+  readonly needs_decision?: true | undefined
   /** What the loss of the primary's site would do. Left out if the replicas are meant for one site. */
   readonly site_loss?: SiteLoss | undefined
 }
@@ -63,8 +67,21 @@ export function replicationStatus(
     writes_wait_for: isWaiting ? missing : undefined,
     stalled: stallOf(node, service),
     awaited_sites: awaited.length > 0 ? awaited : undefined,
+    needs_decision: awaited.length > 0 && hasTooFewWords(node, service, awaited) ? true : undefined,
     site_loss: siteLossOf(node, service, now),
   }
+}
+
+function hasTooFewWords(node: ServiceState, service: ServiceConfig, awaited: readonly SiteId[]): boolean {
+  const areHeard = awaited.every(
+    (site) => node.sites.get(site)?.reported === true && node.sites.get(site)?.silent === false,
+  )
+  const forgetful = silentVoters(node, service).filter(({ reason }) => reason !== "older")
+  return (
+    areHeard &&
+    isAtVoters(node, newestSet(node, service)) &&
+    forgetful.length >= mandateMajority(node.config, service.ticket)
+  )
 }
 
 function replicasOf(
@@ -109,7 +126,8 @@ function roleOf(
 ): ReplicaStatus["role"] {
   if (!isHeard(node, id)) return "away"
   const primary = primaryElsewhere(node, service) ?? primaryHere(node, service, record)
-  if (primary === undefined) return "waiting"
+  const told = node.sites.get(siteOf(node, primary?.node) ?? node.self.site)?.replicas.get(service.name)
+  if (primary === undefined || told?.isPrimaryGone === true) return "waiting"
   if (id === primary.node) return primary.isOpen ? "primary" : "opening"
   return primary.confirming.includes(id) ? "following" : "waiting"
 }
