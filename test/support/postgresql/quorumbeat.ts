@@ -155,6 +155,8 @@ export class QuorumbeatDatabase {
       const answer = await agent.status()
       const shown = answer?.status.services.find(({ name }) => name === service)
       if (answer === undefined || asked - answer.age_ms <= since || shown?.owner === undefined) continue
+      // A site without the ticket still names its last owner.
+      if (shown.replicas?.some(({ node, role }) => role === "primary" && node !== shown.owner)) continue
       // Another site knows only what it was told.
       if (this.#machines.of(shown.owner).location === agent.node.site) return shown
     }
