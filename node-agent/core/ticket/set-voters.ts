@@ -38,6 +38,16 @@ export function isAtVoters(node: Configured, set: InSyncSet | undefined): boolea
   return service !== undefined && set.voters === votersOf(node, service.ticket)
 }
 
+/** Whether a set in the memo is of the same lineage as those that the sites have, if they have any. */
+export function isOfLineage(node: TicketsState, written: InSyncSet): boolean {
+  const told = newestTold(node, written.service)
+  return told === undefined || told.lineage === written.lineage
+}
+
+export function isWordOfWitness(node: TicketsState, written: InSyncSet): boolean {
+  return isAtVoters(node, written) && isOfLineage(node, written)
+}
+
 /** A voter whose word would not count now. */
 export interface SilentVoter {
   /** The name of a site, or `witnessVoter`. */
@@ -77,7 +87,7 @@ function silenceOfWitness(node: TicketsState, { name, ticket }: ServiceConfig): 
   if (memo === undefined || gainedAt === undefined || node.view?.coordinator !== node.self.id)
     return set?.witness ?? (isAtVoters(node, set) ? undefined : "no-set")
   if (memo === "older") return memo
-  return memo.sets.some((each) => each.service === name && isAtVoters(node, each)) ? undefined : "no-set"
+  return memo.sets.some((each) => each.service === name && isWordOfWitness(node, each)) ? undefined : "no-set"
 }
 
 /** Whether a voter is known to run a version that keeps no sets for others (SPEC RS29). */
@@ -91,13 +101,15 @@ export function mayWaitForOtherSites(node: TicketsState, service: ServiceConfig)
   return isAtVoters(node, storedSet(node, service.name)) && !hasOlderVoter(node, service)
 }
 
-export type Rules = Pick<InSyncSet, "voters" | "witness">
+export type Rules = Pick<InSyncSet, "voters" | "lineage" | "witness">
 
 /** What a set says of its rules. Without voters, it says of the witness only that it is too old. */
 export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: boolean): Rules {
   const witness = needsMandate(node, service.ticket) ? silenceOfWitness(node, service) : undefined
   if (!hasVoters) return witness === "older" ? { witness } : {}
-  return { voters: votersOf(node, service.ticket), ...(witness && { witness }) }
+  const before = storedSet(node, service.name)
+  const lineage = isAtVoters(node, before) ? before?.lineage : `${node.startId ?? 0}/${before?.number}`
+  return { voters: votersOf(node, service.ticket), lineage, ...(witness && { witness }) }
 }
 
 /**

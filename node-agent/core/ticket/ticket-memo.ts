@@ -5,7 +5,14 @@ import { withSets } from "../replicated/in-sync.ts"
 import { asciiJson, parseJson } from "../step/json.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import { updateTicket } from "./pledges.ts"
-import { isAtVoters, replicatedOn, silentVoters, storedSet } from "./set-voters.ts"
+import {
+  isAtVoters,
+  isOfLineage,
+  isWordOfWitness,
+  replicatedOn,
+  silentVoters,
+  storedSet,
+} from "./set-voters.ts"
 import type { TicketState, TicketsState } from "./state.ts"
 import { hasMandate, witnessVoter } from "./votes.ts"
 import { isCertain, isOfThisGrant, noteWord } from "./words.ts"
@@ -25,7 +32,7 @@ export function noteWordsOfWitness(node: TicketsState, lease: LeaseSummary, unti
   if (ticket === undefined) return
   for (const set of setsIn(lease)) {
     const { service, number } = set
-    const counts = isAtVoters(node, set)
+    const counts = isWordOfWitness(node, set)
     noteWord(node, ticket, { voter: witnessVoter, service, epoch: lease.epoch, number, counts, until })
   }
 }
@@ -40,7 +47,9 @@ export function noteTicketMemo(node: TicketsState, lease: LeaseSummary): void {
 }
 
 function hasWordOn(node: TicketsState, { memo }: TicketState, name: string): boolean {
-  return typeof memo === "object" && memo.sets.some((set) => set.service === name && isAtVoters(node, set))
+  return (
+    typeof memo === "object" && memo.sets.some((set) => set.service === name && isWordOfWitness(node, set))
+  )
 }
 
 /** What the next claim writes into the ticket's memo; undefined: nothing. */
@@ -60,7 +69,10 @@ export function memoDue(
     return set.leaving !== undefined && isOfThisGrant(node, state, set) ? [set] : []
   })
   if (due.length === 0) return undefined
-  return { base: memo.version, text: asciiJson(withSets(memo.sets, due)) }
+  const kept = memo.sets.filter(
+    (set) => isOfLineage(node, set) || !due.some(({ service }) => service === set.service),
+  )
+  return { base: memo.version, text: asciiJson(withSets(kept, due)) }
 }
 
 /** Whether the holder wakes the witness's vote: to write the memo, or for a word that a site cannot give. */

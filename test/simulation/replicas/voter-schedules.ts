@@ -196,6 +196,24 @@ function allForget(config: ClusterConfig): string | undefined {
   return outcome(world, writesAt(world, "north"), "the service did not start again")
 }
 
+/** Both sites begin anew at a low epoch. The witness, which they accept later, says that only south has all writes. */
+function earlierLineage(config: ClusterConfig): string | undefined {
+  const world = southAlone(config)
+  world.start(1)
+  untilAllInSync(world, 2)
+  move(world, "south", "north")
+  untilAllInSync(world, 1)
+  world.powerOff(1, 2)
+  for (const id of [1, 2]) world.loseDisk(id)
+  world.start(1, 2)
+  must(writesAt(world, "north"), "the service did not start again")
+  untilAllInSync(world, 1)
+  for (const id of [1, 2]) acceptWitness(world, id)
+  world.run(30_000)
+  const isKept = world.active(ledger)[0] === 1 && setAt(world, 1).length === 2
+  return outcome(world, isKept, "north did not stay the primary, with south in sync")
+}
+
 /** South accepts a loss and fails before another voter hears of it. North goes on, and is lost later. */
 function acceptedUnheard(config: ClusterConfig): string | undefined {
   const world = new World(replicated(config), { seed: 1 })
@@ -286,6 +304,7 @@ export const voterSchedules = {
   "counts-again": { ...singles, play: countsAgain },
   "two-forget": { ...singles, play: twoForget },
   "primary-ended": { ...singles, play: primaryEnded },
+  "earlier-lineage": { ...singles, play: earlierLineage },
   "all-forget": { ...singles, play: allForget },
   "accepted-unheard": { ...singles, play: acceptedUnheard },
   "older-site": { ...singles, play: olderSite },

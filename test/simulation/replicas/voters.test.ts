@@ -77,6 +77,11 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     ],
   ],
   [
+    "[RS25] a set of another lineage in the memo is disregarded",
+    "earlier-lineage",
+    [patch(`${ticket}/set-voters.ts`, "told.lineage === written.lineage", "true")],
+  ],
+  [
     "[RS29] after a set without voters, the other sites are asked",
     "older-holder-lost",
     [patch(`${ticket}/words.ts`, "return mayKnowMore && through < before", "return false")],
