@@ -257,6 +257,14 @@ class DatabaseUpgrade {
   async #settled(after: string): Promise<string> {
     const { database } = this.#parts
     const primary = await this.#writesAt(this.#siteOf(await database.inSync(limit)))
+    // For a moment after a promotion, the status takes a replica for following that has yet to be rewound.
+    await waitFor({ what: "all replicas stream", limit, interval: pace }, async () => {
+      const [count] = await this.#ask(
+        primary,
+        "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND replay_lsn IS NOT NULL",
+      )
+      return Number(count) === database.cluster.agents.length - 1 || undefined
+    })
     await this.#expectAllWrites(primary, after)
     return primary
   }

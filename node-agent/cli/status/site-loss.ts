@@ -94,7 +94,7 @@ function remedyFor(service: string, loss: SiteLoss): string | undefined {
       return "Upgrade the witness."
     case "lost-state":
     case "witness-no-set":
-      return "This ends by itself while all sites hear each other and reach the witness."
+      return "This ends by itself while all sites hear each other and reach the witness. If it lasts, move the ticket to another site once."
     default:
       return never(cause)
   }

@@ -211,7 +211,13 @@ function earlierLineage(config: ClusterConfig): string | undefined {
   for (const id of [1, 2]) acceptWitness(world, id)
   world.run(30_000)
   const isKept = world.active(ledger)[0] === 1 && setAt(world, 1).length === 2
-  return outcome(world, isKept, "north did not stay the primary, with south in sync")
+  if (!isKept) return outcome(world, false, "north did not stay the primary, with south in sync")
+  // At a higher epoch, the witness votes again and gets the present set.
+  move(world, "north", "south")
+  untilAllInSync(world, 2)
+  world.cut(1, 2)
+  world.run(10_000)
+  return outcome(world, writesAt(world, "south", 1_000), "south did not go on alone")
 }
 
 /** South accepts a loss and fails before another voter hears of it. North goes on, and is lost later. */
