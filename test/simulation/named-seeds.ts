@@ -208,6 +208,11 @@ export const namedSeeds: readonly NamedSeed[] = [
     ledger: "replicas",
     why: "[RS25] [P1] a member that woke the witness's vote emptied the memo, which a site that had lost its state needed",
   },
+  {
+    seed: 78,
+    ledger: "replicas",
+    why: "[RS26] a site and the witness lost their state, and the simulated operator did not decide as the status asked",
+  },
 ]
 
 export function replayNamed({

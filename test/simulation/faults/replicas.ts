@@ -1,5 +1,6 @@
 /** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who gives writes up. */
-import type { Host } from "../../../node-agent/simulation/machine.ts"
+import { statusOf } from "../../../node-agent/core/status.ts"
+import { type Host, localTime } from "../../../node-agent/simulation/machine.ts"
 import type { World } from "../../../node-agent/simulation/world.ts"
 import { serviceName, siteId } from "../../../protocol/units.ts"
 import type { ReplicaFaultKind } from "./tables.ts"
@@ -71,6 +72,16 @@ export function moveSharedTicket(world: World): void {
   for (const { id, site, node } of world.hosts.values())
     if (site !== to && node?.tickets.get(ticket)?.gainedAt !== undefined)
       world.command(id, { kind: "ticket-move", ticket, to })
+}
+
+/** A majority of the voters has lost its state (SPEC RS26). Where the status asks for it, an operator names the last primary. */
+export function decideIfAsked(world: World): void {
+  const [primary] = world.replicas.books.newest(ledger)?.nodes ?? []
+  const host = primary === undefined ? undefined : world.hosts.get(primary)
+  if (host?.node === undefined) return
+  const { services } = statusOf(host.node, localTime(host, world.now))
+  if (services.some(({ needs_decision }) => needs_decision))
+    world.command(host.id, { kind: "service-accept-loss", service: ledger, node: host.id })
 }
 
 /** Whether the primary acknowledges a write within `limit` ms. */

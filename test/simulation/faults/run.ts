@@ -12,7 +12,7 @@ import { pictureOf } from "./chaos.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
-import { moveSharedTicket, takesWrites } from "./replicas.ts"
+import { decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
 import { dataFaults, type FaultKind, type FaultTable, replicaFaults, siteFaults } from "./tables.ts"
 import { describeTopology, drawTopology, type Ledger } from "./topology.ts"
 
@@ -242,6 +242,7 @@ function recover(
         world.command(id, { kind: "service-cleanup", service })
       }
     }
+    if (hasDatabase) decideIfAsked(world)
     if (hasDatabase && world.now - from > bound / 2) moveSharedTicket(world)
     if (world.runUntil(() => missing().length === 0, commandEvery) && hasDatabase)
       takesWrites(world, commandEvery)
