@@ -101,8 +101,8 @@ function bundleAgent(
 
 /** What only one command or process loads, in a file of its own, by the name of that file. */
 const apart = {
-  realtime: "node-agent/cli/realtime.ts",
-  control: "node-agent/cli/control.ts",
+  realtime: "node-agent/processes/realtime.ts",
+  control: "node-agent/processes/control.ts",
   simulation: "node-agent/simulation/what-if.ts",
 } as const
 

@@ -2,13 +2,13 @@
 import { constants } from "node:os"
 import { CommandFailure, complain, exitStatus } from "./cli/command.ts"
 import { commands } from "./cli/commands.ts"
-import { EditFailure } from "./host/files/edit-failure.ts"
+import { EditFailure } from "./cli/config/text/edit-failure.ts"
 
 /** The agent's processes. `quorumbeat agent` starts them; they are not meant to be called by hand. */
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {
-  realtime: async (parameters) => (await import("./cli/realtime.ts")).realtime(parameters),
-  control: async () => (await import("./cli/control.ts")).control(),
-  "spare-link": async (parameters) => (await import("./cli/spare-link.ts")).spareLink(parameters),
+  realtime: async (parameters) => (await import("./processes/realtime.ts")).realtime(parameters),
+  control: async () => (await import("./processes/control.ts")).control(),
+  "spare-link": async (parameters) => (await import("./processes/spare-link.ts")).spareLink(parameters),
 }
 
 process.exitCode = await main(process.argv.slice(2))

@@ -2,7 +2,7 @@
 import { accessSync, constants } from "node:fs"
 import { printable } from "../../protocol/printable.ts"
 import { reasonOf } from "../../protocol/result.ts"
-import { apiSocketPath, type StatusAnswer } from "../host/control/local-api.ts"
+import { apiSocketPath, type StatusAnswer } from "../host/control/api/local-api.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
 import { type Command, parseOptions, print } from "./command.ts"
 import { optionTable } from "./help.ts"

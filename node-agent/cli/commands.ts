@@ -5,9 +5,9 @@
 import type { Command } from "./command.ts"
 
 export const commands: Readonly<Record<string, () => Promise<Command>>> = {
-  init: async () => (await import("./init.ts")).init,
+  init: async () => (await import("./joining/init.ts")).init,
   invite: async () => (await import("./joining/invite.ts")).invite,
-  discover: async () => (await import("./discover.ts")).discover,
+  discover: async () => (await import("./joining/discover.ts")).discover,
   join: async () => (await import("./joining/join.ts")).join,
   keygen: async () => (await import("./keygen.ts")).keygen,
   config: async () => (await import("./config/config.ts")).config,

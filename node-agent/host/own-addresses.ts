@@ -2,8 +2,9 @@
  * Keeps the gate from closing a virtual IP that this machine has as an address of its own (SPEC G8.4). Such
  * addresses come and go while the agent runs, for example when a DHCP client starts after the agent.
  */
+
+import { virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { virtualIpsOf } from "../../protocol/configuration/reserved-addresses.ts"
 import { writeLogLine } from "./control/log-writer.ts"
 import { gatedServices } from "./gated-services.ts"
 import { wallNow } from "./kernel/clock.ts"

@@ -5,10 +5,11 @@
  * A starting agent removes them, before it replaces the two things that name them: that agent's gate and its
  * activation files. Neither counts after a reboot.
  */
+
+import { isAddressOf, virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { isAddressOf, virtualIpsOf } from "../../protocol/configuration/reserved-addresses.ts"
 import type { NodeId } from "../../protocol/units.ts"
-import { isUnmarkedActivation } from "./control/activation-file.ts"
+import { isUnmarkedActivation } from "./control/services/activation-file.ts"
 import { findTables } from "./kernel/gate/tables.ts"
 import { dropWaiting, holdersOf, removeAddress } from "./kernel/interface.ts"
 import type { Native } from "./kernel/native.ts"

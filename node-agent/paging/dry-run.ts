@@ -4,9 +4,9 @@
  */
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { wallTime } from "../../protocol/units.ts"
-import { parseMatcher } from "../../worker/alerts/matchers.ts"
 import type { Notification } from "../../worker/alerts/notification.ts"
-import { notificationsMax, type RecordedEvent, rehearse } from "../../worker/alerts/rehearsal.ts"
+import { parseMatcher } from "../../worker/alerts/rules/matchers.ts"
+import { notificationsMax, type RecordedEvent, rehearse } from "../../worker/alerts/rules/rehearsal.ts"
 import type { Silence } from "../../worker/alerts/suppression.ts"
 import { readAlertFile } from "./page.ts"
 

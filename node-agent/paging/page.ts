@@ -6,7 +6,7 @@ import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { timeoutOf as timeoutOfLane } from "../../worker/alerts/delivery.ts"
 import { type Receiver, traitsOf } from "../../worker/alerts/receivers/receiver.ts"
-import { type AlertRules, formatRulesError, parseRules } from "../../worker/alerts/rules.ts"
+import { type AlertRules, formatRulesError, parseRules } from "../../worker/alerts/rules/rules.ts"
 import { webhookTarget } from "../../worker/alerts/target.ts"
 
 export type { HttpAnswer, HttpRequest, Notification } from "../../worker/alerts/notification.ts"
@@ -21,7 +21,7 @@ export interface AlertFile {
   readonly warnings: readonly string[]
 }
 
-export { rulesBytesMax } from "../../worker/alerts/rules.ts"
+export { rulesBytesMax } from "../../worker/alerts/rules/rules.ts"
 
 /**
  * Only root of this node can write the file, so receivers in its own network are allowed. Link-local

@@ -3,8 +3,8 @@
  * is under way (SPEC LC9). The sender goes by its own configuration, and the receiver by its own.
  */
 import { formatUdpAddress } from "../../protocol/configuration/address.ts"
+import { linksBetween } from "../../protocol/configuration/change/paths.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { linksBetween } from "../../protocol/configuration/paths.ts"
 import type { NodeId } from "../../protocol/units.ts"
 import type { LinkId } from "../core/step/events.ts"
 

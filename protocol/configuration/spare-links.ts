@@ -7,8 +7,8 @@
  */
 import { type Millis, millis } from "../units.ts"
 import { formatUdpAddress } from "./address.ts"
+import { figure } from "./checks/timings.ts"
 import type { LinkThresholds, NodeConfig, SpareLink, Timings, UdpAddress } from "./cluster.ts"
-import { figure } from "./timings.ts"
 
 /** Places on a shared disk. A node writes to the one of its id, counted round. */
 export const diskSlots = 64

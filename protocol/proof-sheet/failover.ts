@@ -9,8 +9,8 @@
  */
 
 import { never } from "../assert.ts"
+import { enabledFences } from "../configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig, SiteConfig } from "../configuration/cluster.ts"
-import { enabledFences } from "../configuration/hazards.ts"
 import { defaults } from "../configuration/profiles.ts"
 import { mandateVoters, siteLayout, standingIn } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"

@@ -5,8 +5,8 @@
  */
 
 import { never } from "../assert.ts"
+import { enabledFences } from "../configuration/checks/hazards.ts"
 import type { ClusterConfig, ServiceConfig } from "../configuration/cluster.ts"
-import { enabledFences } from "../configuration/hazards.ts"
 import type { NodeId } from "../units.ts"
 import { type TakeoverBounds, takeoverBounds } from "./failover.ts"
 

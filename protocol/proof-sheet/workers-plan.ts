@@ -3,8 +3,9 @@
  * 2026). The witness object keeps within the free plan's day by itself (SPEC A5), and `config check` prints
  * the figures. Check the prices before each release.
  */
+
+import { leaseRenewal } from "../configuration/checks/timings.ts"
 import type { ClusterConfig } from "../configuration/cluster.ts"
-import { leaseRenewal } from "../configuration/timings.ts"
 import { siteLayout } from "../configuration/votes.ts"
 
 /**

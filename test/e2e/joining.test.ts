@@ -2,8 +2,8 @@
 // types, and a third machine joins it while it runs.
 
 import { afterAll, beforeAll, expect, it } from "vitest"
+import { newClusterText } from "../../node-agent/cli/config/text/cluster-text.ts"
 import { judge, reasonsOf } from "../../node-agent/cli/status/verdict.ts"
-import { newClusterText } from "../../node-agent/host/files/cluster-text.ts"
 import { plainOfText } from "../../node-agent/host/files/toml-file.ts"
 import { pace, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"

@@ -5,8 +5,8 @@ import { appendFileSync, existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import type { Session } from "../../node-agent/host/control/resources/postgresql/session.ts"
 import { monotonicNow } from "../../node-agent/host/kernel/clock.ts"
+import type { Session } from "../../node-agent/resources/postgresql/session.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import {
   createServers,

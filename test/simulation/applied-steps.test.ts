@@ -1,7 +1,7 @@
 /** The steps that `quorumbeat config apply` plans are accepted one after the other, and no service notices. */
 import { expect, test } from "vitest"
 import { stepsAt, stepsTo } from "../../node-agent/cli/config/steps.ts"
-import { withVersion } from "../../node-agent/host/files/cluster-text.ts"
+import { withVersion } from "../../node-agent/cli/config/text/cluster-text.ts"
 import { documentOf, readDocument } from "../../node-agent/host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../node-agent/host/files/toml-file.ts"
 import { World } from "../../node-agent/simulation/world.ts"

@@ -337,12 +337,12 @@ describe("[LC14] the witness of several sites", () => {
   })
 
   const atAnyTime: Patch = {
-    file: "protocol/configuration/change.ts",
+    file: "protocol/configuration/change/change.ts",
     find: "if (from.sites.length === 1 || depending.length === 0) return []",
     replace: "if (depending.length >= 0) return []",
   }
   const oneSiteAtATime: Patch = {
-    file: "protocol/configuration/change.ts",
+    file: "protocol/configuration/change/change.ts",
     find: "...(ordering.length > 1",
     replace: "...(ordering.length > 9",
   }

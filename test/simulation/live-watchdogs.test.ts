@@ -113,7 +113,7 @@ test("a service whose watchdogs get a shorter timeout has to be stopped before",
   expect(whole.violations).toEqual([])
   expect(whole.answers.at(-1)?.result.message).toContain("service ledger has to be stopped before")
   const isResetLater: Patch = {
-    file: "protocol/configuration/watchdogs.ts",
+    file: "protocol/configuration/change/watchdogs.ts",
     find: "after.device !== before.device || after.timeout < before.timeout",
     replace: "after.device !== before.device",
   }

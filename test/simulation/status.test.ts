@@ -5,7 +5,7 @@
 import { expect, test } from "vitest"
 import { judge, reasonsOf } from "../../node-agent/cli/status/verdict.ts"
 import { type NodeStatus, statusOf } from "../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../node-agent/host/control/local-api.ts"
+import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../node-agent/simulation/machine.ts"
 import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"

@@ -1,6 +1,6 @@
 /** Commands for the alert service. The schemas check HTTP requests (`http/api.ts`). */
 import * as v from "valibot"
-import { matchersSchema } from "../alerts/rules.ts"
+import { matchersSchema } from "../alerts/rules/rules.ts"
 import type { RequestReason } from "../common/errors.ts"
 import type { PageQuery } from "../common/page.ts"
 

@@ -6,7 +6,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import { userAgent } from "../alerts/receivers/kind.ts"
-import type { AlertSecrets } from "../alerts/rules.ts"
+import type { AlertSecrets } from "../alerts/rules/rules.ts"
 import type { TargetPolicy } from "../alerts/target.ts"
 import { readClock } from "../common/clock.ts"
 import { attempt } from "./notify.ts"

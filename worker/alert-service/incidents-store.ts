@@ -22,7 +22,7 @@ import {
   reroute,
   withIncident,
 } from "../alerts/router.ts"
-import { type AlertRules, noRules } from "../alerts/rules.ts"
+import { type AlertRules, noRules } from "../alerts/rules/rules.ts"
 import type { Silence } from "../alerts/suppression.ts"
 import type { AlertTables } from "./tables.ts"
 

@@ -2,7 +2,7 @@
  * The receivers and the heartbeat's target. They contain credentials, so storage has them encrypted
  * (`alerts/sealing.ts`). They are decrypted on first use and then stay in memory.
  */
-import { type AlertSecrets, noSecrets } from "../alerts/rules.ts"
+import { type AlertSecrets, noSecrets } from "../alerts/rules/rules.ts"
 import {
   isSealedByNewest,
   isSealedByWitnessKey,

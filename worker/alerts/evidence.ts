@@ -6,7 +6,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { endsOf } from "./catalogue.ts"
 import type { PlacedEvent } from "./incidents.ts"
-import type { Labels } from "./matchers.ts"
+import type { Labels } from "./rules/matchers.ts"
 
 /**
  * `lasts`, `ended`: the latest reports say so. `restarted`: the node that reported it has started again

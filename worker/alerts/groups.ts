@@ -14,8 +14,8 @@ import { wallTime } from "../../protocol/units.ts"
 import type { Evidence } from "./evidence.ts"
 import { type Incident, isFiring, isMomentary } from "./incidents.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
-import { groupLabels, type Target, timingsOf } from "./routes.ts"
-import type { AlertRules } from "./rules.ts"
+import { groupLabels, type Target, timingsOf } from "./rules/routes.ts"
+import type { AlertRules } from "./rules/rules.ts"
 import { mutedByTime, type Silence, type Suppression, suppression } from "./suppression.ts"
 
 /**

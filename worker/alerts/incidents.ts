@@ -22,8 +22,8 @@ import type { ReportedEvent, Severity } from "../../protocol/witness/summaries.t
 import { type CatalogueEntry, entryOfKind } from "./catalogue.ts"
 import { type Evidence, isBefore, noEvidence, type Origin, originOf, type Standing } from "./evidence.ts"
 import { clearHold, flapWindowMs, withBeginning } from "./flapping.ts"
-import type { Labels } from "./matchers.ts"
 import { newIncident, subjectOf } from "./new-incident.ts"
+import type { Labels } from "./rules/matchers.ts"
 
 /** One line of an incident's history, for example why a receiver was not notified. */
 export interface Note {

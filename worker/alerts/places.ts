@@ -4,10 +4,10 @@
 
 import type { NodeId, SiteId } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
-import type { KnownNames } from "./advice.ts"
 import { entryOfKind } from "./catalogue.ts"
 import { originOf } from "./evidence.ts"
 import type { PlacedEvent } from "./incidents.ts"
+import type { KnownNames } from "./rules/advice.ts"
 
 /** The part of a cluster's configuration that this needs. */
 export interface Places {

@@ -22,8 +22,8 @@ import {
   takeSignal,
 } from "./incidents.ts"
 import type { Notification } from "./notification.ts"
-import { failingKind, failingReceivers, targetsOf } from "./routes.ts"
-import type { AlertRules } from "./rules.ts"
+import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
+import type { AlertRules } from "./rules/rules.ts"
 
 export interface AlertState {
   readonly incidents: Incidents

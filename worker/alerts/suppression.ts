@@ -11,8 +11,8 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import { type Incident, isFiring } from "./incidents.ts"
-import { type Labels, type Matcher, matchesAll } from "./matchers.ts"
-import type { AlertRules, NamedTime, Route } from "./rules.ts"
+import { type Labels, type Matcher, matchesAll } from "./rules/matchers.ts"
+import type { AlertRules, NamedTime, Route } from "./rules/rules.ts"
 
 /** Set by an operator for some time. A maintenance window is a planned silence. */
 export interface Silence {

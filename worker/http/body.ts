@@ -6,7 +6,7 @@
 import type { MiddlewareHandler } from "hono"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { postBytesMax } from "../../protocol/witness/summaries.ts"
-import { rulesBytesMax } from "../alerts/rules.ts"
+import { rulesBytesMax } from "../alerts/rules/rules.ts"
 import { configurationBytesMax } from "../arbiter/configuration.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { refusal } from "./answers.ts"

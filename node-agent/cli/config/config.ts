@@ -4,9 +4,9 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { readSecrets } from "../../host/control/fence/agent.ts"
 import { fenceProblemsHere } from "../../host/control/fence/installed.ts"
-import { checkHere } from "../../host/control/resources/installed.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import { checkHere } from "../../resources/installed.ts"
 import { fetchConfigurationText } from "../agent-client.ts"
 import {
   type Command,

@@ -3,7 +3,7 @@
  * operator to edit.
  */
 
-import { timingsTable } from "../../host/files/cluster-text.ts"
+import { timingsTable } from "./text/cluster-text.ts"
 
 /** `publicKey` belongs to the node that is being set up, so that one of the three nodes is right at once. */
 export function exampleConfig(node: string, publicKey: string): string {

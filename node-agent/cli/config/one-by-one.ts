@@ -6,7 +6,7 @@
 import { canonicalJson } from "../../../protocol/canonical.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { SiteId } from "../../../protocol/units.ts"
-import { withoutTieBreakers, withTableOf } from "../../host/files/cluster-text.ts"
+import { withoutTieBreakers, withTableOf } from "./text/cluster-text.ts"
 
 /** The files between `former` and `text`, which is the file of `next`. Some may change nothing. */
 export function filesOneByOne(

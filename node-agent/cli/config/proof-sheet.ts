@@ -3,8 +3,9 @@
  * inequality of SPEC T, Q and V, the longest time without each service after each kind of fault, and what the
  * witness costs.
  */
+
+import { figure, timingProofs } from "../../../protocol/configuration/checks/timings.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { figure, timingProofs } from "../../../protocol/configuration/timings.ts"
 import {
   expectedVotes,
   mandateMajority,

@@ -10,23 +10,23 @@ import {
   configChange,
   exchangesWitness,
   servicesOnOtherTerms,
-} from "../../../protocol/configuration/change.ts"
+} from "../../../protocol/configuration/change/change.ts"
+import { severedPairs } from "../../../protocol/configuration/change/paths.ts"
+import { ticketsWithOtherSites } from "../../../protocol/configuration/change/sites.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { severedPairs } from "../../../protocol/configuration/paths.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
-import { ticketsWithOtherSites } from "../../../protocol/configuration/sites-change.ts"
 import { linksOf } from "../../../protocol/configuration/spare-links.ts"
 import type { ServiceName, SiteId } from "../../../protocol/units.ts"
+import { readDocument } from "../../host/files/configuration-document.ts"
+import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { filesOneByOne } from "./one-by-one.ts"
 import {
   withLinks,
   withoutService,
   withoutTickets,
   withoutWitness,
   withVersion,
-} from "../../host/files/cluster-text.ts"
-import { readDocument } from "../../host/files/configuration-document.ts"
-import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
-import { filesOneByOne } from "./one-by-one.ts"
+} from "./text/cluster-text.ts"
 import { filesWithoutWitness } from "./witness-steps.ts"
 
 export interface Step {

@@ -1,7 +1,7 @@
 /** Reads the cluster configuration for a command, and finds this node in it. */
 import { hostname } from "node:os"
+import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
-import { hazardRefusals } from "../../../protocol/configuration/hazards.ts"
 import { loadConfigFile } from "../../host/files/toml-file.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 

@@ -2,8 +2,9 @@
  * Refuses a new virtual IP that a node has as an address of its own (SPEC C22). The file names only the
  * addresses of links, so each node is asked.
  */
+
+import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { virtualIpsAt } from "../../../protocol/configuration/reserved-addresses.ts"
 import { ok, type Result } from "../../../protocol/result.ts"
 import { conflictsHere, type VirtualIp } from "../../host/kernel/machine-addresses.ts"
 import { fetchStatus } from "../agent-client.ts"

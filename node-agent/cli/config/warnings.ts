@@ -4,6 +4,7 @@
  */
 import { basename } from "node:path"
 import { canonicalJson } from "../../../protocol/canonical.ts"
+import { hazardWarnings } from "../../../protocol/configuration/checks/hazards.ts"
 import {
   type CloneConfig,
   type ClusterConfig,
@@ -12,7 +13,6 @@ import {
   replicatedDisk,
   type ServiceConfig,
 } from "../../../protocol/configuration/cluster.ts"
-import { hazardWarnings } from "../../../protocol/configuration/hazards.ts"
 import { siteLossWarnings } from "./site-loss.ts"
 
 export function warningsOf(config: ClusterConfig): readonly string[] {

@@ -1,5 +1,5 @@
 /** The key of the witness in a changed configuration: the witness must have it (SPEC LC20). */
-import { changesWitnessKey, urlAt } from "../../../protocol/configuration/change.ts"
+import { changesWitnessKey, urlAt } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { fetchWitnessKeys, type KeysOfWitness } from "../../host/witness/keys.ts"

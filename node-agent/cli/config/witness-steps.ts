@@ -3,11 +3,11 @@
  * at no site, and each site changes its own votes. So each site with an even number of votes gets one vote
  * more first, in a version that one of its own nodes orders.
  */
-import { exchangesWitness } from "../../../protocol/configuration/change.ts"
+import { exchangesWitness } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout } from "../../../protocol/configuration/votes.ts"
 import type { SiteId } from "../../../protocol/units.ts"
-import { withoutWitness, withVotes } from "../../host/files/cluster-text.ts"
+import { withoutWitness, withVotes } from "./text/cluster-text.ts"
 
 /**
  * Ways to the next file, each with the files in between. Empty if the witness stays, or has no vote. The site

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Answered } from "../../../worker/dashboard/view.ts"
-import { parseCommand } from "../../host/control/local-api.ts"
+import { parseCommand } from "../../host/control/api/local-api.ts"
 import { ownProgram } from "../../host/control/start.ts"
 import { askCore } from "../agent-client.ts"
 import { CommandFailure } from "../command.ts"

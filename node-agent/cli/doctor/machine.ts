@@ -19,7 +19,7 @@ import { networkInterfaces } from "node:os"
 import { join } from "node:path"
 import { promisify } from "node:util"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.ts"
 
 /** An interface that the ring uses, or may use. */

@@ -1,5 +1,5 @@
 /** Checks of the other nodes, which their agents run, and what differs between nodes. */
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { askNode } from "../questions.ts"
 import type { Row } from "./doctor.ts"
 

@@ -7,7 +7,7 @@ import type { DropReason } from "../../../protocol/frames/frame.ts"
 import type { RefusalReason } from "../../../protocol/witness/lease.ts"
 import type { QuarantineReason } from "../../core/quorum/pin.ts"
 import type { Cause } from "../../core/replicated/cause.ts"
-import type { WitnessFault } from "../../host/control/witness-client.ts"
+import type { WitnessFault } from "../../host/control/witness/witness-client.ts"
 
 export interface Explanation {
   /** One sentence. */

@@ -1,11 +1,11 @@
 /** `quorumbeat join` without a token: shows a code, and waits for the node where a person types it. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { discoveryPort } from "../../host/discovery/messages.ts"
-import { isNeighbour } from "../../host/discovery/networks.ts"
-import { Responder } from "../../host/discovery/responder.ts"
-import { Search } from "../../host/discovery/search.ts"
-import { Caller } from "../../joining/caller.ts"
-import { createCode, readCode } from "../../joining/code.ts"
+import { Caller } from "../../host/joining/caller.ts"
+import { createCode, readCode } from "../../host/joining/code.ts"
+import { discoveryPort } from "../../host/joining/discovery/messages.ts"
+import { isNeighbour } from "../../host/joining/discovery/networks.ts"
+import { Responder } from "../../host/joining/discovery/responder.ts"
+import { Search } from "../../host/joining/discovery/search.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { inviteDefaults } from "./invite.ts"
 

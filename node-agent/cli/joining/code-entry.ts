@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs"
 import { createInterface } from "node:readline"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
-import { discoveryPort } from "../../host/discovery/messages.ts"
-import { Responder } from "../../host/discovery/responder.ts"
-import { type CodeKeys, readCode } from "../../joining/code.ts"
-import type { Door } from "../../joining/door.ts"
+import { type CodeKeys, readCode } from "../../host/joining/code.ts"
+import { discoveryPort } from "../../host/joining/discovery/messages.ts"
+import { Responder } from "../../host/joining/discovery/responder.ts"
+import type { Door } from "../../host/joining/door.ts"
 import { print } from "../command.ts"
 
 /** Whether a person can type here. The kernel stops a job in the background that reads from the terminal. */

@@ -1,13 +1,13 @@
 /** `quorumbeat invite`: lets one more node join this cluster, with a token that works once. */
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../package.json" with { type: "json" }
-import { virtualIpsAt } from "../../../protocol/configuration/reserved-addresses.ts"
+import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { reasonOf } from "../../../protocol/result.ts"
-import type { NewNode } from "../../host/files/cluster-text.ts"
+import { type CodeKeys, readCode } from "../../host/joining/code.ts"
+import { Door, tokenIdentity } from "../../host/joining/door.ts"
+import type { NewNode } from "../../host/joining/new-node.ts"
+import { writeToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { type CodeKeys, readCode } from "../../joining/code.ts"
-import { Door, tokenIdentity } from "../../joining/door.ts"
-import { writeToken } from "../../joining/token.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import {
   type Command,

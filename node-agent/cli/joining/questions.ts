@@ -1,6 +1,6 @@
 /** What `quorumbeat init` asks on a terminal, for the first node of a new cluster. */
 import { parseAddress } from "../../../protocol/configuration/address.ts"
-import { useInNetwork } from "../../../protocol/configuration/reserved-addresses.ts"
+import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { type OwnAddress, ownAddresses } from "../../host/kernel/machine-addresses.ts"
 import { print } from "../command.ts"
 import { onTerminal } from "../interruption.ts"

@@ -5,11 +5,11 @@ import { formatUdpAddress, parseUdpAddress } from "../../../protocol/configurati
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { parseSpareLink } from "../../../protocol/configuration/spare-links.ts"
 import { type Result, reasonOf } from "../../../protocol/result.ts"
-import { bracketed, type NewNode } from "../../host/files/cluster-text.ts"
+import type { Caller } from "../../host/joining/caller.ts"
+import type { Welcome } from "../../host/joining/door.ts"
+import { bracketed, type NewNode } from "../../host/joining/new-node.ts"
+import { inZoneOf, Listener, type Place, probeCount, sendProbe } from "../../host/joining/reach.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
-import type { Caller } from "../../joining/caller.ts"
-import type { Welcome } from "../../joining/door.ts"
-import { inZoneOf, Listener, type Place, probeCount, sendProbe } from "../../joining/reach.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 
 /** In ms. The agent of the other node reports what has arrived once a second. */

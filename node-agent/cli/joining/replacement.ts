@@ -7,7 +7,7 @@ import { parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import { bracketed, type NewNode } from "../../host/files/cluster-text.ts"
+import { bracketed, type NewNode } from "../../host/joining/new-node.ts"
 
 /** Why no machine may take the place of this node now; undefined: one may. */
 export function refusalOfReplacement(

@@ -10,10 +10,11 @@ import {
   linksOf,
   parseSpareLink,
 } from "../../../protocol/configuration/spare-links.ts"
-import { bracketed, withLinks } from "../../host/files/cluster-text.ts"
+import { bracketed } from "../../host/joining/new-node.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { usageFailure } from "../command.ts"
+import { withLinks } from "../config/text/cluster-text.ts"
 import { operatorCommand } from "./action.ts"
 import { applyFile, currentFile, refuseUnfinished } from "./services.ts"
 

@@ -7,13 +7,13 @@
  */
 import { readFileSync, rmSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
-import { withPublicKey } from "../../host/files/cluster-text.ts"
 import { createNodeKey, readNodeKey } from "../../host/files/key.ts"
 import { fileWithKey, nodeKeyFiles } from "../../host/files/node-key-files.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { decodeText } from "../../host/files/text.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
+import { withPublicKey } from "../config/text/cluster-text.ts"
 import { defaultPaths } from "../paths.ts"
 import { applyFile, refuseUnfinished } from "./services.ts"
 

@@ -3,11 +3,11 @@
  */
 import { existsSync } from "node:fs"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { withAddress, withoutService } from "../../host/files/cluster-text.ts"
 import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { applyText } from "../config/apply.ts"
+import { withAddress, withoutService } from "../config/text/cluster-text.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 

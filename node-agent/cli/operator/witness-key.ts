@@ -1,7 +1,8 @@
 /** `quorumbeat key rotate-witness`: this cluster takes the next key of its witness (SPEC LC20). */
-import { withWitnessKey } from "../../host/files/cluster-text.ts"
+
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
+import { withWitnessKey } from "../config/text/cluster-text.ts"
 import { witnessKeysOf } from "../config/witness-key.ts"
 import { applyFile, refuseUnfinished } from "./services.ts"
 

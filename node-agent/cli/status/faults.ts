@@ -1,7 +1,7 @@
 /** What is wrong with the cluster besides services that do not run, and what to do about each. */
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "../explain/advice.ts"
 import { defaultPaths } from "../paths.ts"
 import { stalledWrites } from "./site-loss.ts"

@@ -1,5 +1,5 @@
 /** The first lines of `quorumbeat status`: the verdict, what is wrong, and the next failure. */
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { siteLossLines } from "./site-loss.ts"
 import { judge, type Problem, type Verdict } from "./verdict.ts"
 import { duration, labelled } from "./words.ts"

@@ -1,5 +1,5 @@
 /** What the agent has of the kernel of its machine, for `quorumbeat status --all`. */
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 
 export function hostLines({ status, host, age_ms }: StatusAnswer): readonly string[] {
   const { foreign_datagrams: foreign, oversized_datagrams: oversized, shed_datagrams: shed } = host

@@ -2,7 +2,7 @@
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import type { ServiceOutlook } from "../../core/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { headline } from "./headline.ts"
 import { hostLines } from "./host.ts"
 import { duration, shownReason, table } from "./words.ts"

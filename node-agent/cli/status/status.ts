@@ -1,7 +1,7 @@
 /** `quorumbeat status`: one screen about this node and its view of the cluster. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { withOneLineTexts } from "../../../protocol/printable.ts"
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
 import {
   type Command,

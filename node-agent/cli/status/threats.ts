@@ -1,5 +1,5 @@
 /** Would the next failure be survived? From the outlook that the agent computes for each service. */
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 
 type Status = StatusAnswer["status"]

@@ -3,7 +3,7 @@
  * what helps; would the next failure be survived?
  */
 import { holdText, type StartHold } from "../../core/step/start-hold.ts"
-import type { StatusAnswer } from "../../host/control/local-api.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
 import { faultsIn } from "./faults.ts"
 import { siteLossProblems } from "./site-loss.ts"

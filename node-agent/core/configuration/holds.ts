@@ -5,7 +5,7 @@
  * part of the view and not of what operators want. So it cannot outlast the member or the change, and the
  * service then starts again as after any other stop.
  */
-import { isSameService } from "../../../protocol/configuration/change.ts"
+import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import { stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
 import { type Millis, millis, type NodeId, type ServiceName } from "../../../protocol/units.ts"
 import { completesChanges } from "../../../protocol/version.ts"

@@ -2,9 +2,9 @@
  * Changes of the links within a site (SPEC LC9). No right rests on them. The conditions here keep all nodes
  * in reach of each other, so that no membership breaks and no node misses the change.
  */
-import type { ConfigChange } from "../../../protocol/configuration/change.ts"
+import type { ConfigChange } from "../../../protocol/configuration/change/change.ts"
+import { linksBetween } from "../../../protocol/configuration/change/paths.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
-import { linksBetween } from "../../../protocol/configuration/paths.ts"
 import { documentCharactersMax } from "../../../protocol/frames/frame.ts"
 import type { NodeId, SiteId } from "../../../protocol/units.ts"
 import type { Link } from "../link/state.ts"

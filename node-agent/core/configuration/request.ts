@@ -3,7 +3,7 @@
  * of services in between, and the answer. `change.ts` has what the ring does with a proposal.
  */
 import { bounds } from "../../../protocol/configuration/bounds.ts"
-import { configChange } from "../../../protocol/configuration/change.ts"
+import { configChange } from "../../../protocol/configuration/change/change.ts"
 import { after, elapsed, type Instant, type Millis, millis, ringKey } from "../../../protocol/units.ts"
 import { hasVoice } from "../quorum/rights.ts"
 import { piecesOf } from "../replicated/messages.ts"

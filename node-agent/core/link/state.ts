@@ -4,8 +4,9 @@
  * Mutable, and assigned by `links.ts` and `quality.ts` only: its counters change with every datagram, so
  * copies would soon be outdated.
  */
+
+import { linksBetween } from "../../../protocol/configuration/change/paths.ts"
 import type { NodeConfig, Timings } from "../../../protocol/configuration/cluster.ts"
-import { linksBetween } from "../../../protocol/configuration/paths.ts"
 import type { DropReason, LinkReport } from "../../../protocol/frames/frame.ts"
 import { type Incarnation, type Instant, type Millis, millis, type NodeId } from "../../../protocol/units.ts"
 import type { Echo } from "../step/effects.ts"

@@ -8,8 +8,8 @@ import { lookAgain, nextLook, onServiceLookedAt } from "./ability.ts"
 import { renewServices } from "./activations.ts"
 import { onCloneTold, tendClones } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
+import { onDeviceChecked, onFenceConfirmed, onFenceFailed } from "./coordinator/fencing.ts"
 import { leave, leaveOn, nextLeaveWork } from "./departure.ts"
-import { onDeviceChecked, onFenceConfirmed, onFenceFailed } from "./fencing.ts"
 import {
   nextActivationWork,
   onControlConnected,

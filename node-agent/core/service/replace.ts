@@ -1,5 +1,5 @@
 /** Services that a new configuration adds, removes or changes (SPEC LC8). */
-import { isSameService } from "../../../protocol/configuration/change.ts"
+import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import { report } from "../step/notices.ts"

@@ -2,7 +2,7 @@
 import { after, type Instant, type ServiceName } from "../../../protocol/units.ts"
 import type { ChangeState } from "../configuration/state.ts"
 import type { StepState } from "../step/state.ts"
-import { startupGrace } from "./fencing.ts"
+import { startupGrace } from "./coordinator/fencing.ts"
 import type { Activation, ServiceState } from "./state.ts"
 import { initialWatchdog } from "./watchdog.ts"
 

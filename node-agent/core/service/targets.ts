@@ -8,7 +8,7 @@ import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../prot
 import { isInMaintenance } from "../replicated/apply.ts"
 import type { OperatorCommand } from "../step/events.ts"
 import { abilityAt, siteOf } from "../ticket/in-sync-sites.ts"
-import { type Candidacy, obstacleOf, obstaclesHere, targetOf } from "./candidates.ts"
+import { type Candidacy, obstacleOf, obstaclesHere, targetOf } from "./coordinator/candidates.ts"
 import type { ServiceState } from "./state.ts"
 
 /** Why the site could not run the services of the ticket, as far as its heartbeats say. */

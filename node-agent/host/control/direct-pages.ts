@@ -40,8 +40,8 @@ import {
   withReceivers,
 } from "../../paging/pager.ts"
 import { readSecret } from "../files/key.ts"
+import { HttpClient, type Lookup } from "../http/http-post.ts"
 import { monotonicNow, wallNow } from "../kernel/clock.ts"
-import { HttpClient, type Lookup } from "./http-post.ts"
 import type { Log } from "./log-writer.ts"
 
 export interface DirectPagesOptions {

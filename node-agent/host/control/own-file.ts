@@ -5,8 +5,8 @@
  * The file is read only after a change, and parsed only if its text is another one.
  */
 import { readFileSync, statSync } from "node:fs"
+import { differences } from "../../../protocol/configuration/change/differences.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { differences } from "../../../protocol/configuration/differences.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
 import { loadConfigFile } from "../files/toml-file.ts"
 

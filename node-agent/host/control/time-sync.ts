@@ -9,8 +9,8 @@ import { execFile } from "node:child_process"
 import { existsSync, statSync } from "node:fs"
 import { promisify } from "node:util"
 import { wallNow } from "../kernel/clock.ts"
+import { isProgramRunning } from "../programs/processes.ts"
 import type { HealthSample } from "./messages.ts"
-import { isProgramRunning } from "./processes.ts"
 
 /** The deviation is positive if the system clock is ahead of its source. */
 export type ClockHealth = Pick<HealthSample, "clockDeviationMicros" | "clockSource">

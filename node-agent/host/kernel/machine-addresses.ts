@@ -1,6 +1,6 @@
 /** The addresses of this machine, also those that no configuration names (SPEC C22). */
 import { networkInterfaces } from "node:os"
-import { useInNetwork } from "../../../protocol/configuration/reserved-addresses.ts"
+import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { interfaceOwning } from "./interface.ts"
 import { loadNative } from "./native.ts"

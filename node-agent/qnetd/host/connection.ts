@@ -1,7 +1,7 @@
 /** One connection of a corosync-qdevice: bytes in, bytes out. `session/` decides what is said. */
 import type { Socket } from "node:net"
 import type { TLSSocket } from "node:tls"
-import { tls } from "../../host/control/node-http.ts"
+import { tls } from "../../host/http/node-http.ts"
 import { encodeAnswer } from "../protocol/answers.ts"
 import { FrameReader } from "../protocol/frames.ts"
 import type { CorosyncRing } from "../protocol/options.ts"

@@ -4,7 +4,7 @@
  */
 import { appendFileSync } from "node:fs"
 import { join } from "node:path"
-import { asOwner, ownerOf } from "../../../node-agent/host/control/resources/postgresql/owner.ts"
+import { asOwner, ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import { run } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { connect } from "../../support/postgresql/servers.ts"

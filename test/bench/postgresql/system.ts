@@ -1,5 +1,5 @@
 /** What keeps a database available, with one set of its settings: the same for all that are compared. */
-import { asOwner, ownerOf } from "../../../node-agent/host/control/resources/postgresql/owner.ts"
+import { asOwner, ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import { Child } from "../../support/cluster/child.ts"
 import type { SitePlan } from "../../support/cluster/layout.ts"
 import { type Machine, type Machines, twoSites } from "../../support/postgresql/machines.ts"

@@ -2,7 +2,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto"
 import type { IncomingMessage, Server } from "node:http"
 import type { AddressInfo } from "node:net"
-import { http } from "../../../node-agent/host/control/node-http.ts"
+import { http } from "../../../node-agent/host/http/node-http.ts"
 
 export interface Alert {
   readonly id: string

@@ -5,8 +5,8 @@
 import "../keep-compiled.ts"
 import { createInterface } from "node:readline"
 import type { NodeStatus } from "../../../node-agent/core/status.ts"
-import { IpResource } from "../../../node-agent/host/control/resources/ip.ts"
 import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
+import { IpResource } from "../../../node-agent/resources/ip/driver.ts"
 import { after, millis, serviceName } from "../../../protocol/units.ts"
 
 const [address = "", prefix = "", device] = process.argv.slice(2)

@@ -6,7 +6,7 @@
 import { execFileSync } from "node:child_process"
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs"
 import { join } from "node:path"
-import { ownerOf } from "../../../node-agent/host/control/resources/postgresql/owner.ts"
+import { ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import { childrenOf, commandLine } from "../cluster/agent.ts"
 import { Child } from "../cluster/child.ts"
 import type { SitePlan } from "../cluster/layout.ts"

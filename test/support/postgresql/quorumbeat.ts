@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process"
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import type { StatusAnswer } from "../../../node-agent/host/control/local-api.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { timingsOfNewClusters } from "../../../protocol/configuration/profiles.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"

@@ -1,9 +1,9 @@
 /** Timings that version 0.1.0 accepted are still accepted: a cluster keeps its file when it is upgraded. */
 import fc from "fast-check"
 import { expect, test } from "vitest"
+import { brokenTimingRules } from "../../../protocol/configuration/checks/timings.ts"
 import type { Timings } from "../../../protocol/configuration/cluster.ts"
 import { profiles } from "../../../protocol/configuration/profiles.ts"
-import { brokenTimingRules } from "../../../protocol/configuration/timings.ts"
 import { millis, stretched } from "../../../protocol/units.ts"
 
 /** The rules T1 to T15 of the release, each as the slack that is left. */

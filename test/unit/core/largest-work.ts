@@ -1,8 +1,8 @@
 /** What the real-time process computes from the configuration, for the largest valid ones. */
-import { failbacks, placementOf } from "../../../node-agent/core/service/placement.ts"
+import { failbacks, placementOf } from "../../../node-agent/core/service/coordinator/placement.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { documentOf, readDocument } from "../../../node-agent/host/files/configuration-document.ts"
-import { configChange } from "../../../protocol/configuration/change.ts"
+import { configChange } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { incarnation } from "../../../protocol/units.ts"
 import { accepted, parse, withValue } from "../../support/config-builder.ts"

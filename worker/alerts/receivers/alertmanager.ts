@@ -9,7 +9,7 @@ import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import { millis, type WallTime, wallTime } from "../../../protocol/units.ts"
 import type { Notification, NotifiedIncident, RequestContext } from "../notification.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
 import {
   joined,

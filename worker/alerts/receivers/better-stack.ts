@@ -6,7 +6,7 @@
 
 import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncated } from "../text.ts"
 import {
   joined,

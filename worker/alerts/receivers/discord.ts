@@ -5,7 +5,7 @@
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
 import { retryAfterSecondsMs } from "../retry-after.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, headline, isoTime, markdownEscape, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 import { bodyAs, delivered, reasonOf } from "./outcome.ts"

@@ -1,6 +1,6 @@
 /** incident.io, HTTP alert source. There is one alert per deduplication key, which is firing or resolved. */
 import * as v from "valibot"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, markdownEscape, truncated } from "../text.ts"
 import {
   joined,

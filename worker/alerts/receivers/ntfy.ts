@@ -5,7 +5,7 @@
  */
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncatedBytes } from "../text.ts"
 import {
   joined,

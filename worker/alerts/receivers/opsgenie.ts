@@ -7,7 +7,7 @@
 import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Severity } from "../../../protocol/witness/summaries.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, secretSetting, urlSetting } from "./kind.ts"
 import { bodyAs, delivered } from "./outcome.ts"

@@ -6,7 +6,7 @@
 import * as v from "valibot"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Notification, RequestContext } from "../notification.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, isoTime, truncated } from "../text.ts"
 import { joined, jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 import { bodyAs, delivered, reasonOf } from "./outcome.ts"

@@ -6,7 +6,7 @@
  */
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, symbolOf, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, urlSetting } from "./kind.ts"
 import { delivered } from "./outcome.ts"

@@ -5,7 +5,7 @@
  */
 import * as v from "valibot"
 import type { Notification, NotificationAction, NotifiedIncident, RequestContext } from "../notification.ts"
-import { tableOf } from "../schema-messages.ts"
+import { tableOf } from "../rules/schema-messages.ts"
 import { isWebhookSecret, webhookHeaders } from "../standard-webhooks.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
 import { jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"

@@ -17,7 +17,7 @@ import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { type SilentVoter, silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
-import { obstacleOf } from "../candidates.ts"
+import { obstacleOf } from "../coordinator/candidates.ts"
 import type { ServiceState } from "../state.ts"
 
 /** Undefined while the service never had a primary. */

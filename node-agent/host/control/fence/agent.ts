@@ -9,8 +9,8 @@ import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { readSecret } from "../../files/key.ts"
 import type { Warn } from "../../files/text.ts"
-import { asOneLine } from "../one-line.ts"
-import { endGroup } from "../processes.ts"
+import { asOneLine } from "../../programs/one-line.ts"
+import { endGroup } from "../../programs/processes.ts"
 
 export type FenceAction = "on" | "off" | "status" | "monitor"
 

@@ -4,10 +4,10 @@
  */
 import { execFile } from "node:child_process"
 import { accessSync, constants } from "node:fs"
+import { unfencingAgents, unfencingRefusal } from "../../../../protocol/configuration/checks/unfencing.ts"
 import type { FenceDevice } from "../../../../protocol/configuration/cluster.ts"
-import { unfencingAgents, unfencingRefusal } from "../../../../protocol/configuration/unfencing.ts"
-import { interpreterProblem } from "../resources/interpreter.ts"
-import { parseOcfMetadata } from "../resources/ocf/metadata.ts"
+import { interpreterProblem } from "../../../resources/interpreter.ts"
+import { parseOcfMetadata } from "../../../resources/ocf/metadata.ts"
 import { fenceProgram, readSecrets } from "./agent.ts"
 
 /** Problems in words for the operator. Empty if there are none. Does not contact the device. */

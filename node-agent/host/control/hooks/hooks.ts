@@ -6,9 +6,9 @@
  */
 import { spawn } from "node:child_process"
 import type { NodeStatus } from "../../../core/status.ts"
+import { asOneLine } from "../../programs/one-line.ts"
+import { endGroup } from "../../programs/processes.ts"
 import type { Log } from "../log-writer.ts"
-import { asOneLine } from "../one-line.ts"
-import { endGroup } from "../processes.ts"
 import { type Transition, transitionsBetween } from "../transitions.ts"
 import { hookProblem } from "./program.ts"
 

@@ -2,7 +2,7 @@
 import type { Server, ServerResponse } from "node:http"
 import type { ClusterConfig, UdpAddress } from "../../../../protocol/configuration/cluster.ts"
 import { exposition, expositionType } from "../../../../protocol/exposition.ts"
-import { createHttpServer } from "../http-server.ts"
+import { createHttpServer } from "../../http/http-server.ts"
 import type { StatusReport } from "../messages.ts"
 import { corosyncMetrics } from "./corosync-metrics.ts"
 import { Counters } from "./counters.ts"

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest"
 import { formatStatus } from "../../../../node-agent/cli/status/screen.ts"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
-import type { StatusAnswer } from "../../../../node-agent/host/control/local-api.ts"
+import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { wallTime } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { at, ids, nodeInView, type TestNode } from "../../core/node-builder.ts"

@@ -4,7 +4,7 @@ import { collectMemo, noteStoredMemo } from "../../../../node-agent/core/quorum/
 import { adoptMemo } from "../../../../node-agent/core/recovery/adopt-memo.ts"
 import { piecesOf } from "../../../../node-agent/core/replicated/messages.ts"
 import type { OrderedState } from "../../../../node-agent/core/replicated/state.ts"
-import { vouchedNow } from "../../../../node-agent/core/service/fencing.ts"
+import { vouchedNow } from "../../../../node-agent/core/service/coordinator/fencing.ts"
 import { memoText, memoWritten } from "../../../../node-agent/core/ticket/memo-text.ts"
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { epoch, incarnation, nodeId, serviceName, siteId } from "../../../../protocol/units.ts"

@@ -13,8 +13,8 @@ import { describe, expect, it } from "vitest"
 import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { Hooks } from "../../../../node-agent/host/control/hooks/hooks.ts"
 import { hookProblem } from "../../../../node-agent/host/control/hooks/program.ts"
-import { readStat } from "../../../../node-agent/host/control/processes.ts"
 import { transitionsBetween } from "../../../../node-agent/host/control/transitions.ts"
+import { readStat } from "../../../../node-agent/host/programs/processes.ts"
 import { eventually, temporaryDirectory } from "../fixtures.ts"
 
 interface Picture {

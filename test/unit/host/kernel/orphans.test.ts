@@ -2,9 +2,9 @@ import { spawn } from "node:child_process"
 import { once } from "node:events"
 import { readdirSync } from "node:fs"
 import { expect, it, onTestFinished } from "vitest"
-import { readStat } from "../../../../node-agent/host/control/processes.ts"
 import { loadNative } from "../../../../node-agent/host/kernel/native.ts"
 import { Orphans } from "../../../../node-agent/host/kernel/orphans.ts"
+import { readStat } from "../../../../node-agent/host/programs/processes.ts"
 import { eventually } from "../fixtures.ts"
 
 const setChildSubreaper = 36

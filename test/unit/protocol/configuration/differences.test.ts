@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { differences } from "../../../../protocol/configuration/differences.ts"
+import { differences } from "../../../../protocol/configuration/change/differences.ts"
 import {
   accepted,
   node,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest"
-import { configChange } from "../../../../protocol/configuration/change.ts"
+import { configChange } from "../../../../protocol/configuration/change/change.ts"
+import { timingProofs } from "../../../../protocol/configuration/checks/timings.ts"
 import { formatLink, linksOf, spareTimings } from "../../../../protocol/configuration/spare-links.ts"
-import { timingProofs } from "../../../../protocol/configuration/timings.ts"
 import { accepted, errorsOf, node, oneSite, type Plain, parse } from "../../../support/config-builder.ts"
 
 const serial = "serial:/dev/ttyS0"

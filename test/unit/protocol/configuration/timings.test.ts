@@ -1,16 +1,16 @@
 /** SPEC T: the inequalities between timings, each broken once, and the profiles that satisfy them. */
 import { readFileSync } from "node:fs"
 import { describe, expect, test } from "vitest"
-import type { ProfileName, Timings } from "../../../../protocol/configuration/cluster.ts"
-import { file, timingKeys } from "../../../../protocol/configuration/keys.ts"
-import { profiles } from "../../../../protocol/configuration/profiles.ts"
-import { readTable } from "../../../../protocol/configuration/schema.ts"
 import {
   brokenTimingRules,
   type TimingRule,
   timingRules,
   timingsFrom,
-} from "../../../../protocol/configuration/timings.ts"
+} from "../../../../protocol/configuration/checks/timings.ts"
+import type { ProfileName, Timings } from "../../../../protocol/configuration/cluster.ts"
+import { file, timingKeys } from "../../../../protocol/configuration/keys.ts"
+import { profiles } from "../../../../protocol/configuration/profiles.ts"
+import { readTable } from "../../../../protocol/configuration/schema.ts"
 import { accepted, errorsOf, oneSite, parse } from "../../../support/config-builder.ts"
 
 const profileNames = ["industrial", "energy", "relaxed"] as const satisfies readonly ProfileName[]

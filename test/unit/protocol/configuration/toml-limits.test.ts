@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest"
-import { readToml } from "../../../../protocol/configuration/toml.ts"
-import { depthMax, findBrokenLimit } from "../../../../protocol/configuration/toml-limits.ts"
+import { depthMax, findBrokenLimit } from "../../../../protocol/configuration/toml/limits.ts"
+import { readToml } from "../../../../protocol/configuration/toml/toml.ts"
 
 const key = (parts: number): string => Array(parts).fill("a").join(" . ")
 

@@ -12,7 +12,7 @@ import {
   nextAdvance,
   noAlerts,
 } from "../../../../worker/alerts/router.ts"
-import { parseRules } from "../../../../worker/alerts/rules.ts"
+import { parseRules } from "../../../../worker/alerts/rules/rules.ts"
 import type { Silence } from "../../../../worker/alerts/suppression.ts"
 
 export const secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="

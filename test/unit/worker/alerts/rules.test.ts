@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest"
-import { parseMatcher } from "../../../../worker/alerts/matchers.ts"
-import { formatRulesError, parseRules } from "../../../../worker/alerts/rules.ts"
+import { parseMatcher } from "../../../../worker/alerts/rules/matchers.ts"
+import { formatRulesError, parseRules } from "../../../../worker/alerts/rules/rules.ts"
 import type { TargetPolicy } from "../../../../worker/alerts/target.ts"
 import { receiverToml } from "./alert-builder.ts"
 

@@ -1,0 +1,234 @@
+/**
+ * The text of `cluster.toml` when a cluster begins, gains a node, gains or loses a service, or changes its
+ * links. What a person wrote in the file stays as it is, comments included. An edit that cannot be made
+ * throws `EditFailure`.
+ */
+import {
+  addressFamily,
+  formatUdpAddress,
+  parseUdpAddress,
+} from "../../../../protocol/configuration/address.ts"
+import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { ConfigPath } from "../../../../protocol/configuration/errors.ts"
+import { defaults, timingsOfNewClusters } from "../../../../protocol/configuration/profiles.ts"
+import {
+  type AnyLink,
+  formatLink,
+  formatSpareLink,
+  linksOf,
+} from "../../../../protocol/configuration/spare-links.ts"
+import type { NodeId } from "../../../../protocol/units.ts"
+import { bracketed, type NewNode } from "../../../host/joining/new-node.ts"
+import { EditFailure } from "./edit-failure.ts"
+import { inline, TomlEditor } from "./toml-editor.ts"
+
+export interface NewCluster {
+  readonly name: string
+  readonly node: NewNode
+  readonly witness: { readonly url: string; readonly publicKey: string } | undefined
+  /** Floating address with its prefix length. */
+  readonly address: string | undefined
+}
+
+export function newClusterText({ name, node, witness, address }: NewCluster): string {
+  const parts = [
+    "# Quorumbeat cluster configuration, the same file on every node. docs/configuration.md has every key.",
+    `cluster = ${inline(name)}\nversion = 1`,
+    timingsTable,
+    witness && `[witness]\nurl = ${inline(witness.url)}\npublic_key = ${inline(witness.publicKey)}`,
+    `[[site]]\nname = ${inline(node.site)}`,
+    nodeTable(1, node),
+    address && floatingAddress("address", address),
+  ]
+  return `${parts.filter((part) => part !== undefined && part !== "").join("\n\n")}\n`
+}
+
+const { mandate_ttl_ms: mandate, wan_silent_ms: silent, voice_ttl_ms: voice } = timingsOfNewClusters
+
+export const timingsTable = `[timings]                  # better than the defaults, which stay as they are for older clusters
+mandate_ttl_ms = ${mandate}      # with the profile relaxed: 6000
+wan_silent_ms = ${silent}
+voice_ttl_ms = ${voice}`
+
+function floatingAddress(name: string, address: string): string {
+  return `# A service runs on one node at a time. This one is an address that clients use.
+[[service]]
+name = ${inline(name)}
+
+[[service.resource]]
+kind = "ip"
+name = "address"
+address = ${inline(address)}`
+}
+
+function nodeTable(
+  id: number,
+  { name, site, links, wan, publicKey }: NewNode,
+  neighbour?: NodeConfig,
+): string {
+  const linkTexts = links.map((text, index) => {
+    const port = neighbour?.links[index]?.port ?? defaults.firstLinkPort + index
+    const address = parseUdpAddress(bracketed(text), port)
+    // The checks of the whole file say what is wrong with another text.
+    return address === undefined ? text : linkText(address, index)
+  })
+  const lines = [
+    "[[node]]",
+    `id = ${id}`,
+    `name = ${inline(name)}`,
+    `site = ${inline(site)}`,
+    `links = ${inline(linkTexts)}`,
+    ...(wan === undefined ? [] : [`wan = ${inline(bracketed(wan))}`]),
+    `public_key = ${inline(publicKey)}`,
+  ]
+  return lines.join("\n")
+}
+
+/** The file of `config` with one more node and this version. */
+export function withNode(text: string, config: ClusterConfig, node: NewNode, version: number): string {
+  const id = 1 + Math.max(...config.nodes.map((each) => each.id))
+  const neighbour = config.nodes.find(({ site }) => site === node.site)
+  const file = versioned(text, version).put("node", `${nodeTable(id, node, neighbour)}\n`)
+  return withTieBreaker(file, config, node.site).text
+}
+
+/**
+ * For a site that gains a node. Without a witness, an even number of votes needs a tie-breaker, and an odd
+ * number may not have one (SPEC V7). The first node of the site breaks ties.
+ */
+function withTieBreaker(file: TomlEditor, { witness, nodes }: ClusterConfig, site: string): TomlEditor {
+  const present = nodes.filter((each) => each.site === site)
+  const [first] = present
+  if (witness !== undefined || first === undefined || present.some(({ votes }) => votes !== 1)) return file
+  const key = [...pathOf(file, "site", site), "tie_breaker"]
+  return present.length % 2 === 1 ? file.set(key, first.name) : file.remove(key)
+}
+
+/** The file with one more service, a floating address, and this version. */
+export function withAddress(text: string, name: string, address: string, version: number): string {
+  const file = versioned(text, version)
+  if (file.find("service", name) !== undefined) throw new EditFailure(`service ${name}, which exists,`)
+  return file.put("service", `${floatingAddress(name, address)}\n`).text
+}
+
+/** The file without a service, with this version. */
+export function withoutService(text: string, name: string, version: number): string {
+  return withoutTables(versioned(text, version), "service", [name]).text
+}
+
+function withoutTables(file: TomlEditor, kind: string, names: readonly string[]): TomlEditor {
+  return names.reduce((rest, name) => rest.remove(pathOf(rest, kind, name)), file)
+}
+
+/** The file with a table of another file, in the place of its own one or after the last of its kind. */
+export function withTableOf(text: string, other: string, kind: "node" | "site", name: string): string {
+  const source = new TomlEditor(other)
+  return new TomlEditor(text).put(kind, source.tableText(pathOf(source, kind, name))).text
+}
+
+/** The file without the tie-breakers of those of these sites that it has. */
+export function withoutTieBreakers(text: string, sites: readonly string[]): string {
+  return sites.reduce((file, site) => {
+    const path = file.find("site", site)
+    return path === undefined ? file : file.remove([...path, "tie_breaker"])
+  }, new TomlEditor(text)).text
+}
+
+/** The file without these tickets and their services. Without any ticket, all sites would have one. */
+export function withoutTickets(
+  text: string,
+  { services, tickets, sites }: ClusterConfig,
+  names: readonly string[],
+): string {
+  const gone = services.filter(({ ticket }) => names.includes(ticket)).map(({ name }) => name)
+  const rest = withoutTables(new TomlEditor(text), "service", gone)
+  const file = rest.get(["ticket", 0]) === undefined ? rest : withoutTables(rest, "ticket", names)
+  if (tickets.some(({ name }) => !names.includes(name))) return file.text
+  const all = inline(sites.map(({ name }) => name))
+  return file.put("ticket", `[[ticket]]\nname = "changing"\nsites = ${all}\n`).text
+}
+
+/** The file without a witness. Sites with an even number of votes get a tie-breaker instead (SPEC V7). */
+export function withoutWitness(text: string, { sites, nodes }: ClusterConfig): string {
+  return sites.reduce(
+    (file, { name }) => {
+      const site = pathOf(file, "site", name)
+      const rest = file.remove([...site, "witness_url"]).remove([...site, "policy"])
+      const own = nodes.filter((node) => node.site === name)
+      const isEven = own.reduce((sum, { votes }) => sum + votes, 0) % 2 === 0
+      const [first] = own
+      return isEven && first !== undefined ? rest.set([...site, "tie_breaker"], first.name) : rest
+    },
+    new TomlEditor(text).remove(["witness"]),
+  ).text
+}
+
+/**
+ * The file with these links for the nodes named, and this version. Networks are written first, and ports
+ * where they matter.
+ */
+export function withLinks(
+  text: string,
+  { nodes }: ClusterConfig,
+  links: ReadonlyMap<NodeId, readonly AnyLink[]>,
+  version: number,
+): string {
+  return nodes.reduce(
+    (file, node) => {
+      const next = links.get(node.id)?.toSorted((a, b) => Number("kind" in a) - Number("kind" in b))
+      return next === undefined ? file : withLinksOf(file, node, next)
+    },
+    versioned(text, version),
+  ).text
+}
+
+/** One link comes or goes at its own place, so that the comments of the others stay with them. */
+function withLinksOf(file: TomlEditor, node: NodeConfig, next: readonly AnyLink[]): TomlEditor {
+  const path = [...pathOf(file, "node", node.name), "links"]
+  const before = linksOf(node).map(formatLink)
+  const differing = next.findIndex((link, index) => formatLink(link) !== before[index])
+  const index = differing === -1 ? next.length : differing
+  const texts = next.map(linkText)
+  if (next.length > before.length) return file.insert(path, index, texts[index]).set(path, texts)
+  return (next.length < before.length ? file.remove([...path, index]) : file).set(path, texts)
+}
+
+function linkText(address: AnyLink, index: number): string {
+  if ("kind" in address) return formatSpareLink(address)
+  const hasDefaultPort = address.port === defaults.firstLinkPort + index
+  return hasDefaultPort && addressFamily(address) === "ipv4" ? address.host : formatUdpAddress(address)
+}
+
+/** The file with these votes for the node, and the policy `split` for its site. */
+export function withVotes(text: string, { name, site }: NodeConfig, votes: number): string {
+  const file = new TomlEditor(text)
+  return file
+    .set([...pathOf(file, "node", name), "votes"], votes)
+    .remove([...pathOf(file, "site", site), "policy"]).text
+}
+
+/** The file with this public key for the node, and this version. */
+export function withPublicKey(text: string, node: string, publicKey: string, version: number): string {
+  const file = versioned(text, version)
+  return file.set([...pathOf(file, "node", node), "public_key"], publicKey).text
+}
+
+/** The file with this public key for the witness, and this version. */
+export function withWitnessKey(text: string, publicKey: string, version: number): string {
+  return versioned(text, version).set(["witness", "public_key"], publicKey).text
+}
+
+/** The file with this version. */
+export function withVersion(text: string, version: number): string {
+  return versioned(text, version).text
+}
+
+function versioned(text: string, version: number): TomlEditor {
+  return new TomlEditor(text).set(["version"], version)
+}
+
+function pathOf(file: TomlEditor, kind: string, name: string): ConfigPath {
+  const path = file.find(kind, name)
+  if (path === undefined) throw new EditFailure(`${kind} ${name}, which is missing,`)
+  return path
+}

@@ -1,0 +1,106 @@
+/** `quorumbeat discover`: shows which machines on the local network may be found. */
+import { setTimeout as sleep } from "node:timers/promises"
+import { type Answer, discoveryPort } from "../../host/joining/discovery/messages.ts"
+import { devicesWithoutCarrier } from "../../host/joining/discovery/networks.ts"
+import { Search } from "../../host/joining/discovery/search.ts"
+import {
+  type Command,
+  CommandFailure,
+  exitStatus,
+  type Options,
+  parseOptions,
+  print,
+  printJson,
+  usageFailure,
+} from "../command.ts"
+import { optionTable } from "../help.ts"
+
+const options = {
+  seconds: { type: "string", value: "N", default: "3", about: "how long to ask, 1 to 60" },
+  json: { type: "boolean", default: false, about: "print JSON" },
+} as const satisfies Options
+
+const help = `Usage: quorumbeat discover [options]
+
+Asks all machines on the networks of this one, by IPv4 broadcast and IPv6 multicast, and shows which of them answer:
+machines that wait in \`quorumbeat join\`, and agents that were started with --discoverable. All others are silent.
+
+Anybody on the network can answer, so an answer proves nothing. To let a machine join, read the code on the machine itself.
+
+${optionTable(options)}
+
+Example: quorumbeat discover
+
+Exit status: 0 a machine was found; 1 none was, with what may be the reason; 2 wrong options.`
+
+interface Machine {
+  readonly addresses: readonly string[]
+  readonly version: string
+  readonly state: "agent" | "joining"
+  readonly node?: string | undefined
+  readonly cluster?: string | undefined
+}
+
+export const discover: Command = {
+  summary: "find agents and machines that are ready to join, on the local network",
+  help,
+  options,
+  async run(parameters) {
+    const { values } = parseOptions(parameters, options)
+    const seconds = Number(values.seconds)
+    if (!Number.isInteger(seconds) || seconds < 1 || seconds > 60)
+      throw usageFailure(`--seconds ${values.seconds}: expected a whole number from 1 to 60`)
+    const found = new Map<string, Machine>()
+    const search = new Search(undefined, (answer, address) => note(found, answer, address))
+    for (let second = 0; second < seconds; second += 1) {
+      search.ask()
+      await sleep(1_000)
+    }
+    search.close()
+    const machines = [...found.values()]
+    const problems = [
+      ...[...search.problems].map(
+        ([device, reason]) =>
+          `${device}: ${reason}${reason === "EPERM" ? ", by a firewall of this machine" : ""}`,
+      ),
+      ...devicesWithoutCarrier().map((device) => `${device}: no carrier`),
+    ]
+    if (values.json) printJson({ machines, problems }, 2)
+    else for (const machine of machines) print(lineOf(machine))
+    if (machines.length > 0) return exitStatus.done
+    throw new CommandFailure(exitStatus.failed, [noAnswer(search.asked), ...problems].join("\n"))
+  },
+}
+
+/** So many that a person can read them. Strangers can answer as often as they like. */
+const machinesMax = 200
+const addressesMax = 8
+
+function note(
+  found: Map<string, Machine>,
+  { machine, version, is, node, cluster }: Answer,
+  address: string,
+): void {
+  if (is === "inviting") return
+  const addresses = found.get(machine)?.addresses ?? []
+  if (addresses.includes(address) || addresses.length >= addressesMax) return
+  if (addresses.length === 0 && found.size >= machinesMax) return
+  found.set(machine, { addresses: [...addresses, address], version, state: is, node, cluster })
+}
+
+function lineOf({ addresses, version, state, node, cluster }: Machine): string {
+  const name = node === undefined ? "" : ` ${node}`
+  const what =
+    state === "agent"
+      ? `agent${name}${cluster === undefined ? "" : ` of cluster ${cluster}`}`
+      : `machine${name} that waits in \`quorumbeat join\`, and shows its code there`
+  return `${addresses.join(", ")}  version ${version}  ${what}`
+}
+
+function noAnswer(asked: ReadonlySet<string>): string {
+  if (asked.size === 0) return `no network could be asked, with UDP ${discoveryPort}`
+  return (
+    `no machine answers on ${[...asked].join(", ")}. Only machines that wait in \`quorumbeat join\` and agents with ` +
+    `--discoverable answer, and UDP ${discoveryPort} has to be open in the firewalls of both sides`
+  )
+}

@@ -1,0 +1,141 @@
+/** `quorumbeat init`: creates what a node of a new cluster needs, and prints what is left to do. */
+
+import { existsSync, mkdirSync } from "node:fs"
+import { hostname } from "node:os"
+import { dirname } from "node:path"
+import { isWildcard } from "../../../protocol/configuration/address.ts"
+import { hazardWarnings } from "../../../protocol/configuration/checks/hazards.ts"
+import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
+import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { createFileNow } from "../../host/files/replace.ts"
+import { conflictsHere, hasAddress } from "../../host/kernel/machine-addresses.ts"
+import { type Command, exitStatus, type Options, parseOptions, print, usageFailure } from "../command.ts"
+import { exampleConfig } from "../config/example.ts"
+import { findSelf, readConfiguration } from "../config/this-node.ts"
+import { optionTable } from "../help.ts"
+import { defaultPaths } from "../paths.ts"
+import { admitOne, inviteDefaults } from "./invite.ts"
+import { createCluster } from "./new-cluster.ts"
+import { prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
+import { type Answers, askOnTerminal } from "./questions.ts"
+
+const options = {
+  config: { type: "string", value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
+  node: {
+    type: "string",
+    value: "NAME",
+    about: "name of this node in the configuration (default: the host name)",
+  },
+  key: { type: "string", value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
+  "ring-key": {
+    type: "string",
+    value: "FILE",
+    default: defaultPaths.ringKey,
+    about: "ring key that all nodes share",
+  },
+  "new-ring-key": { type: "boolean", default: false, about: "make the ring key if it is missing" },
+  "state-dir": { type: "string", value: "DIR", default: defaultPaths.state, about: "state directory" },
+} as const satisfies Options
+
+const help = `Usage: quorumbeat init [options]
+
+On a terminal, on a machine without any of the files below, asks for what a new cluster needs, makes its first node, and
+prints the command for the second. Otherwise prepares this machine as a node of a NEW cluster. Creates what is missing and
+changes nothing that exists:
+
+  1. the key of this node, whose public key belongs in cluster.toml
+  2. the ring key, only with --new-ring-key: make it on the first node and copy it to the others
+  3. an example of cluster.toml: edit it, copy it to all nodes and run this command again
+  4. the state directory, marked as new, because a new cluster has no earlier votes
+
+Do NOT run this command on a node that has lost its state directory. Start its agent with an empty one instead. The agent
+then does not vote until everything that it may have promised has expired.
+
+${optionTable(options)}
+
+Example: quorumbeat init --node a1 --new-ring-key
+
+Exit status: 0 ready to start; 1 something is left to do, as printed; 2 wrong options or configuration.`
+
+export const init: Command = {
+  summary: "prepare this machine as a node of a new cluster",
+  help,
+  options,
+  async run(parameters) {
+    const { values } = parseOptions(parameters, options)
+    if (mayAsk(values)) {
+      const answers = await askOnTerminal()
+      if (answers !== undefined) return beginCluster(answers, values)
+    }
+    const publicKey = prepareNodeKey(values.key)
+    const hasRingKey = prepareRingKey(values["ring-key"], values["new-ring-key"])
+    if (!existsSync(values.config)) {
+      const name = values.node ?? hostname().split(".")[0] ?? "a1"
+      mkdirSync(dirname(values.config), { recursive: true })
+      createFileNow(values.config, exampleConfig(name, publicKey), 0o644)
+      print(
+        `${values.config}: an example was written; edit it, copy it to all nodes, then run this command again`,
+      )
+      return exitStatus.failed
+    }
+    const config = readConfiguration(values.config)
+    const self = findSelf(config, values.node)
+    if (self.publicKey !== publicKey) {
+      throw usageFailure(`${values.config}: node ${self.name} must have public_key = "${publicKey}"`)
+    }
+    // No refusal, because the file may be that of a running cluster, whose node is being set up again.
+    for (const warning of [...hazardWarnings(config), ...(await addressWarnings(config, self))])
+      print(`warning: ${warning}`)
+    await prepareState(values["state-dir"], config, self)
+    if (!hasRingKey) return exitStatus.failed
+    print(
+      `node ${self.name} of cluster ${config.name} is ready; start it with \`systemctl start quorumbeat\` or \`quorumbeat agent\``,
+    )
+    if (config.nodes.length === 1) print("to add the second node: quorumbeat invite")
+    return exitStatus.done
+  },
+}
+
+/** Addresses that this machine should have and lacks, and those that it has and should not. */
+async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise<readonly string[]> {
+  const { name, site, links, wan, wanBind = wan } = self
+  const bound = wanBind === undefined || isWildcard(wanBind) ? links : [...links, wanBind]
+  const conflicts = await conflictsHere(virtualIpsAt(config, site))
+  return [
+    ...bound
+      .filter(({ host }) => !hasAddress(host))
+      .map(({ host }) => `${name} has ${host} in the file, but this machine lacks that address`),
+    ...(conflicts.kind === "ok"
+      ? conflicts.value.map((use) => `the virtual IP ${use}`)
+      : [`virtual IPs were not checked on this machine: ${conflicts.error}`]),
+  ]
+}
+
+type Values = ReturnType<typeof parseOptions<typeof options>>["values"]
+
+/** Questions are for people at the first node, and only while there is nothing yet. */
+function mayAsk(values: Values): boolean {
+  const isTerminal = process.stdin.isTTY && process.stdout.isTTY
+  return (
+    isTerminal && !values["new-ring-key"] && !existsSync(values.config) && !existsSync(values["ring-key"])
+  )
+}
+
+/** Makes the first node, then waits for the second. */
+async function beginCluster(answers: Answers, values: Values): Promise<number> {
+  const name = values.node ?? hostname().split(".")[0] ?? "a1"
+  const publicKey = prepareNodeKey(values.key)
+  const changed = await createCluster(answers, { name, publicKey, configFile: values.config })
+  prepareRingKey(values["ring-key"], true, true)
+  const config = readConfiguration(values.config)
+  const self = findSelf(config, name)
+  await prepareState(values["state-dir"], config, self)
+  return admitOne({
+    self,
+    configFile: values.config,
+    ringKeyFile: values["ring-key"],
+    runtimeDirectory: defaultPaths.runtime,
+    ...inviteDefaults,
+    changed,
+  })
+}

@@ -1,0 +1,57 @@
+/** The files of a node of a new cluster. What exists stays as it is. */
+import { existsSync, mkdirSync } from "node:fs"
+import { dirname, join } from "node:path"
+import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { createNodeKey, createRingKey, readNodeKey } from "../../host/files/key.ts"
+import { readRingKeys } from "../../host/files/ring-keys.ts"
+import { freshState, replaceState, stateFileName } from "../../host/files/state.ts"
+import { wallNow } from "../../host/kernel/clock.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+
+export function prepareNodeKey(path: string): string {
+  if (existsSync(path)) {
+    const key = readNodeKey(path)
+    if (key.kind === "error") throw usageFailure(key.error)
+    print(`${path}: this node's public key is ${key.value.publicKey}`)
+    return key.value.publicKey
+  }
+  mkdirSync(dirname(path), { recursive: true })
+  const made = createNodeKey(path)
+  if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
+  print(`${path}: made; this node's public key is ${made.value}`)
+  return made.value
+}
+
+/** `isSent`: the nodes that join get the key over their connection. */
+export function prepareRingKey(path: string, isWanted: boolean, isSent = false): boolean {
+  if (existsSync(path)) {
+    const keys = readRingKeys([path])
+    if (keys.kind === "error") throw usageFailure(keys.error)
+    return true
+  }
+  if (!isWanted) {
+    print(`${path}: missing; copy it from another node, or make it on the first node with --new-ring-key`)
+    return false
+  }
+  mkdirSync(dirname(path), { recursive: true })
+  const made = createRingKey(path, 1)
+  if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
+  print(`${path}: made${isSent ? "" : "; copy it to all other nodes over a secure channel"}`)
+  return true
+}
+
+/** Marks the state as that of a node which has never voted, so that it may vote at once. */
+export async function prepareState(
+  directory: string,
+  config: ClusterConfig,
+  self: NodeConfig,
+): Promise<void> {
+  mkdirSync(directory, { recursive: true, mode: 0o700 })
+  const path = join(directory, stateFileName)
+  if (existsSync(path)) {
+    print(`${path}: exists already and was left as it is`)
+    return
+  }
+  await replaceState(directory, freshState(config, self, wallNow()))
+  print(`${path}: written, marked as fresh`)
+}

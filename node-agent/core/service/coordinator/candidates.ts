@@ -1,0 +1,178 @@
+/**
+ * Which nodes are able to run a service, and which of them gets it (SPEC S10, S13, S16, S18, S19).
+ *
+ * Pure: decided from the ordered state, the reports of the members, and the configuration.
+ */
+import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import { elapsed, type Instant, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
+import type { View } from "../../quorum/state.ts"
+import { failuresOn } from "../../replicated/apply.ts"
+import { obstacleIn } from "../../replicated/cause.ts"
+import type { ServiceRecord } from "../../replicated/state.ts"
+import { missingOn } from "../clones.ts"
+import { furthestOf, replicaObstacle } from "../replicas/candidates.ts"
+import type { Lasting } from "../since.ts"
+import type { ServiceState } from "../state.ts"
+import { pauseOf } from "./failures.ts"
+
+export interface Candidacy {
+  readonly service: ServiceConfig
+  readonly record: ServiceRecord
+  readonly view: View
+  /** Services that the coordinator is about to assign, each with its node. */
+  readonly planned: ReadonlyMap<ServiceName, NodeId>
+  /** A member that is about to be turned off. */
+  readonly condemned: NodeId | undefined
+  readonly now: Instant
+}
+
+/**
+ * The operator's choice comes first, then the node on which the service is restarted.
+ *
+ * After these comes the node with the fewest failures, and among equals the first in the configuration. Nodes
+ * that are passed over because of their failures are tried if no other node is able.
+ */
+export function targetOf(node: ServiceState, candidacy: Candidacy): NodeId | undefined {
+  const { service, record } = candidacy
+  const possible = service.nodes.filter((member) => obstacleOf(node, candidacy, member) === undefined)
+  const preferable = possible.filter((member) => !isPassedOver(candidacy, member))
+  const able = furthestOf(node, candidacy, preferable.length > 0 ? preferable : possible)
+  if (record.preferred !== undefined && able.includes(record.preferred)) return record.preferred
+  const again = restartedOn(service, record)
+  if (again !== undefined && able.includes(again)) return again
+  return [...able].sort((a, b) => failuresOn(record, a) - failuresOn(record, b))[0]
+}
+
+/** The node where a monitor found a resource failed, until that node exceeds the `restart_limit`. */
+function restartedOn(service: ServiceConfig, record: ServiceRecord): NodeId | undefined {
+  if (record.failed === undefined) return undefined
+  const { node, resource } = record.failed
+  const limit = service.resources.find(({ name }) => name === resource)?.restartLimit ?? 0
+  return failuresOn(record, node) <= limit ? node : undefined
+}
+
+export function isAble(node: ServiceState, candidacy: Candidacy, member: NodeId): boolean {
+  return obstacleOf(node, candidacy, member) === undefined && !isPassedOver(candidacy, member)
+}
+
+function isPassedOver({ service, record }: Candidacy, member: NodeId): boolean {
+  return failuresOn(record, member) >= thresholdOf(service)
+}
+
+/** Why the service does not go to this node; undefined if it may. Operators read it in `status`. */
+export function obstacleOf(node: ServiceState, candidacy: Candidacy, member: NodeId): string | undefined {
+  return obstacleBesideData(node, candidacy, member) ?? replicaObstacle(node, candidacy, member)
+}
+
+/** The same, whatever data the node has. */
+export function obstacleBesideData(
+  node: ServiceState,
+  candidacy: Candidacy,
+  member: NodeId,
+): string | undefined {
+  const { service, record, view, now } = candidacy
+  if (!service.nodes.includes(member)) return "is not to run it"
+  if (!view.members.includes(member)) return "is away"
+  if (view.departing.includes(member)) return "leaves"
+  if (isBeingRemoved(view, member)) return "is being removed"
+  if (member === candidacy.condemned) return "is about to be turned off"
+  if (node.ordered.standby?.includes(member)) return "is in standby"
+  const failures = failuresOn(record, member)
+  const left = elapsed(now, pauseOf(node, service.name, member))
+  if (failures > 0 && left > 0) {
+    const times = failures === 1 ? "once" : `${failures} times`
+    return `failed ${times} and is tried again in ${Math.ceil(left / 1_000)} s`
+  }
+  const told = view.phases.get(member)?.get(service.name)
+  if (told?.phase !== "stopped") return "has not confirmed that it is stopped"
+  const rival = rivalOn(node, candidacy, member)
+  if (rival !== undefined) return `has ${rival.name} (anti-affinity)`
+  const missing = missingOn(service, view, member)
+  if (missing !== undefined) return `does not run ${missing}`
+  const obstacle = obstacleIn(told)
+  return obstacle && `is unable: ${obstacle.detail}`
+}
+
+/** A service on the member that this one is kept apart from. */
+export function rivalOn(node: ServiceState, candidacy: Candidacy, member: NodeId): ServiceConfig | undefined {
+  return rivalsOf(node.config, candidacy.service).find((other) => mayRunOn(node, candidacy, other, member))
+}
+
+/** Asked for each service and each member whenever services are placed. */
+const knownRivals = new WeakMap<ClusterConfig, Map<ServiceName, readonly ServiceConfig[]>>()
+
+function rivalsOf(config: ClusterConfig, service: ServiceConfig): readonly ServiceConfig[] {
+  const known = knownRivals.get(config) ?? new Map<ServiceName, readonly ServiceConfig[]>()
+  const rivals = known.get(service.name) ?? config.services.filter((other) => areApart(service, other))
+  knownRivals.set(config, known.set(service.name, rivals))
+  return rivals
+}
+
+/**
+ * Whether a proposed configuration no longer has the node.
+ *
+ * Such a node gets no service, because a node that was removed is not fenced for any service (SPEC LC2).
+ */
+function isBeingRemoved({ joint }: View, member: NodeId): boolean {
+  return joint?.layout.voters.every(({ node }) => node !== member) ?? false
+}
+
+/** Whether `anti_affinity` of one of the two services names the other (SPEC S18). */
+function areApart(service: ServiceConfig, other: ServiceConfig): boolean {
+  if (service.name === other.name) return false
+  return (
+    (service.antiAffinity?.includes(other.name) ?? false) ||
+    (other.antiAffinity?.includes(service.name) ?? false)
+  )
+}
+
+/** Whether the service is assigned to the member, is about to be, or is not reported as stopped there. */
+function mayRunOn(
+  node: ServiceState,
+  { view, planned }: Candidacy,
+  { name }: ServiceConfig,
+  member: NodeId,
+): boolean {
+  const assignment = node.ordered.services.find((each) => each.service === name)?.assignment
+  const isOwner = assignment?.owner === member && assignment.incarnation === view.incarnations.get(member)
+  return isOwner || planned.get(name) === member || view.phases.get(member)?.get(name)?.phase !== "stopped"
+}
+
+/**
+ * The node that the service goes back to (SPEC S19), and for how long that node has to be able before.
+ *
+ * Undefined if the service stays where it is.
+ */
+export function failbackOf(
+  node: ServiceState,
+  candidacy: Candidacy,
+  owner: NodeId,
+): (Lasting & { readonly to: NodeId }) | undefined {
+  const { service, record } = candidacy
+  const { failbackAfter: wait, nodes, name } = service
+  if (wait === undefined || record.preferred === owner || record.mode !== "automatic") return undefined
+  const earlier = nodes.slice(0, Math.max(0, nodes.indexOf(owner)))
+  const to = earlier.find((each) => isAble(node, candidacy, each) && failuresOn(record, each) === 0)
+  return to === undefined ? undefined : { to, wait, what: `failback:${name}:${to}` }
+}
+
+/** Number of failures from which on a node is passed over while another one is able. */
+export function thresholdOf({ migrationThreshold }: ServiceConfig): number {
+  return migrationThreshold ?? defaults.migrationThreshold
+}
+
+/** Tells operators why no node of the site is able to run the service. */
+export function noNodeAble(node: ServiceState, candidacy: Candidacy): string {
+  const obstacles = obstaclesHere(node, candidacy)
+  return ["no node able to run it", ...(obstacles.length === 0 ? [] : [obstacles.join(", ")])].join(": ")
+}
+
+/** What keeps the service off each node of the site that may run it, for example `a2 is in standby`. */
+export function obstaclesHere(node: ServiceState, candidacy: Candidacy): readonly string[] {
+  return node.config.nodes.flatMap(({ id, name, site }) => {
+    if (site !== node.self.site || !candidacy.service.nodes.includes(id)) return []
+    const obstacle = obstacleOf(node, candidacy, id)
+    return obstacle === undefined ? [] : [`${name} ${obstacle}`]
+  })
+}

@@ -1,0 +1,97 @@
+/**
+ * Failures of services (SPEC S10): how long a node is left alone after one, and when the coordinator orders
+ * that old ones are forgotten.
+ */
+import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import {
+  after,
+  type Instant,
+  instant,
+  millis,
+  type NodeId,
+  type ServiceName,
+} from "../../../../protocol/units.ts"
+import { beginAct } from "../../quorum/view.ts"
+import { failuresOn } from "../../replicated/apply.ts"
+import type { Message } from "../../replicated/messages.ts"
+import { order } from "../../ring/token.ts"
+import { withEntry } from "../../step/step.ts"
+import { hasLasted, type Lasting } from "../since.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+
+type Forget = Message & { readonly kind: "forget" }
+
+/**
+ * Time in ms until a node is tried again after its first failure. It doubles with each further one.
+ *
+ * 5 s: what a service needs from elsewhere may start at the same time as the service.
+ */
+const pauseMin = 5_000
+
+/** 5 min: a service that no node can start is still tried often enough to come back by itself. */
+const pauseMax = 300_000
+
+/**
+ * Called when a failure has been delivered and counted. After a monitor found a resource failed, the service
+ * may be restarted at once: the first time, and as often as `restart_limit` allows.
+ */
+export function pauseAfterFailure(
+  { node, now }: ServiceStep,
+  on: NodeId,
+  { service: name, resource }: Message & { readonly kind: "phase" },
+): void {
+  const record = node.ordered.services.find(({ service }) => service === name)
+  const count = record === undefined ? 0 : failuresOn(record, on)
+  if (count === 0 || mayRestartAtOnce(node, name, resource, count)) return
+  const pause = millis(Math.min(pauseMin * 2 ** (count - 1), pauseMax))
+  const others = node.pauses.get(name) ?? new Map<NodeId, Instant>()
+  node.pauses = withEntry(node.pauses, name, withEntry(others, on, after(now, pause)))
+}
+
+/** Whether a service is restarted without a pause after `count` failures, the last one found by a monitor. */
+export function mayRestartAtOnce(
+  { config }: ServiceState,
+  name: ServiceName,
+  resource: string | undefined,
+  count: number,
+): boolean {
+  const resources = config.services.find((service) => service.name === name)?.resources ?? []
+  const limit = resources.find((each) => each.name === resource)?.restartLimit ?? 0
+  return resource !== undefined && count <= Math.max(1, limit)
+}
+
+/** Until when the node is left alone. It is in the past if the node may be tried. */
+export function pauseOf({ pauses }: ServiceState, service: ServiceName, on: NodeId): Instant {
+  return pauses.get(service)?.get(on) ?? instant(Number.NEGATIVE_INFINITY)
+}
+
+export function endsOfPauses({ pauses }: ServiceState): readonly Instant[] {
+  return [...pauses.values()].flatMap((each) => [...each.values()])
+}
+
+/** Failures with the time after which they are forgotten. */
+export function agingFailures(node: ServiceState): readonly (Lasting & { readonly forget: Forget })[] {
+  if (node.ordered.services.every(({ failures }) => failures.length === 0)) return []
+  return node.config.services.flatMap(({ name: service, failureTimeout: wait = defaults.failureTimeout }) => {
+    const record = node.ordered.services.find((each) => each.service === service)
+    if (record === undefined) return []
+    return record.failures.map(({ node: on, count }) => {
+      const forget: Forget = { kind: "forget", service, node: on, count }
+      return { what: forgetting(forget), wait, forget }
+    })
+  })
+}
+
+/** Called by the coordinator of a quorate membership. */
+export function forgetFailures(step: ServiceStep): void {
+  const { node, now } = step
+  const failures = agingFailures(node)
+  if (failures.length === 0) return
+  for (const aging of failures)
+    if (hasLasted(node, aging, now) && beginAct(node, aging.what)) order(step, aging.forget)
+}
+
+/** Names the act by the failures that are forgotten. */
+export function forgetting({ service, node, count }: Forget): string {
+  return `forget:${service}:${node}:${count}`
+}

@@ -1,0 +1,199 @@
+/**
+ * Fence devices (SPEC S15): the coordinator has nodes turned off that block a service.
+ *
+ * A device that confirms `off` counts like an operator who confirms (SPEC S5). The confirmation vouches for
+ * what was known when the device was asked, because the node may have acted since.
+ *
+ * Two halves of a cluster never turn each other off, because only a quorate membership asks.
+ */
+import { after, type Instant, millis, type NodeId, ringKey } from "../../../../protocol/units.ts"
+import { order } from "../../ring/token.ts"
+import type { Vouched } from "../../step/events.ts"
+import { report } from "../../step/notices.ts"
+import { log, withEntry, withoutEntry } from "../../step/step.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+
+/** What a confirmation vouches for now: the known starts of the node, and the epochs of the tickets. */
+export function vouchedNow(node: ServiceState, target: NodeId): Vouched {
+  // The ordered state may know of a start that this node never heard.
+  const heard = node.links.peers.get(target)?.incarnation ?? 0
+  const incarnation = Math.max(heard, assignedIncarnation(node, target)) as ServiceState["incarnation"]
+  const mandates = [...node.tickets.values()].map(({ ticket, epoch }) => ({ ticket, epoch }))
+  return { incarnation, mandates }
+}
+
+function assignedIncarnation(node: ServiceState, id: NodeId): ServiceState["incarnation"] {
+  const incarnations = node.ordered.services.map(({ assignment }) =>
+    assignment?.owner === id ? assignment.incarnation : 0,
+  )
+  return Math.max(0, ...incarnations) as ServiceState["incarnation"]
+}
+
+export interface FenceAttempt {
+  readonly node: NodeId
+  readonly operation: number
+  readonly outcome: "awaited" | "confirmed" | "failed"
+  /** The ring of the membership that asked. */
+  readonly ring: string
+  readonly vouched: Vouched
+  readonly failures: number
+  /** When a failed attempt is repeated. */
+  readonly again: Instant
+}
+
+/** Time in ms in which a node that started together with this one is heard (Pacemaker: `dc-deadtime`). */
+export const startupGrace = millis(20_000)
+
+/** Silence in ms after which a starting node counts as gone. It sends several frames in this time. */
+const silentMax = millis(2_000)
+
+/** Time in ms between two attempts on one node. It doubles up to `retryMax`. */
+const retryMin = 5_000
+
+const retryMax = 60_000
+
+/** Whether a device can turn the node off for this one. No node turns itself off. */
+function isFenceable(node: ServiceState, target: NodeId): boolean {
+  return target !== node.self.id && hasDevice(node, target)
+}
+
+export function hasDevice({ config }: ServiceState, target: NodeId): boolean {
+  return (config.fences ?? []).some((device) => device.nodes.some(({ node }) => node === target))
+}
+
+/** Called in each step of the coordinator while these nodes block a service. */
+export function fenceNodes(step: ServiceStep, targets: readonly NodeId[]): void {
+  for (const target of targets) {
+    if (isFenceable(step.node, target) && isDue(step, target)) begin(step, target)
+  }
+}
+
+/** Whether a person has to act, because no device can do it or an attempt has failed. */
+export function isPersonNeeded(node: ServiceState, target: NodeId): boolean {
+  const failures = attemptOf(node, target)?.failures ?? 0
+  return !isFenceable(node, target) || failures > 0
+}
+
+export function onFenceConfirmed(step: ServiceStep, operation: number): void {
+  const { node } = step
+  const attempt = node.fencing.find((each) => each.operation === operation)
+  if (attempt === undefined) return
+  replace(node, { ...attempt, outcome: "confirmed" })
+  report(step, "info", "fence-confirmed", nameOf(node, attempt.node), "its fence device turned it off")
+  // A newer membership asks again if it still needs the confirmation. The device then answers quickly. So it
+  // does after a member was turned off (SPEC S24).
+  if (attempt.ring !== ringOf(node) || node.view?.members.includes(attempt.node) === true) return
+  const number = node.operator.nextNumber
+  node.operator = { ...node.operator, nextNumber: number + 1 }
+  const command = { kind: "fence-confirm", node: attempt.node, ...attempt.vouched } as const
+  order(step, { kind: "command", number, incarnation: node.incarnation, command })
+}
+
+export function onFenceFailed(step: ServiceStep, operation: number, reason: string): void {
+  const { node, now } = step
+  const attempt = node.fencing.find((each) => each.operation === operation)
+  if (attempt === undefined) return
+  const wait = Math.min(retryMin * 2 ** attempt.failures, retryMax)
+  replace(node, {
+    ...attempt,
+    outcome: "failed",
+    failures: attempt.failures + 1,
+    again: after(now, millis(wait)),
+  })
+  report(step, "critical", "fence-failed", nameOf(node, attempt.node), reason)
+}
+
+/** Operators are told of each device that fails, and when all devices answer again. */
+export function onDeviceChecked(step: ServiceStep, device: string, problem: string | undefined): void {
+  const { node } = step
+  const before = node.deadDevices.size
+  node.deadDevices =
+    problem === undefined
+      ? withoutEntry(node.deadDevices, device)
+      : withEntry(node.deadDevices, device, problem)
+  if (problem !== undefined)
+    report(step, "warning", "fence-device-failed", node.self.name, `${device}: ${problem}`)
+  else if (before > 0 && node.deadDevices.size === 0)
+    report(step, "info", "fence-device-ok", node.self.name, device)
+}
+
+/** When attempts become due, if a service is still blocked then. */
+export function nextFencing(node: ServiceState): readonly Instant[] {
+  const ring = ringOf(node)
+  const again = node.fencing
+    .filter((attempt) => attempt.ring === ring && attempt.outcome === "failed")
+    .map((attempt) => attempt.again)
+  return [...again, node.unseenFencedFrom]
+}
+
+/** One attempt at a time. After a confirmation, another attempt is due only if it would vouch for more. */
+function isDue({ node, now }: ServiceStep, target: NodeId): boolean {
+  const vouched = vouchedNow(node, target)
+  if (vouched.incarnation === 0 && now < node.unseenFencedFrom) return false
+  if (isComingUp(node, target, now)) return false
+  const attempt = node.fencing.find((each) => each.node === target)
+  if (attempt === undefined) return true
+  if (attempt.outcome === "awaited") return false
+  if (attempt.ring !== ringOf(node)) return true
+  if (attempt.outcome === "failed") return attempt.again <= now
+  return !isSame(attempt.vouched, vouched)
+}
+
+/**
+ * Whether the node has just started and is about to join, although a membership was formed without it.
+ *
+ * The end of this time needs no wake-up, because the probes to the node cause steps.
+ */
+function isComingUp(node: ServiceState, target: NodeId, now: Instant): boolean {
+  const { newSince, heard } = node.links.peers.get(target) ?? {}
+  if (newSince === undefined || heard === undefined || node.peers.get(target)?.sameSite !== true) return false
+  return now < after(newSince, startupGrace) && now < after(heard, silentMax)
+}
+
+function begin(step: ServiceStep, target: NodeId): void {
+  const { node, now } = step
+  const operation = node.nextOperation
+  node.nextOperation += 1
+  const failures = attemptOf(node, target)?.failures ?? 0
+  replace(node, {
+    node: target,
+    operation,
+    outcome: "awaited",
+    ring: ringOf(node),
+    vouched: vouchedNow(node, target),
+    failures,
+    again: now,
+  })
+  if (failures === 0) report(step, "critical", "fence-needed", nameOf(node, target), "asked its fence device")
+  else log(step, "info", "fence-again", { node: nameOf(node, target), failures })
+  step.effects.push({ kind: "fence-node", operation, node: target })
+}
+
+function isSame(a: Vouched, b: Vouched): boolean {
+  return (
+    a.incarnation === b.incarnation &&
+    a.mandates.length === b.mandates.length &&
+    a.mandates.every(({ ticket, epoch }) =>
+      b.mandates.some((each) => each.ticket === ticket && each.epoch === epoch),
+    )
+  )
+}
+
+/** The attempt of the present membership. */
+function attemptOf(node: ServiceState, target: NodeId): FenceAttempt | undefined {
+  const ring = ringOf(node)
+  return node.fencing.find((each) => each.node === target && each.ring === ring)
+}
+
+/** Keeps the newest attempt for each node. */
+function replace(node: ServiceState, attempt: FenceAttempt): void {
+  node.fencing = [...node.fencing.filter((each) => each.node !== attempt.node), attempt]
+}
+
+function ringOf(node: ServiceState): string {
+  return node.view === undefined ? "" : ringKey(node.view.ring)
+}
+
+function nameOf(node: ServiceState, id: NodeId): string {
+  return node.config.nodes.find((each) => each.id === id)?.name ?? String(id)
+}

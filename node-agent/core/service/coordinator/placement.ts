@@ -1,0 +1,386 @@
+/**
+ * Where a service goes (SPEC S). The coordinator asks for each service what is to be done next.
+ *
+ * A takeover needs every absent node fenced that may own the service (S2). Without that, the service is
+ * blocked, and operators are told. Pure.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import {
+  after,
+  type Instant,
+  instant,
+  type Millis,
+  millis,
+  type NodeId,
+  type ServiceName,
+} from "../../../../protocol/units.ts"
+import { isBeingReplaced } from "../../configuration/change.ts"
+import { isHeld, stopsForChange } from "../../configuration/holds.ts"
+import type { View } from "../../quorum/state.ts"
+import { mandateOf } from "../../replicated/activation-epoch.ts"
+import { isInMaintenance } from "../../replicated/apply.ts"
+import { isInability } from "../../replicated/cause.ts"
+import { isConfirmedOff } from "../../replicated/confirmations.ts"
+import type { Assignment } from "../../replicated/state.ts"
+import { fencedAfter } from "../../step/service-terms.ts"
+import { isDataLost, moveOf, siteOf } from "../../ticket/in-sync-sites.ts"
+import { formerTermsOf, isTermsOpen } from "../../ticket/open-terms.ts"
+import type { TicketState } from "../../ticket/state.ts"
+import { hasMandate, needsMandate } from "../../ticket/votes.ts"
+import { awaitedCompanion, missingOn } from "../clones.ts"
+import { outrankingSite } from "../dual-active.ts"
+import { dataElsewhere } from "../replicas/accept-loss.ts"
+import { awaitedPositions, awaitedWords } from "../replicas/candidates.ts"
+import { whyLeftToSilentSite } from "../replicas/handover.ts"
+import { preparationOf } from "../replicas/preparation.ts"
+import { isOvertaken, presentAssignment } from "../replicas/sets.ts"
+import { hasLasted, type Lasting } from "../since.ts"
+import type { ServiceState } from "../state.ts"
+import { type Candidacy, failbackOf, isAble, noNodeAble, targetOf } from "./candidates.ts"
+import { startsAfter, startsWith } from "./sequence.ts"
+import { condemned, stuckOn } from "./unstoppable.ts"
+
+export type Placement =
+  | { readonly kind: "assign"; readonly node: NodeId }
+  /** Fencing is complete at `at`. */
+  | { readonly kind: "wait"; readonly node: NodeId; readonly at: Instant }
+  | { readonly kind: "revoke"; readonly epoch: string; readonly reason: RevokeReason }
+  /** The node cannot stop the service, and is turned off once its other services have left it. */
+  | { readonly kind: "turn-off"; readonly node: NodeId }
+  /** The service is down although it should run here, and no node can run it. People are told. */
+  | { readonly kind: "nowhere"; readonly reason: string }
+  /** Nothing is to be done. `status` shows the reason; there is none if the service is where it should be. */
+  | { readonly kind: "hold"; readonly reason: string | undefined }
+  /** These nodes are not fenced, and time does not fence them. */
+  | { readonly kind: "blocked"; readonly nodes: readonly NodeId[] }
+
+/** Why an owner has to stop the service. */
+export type RevokeReason =
+  | "ticket-moves"
+  | "mandate-changed"
+  | "active-at-another-site"
+  | "owner-lacks-writes"
+  | "owner-departs"
+  | "stop-ordered"
+  | "configuration-changes"
+  | "owner-standby"
+  | "owner-lacks-companion"
+  | "owner-is-turned-off"
+  | "owner-cannot-start"
+  | "move-ordered"
+  | "failback"
+
+/** `planned` has the services that the coordinator is about to assign. */
+export function placementOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  now: Instant,
+  planned = node.view?.assigning ?? noPlan,
+): Placement {
+  const record = node.ordered.services.find((each) => each.service === service.name)
+  const ticket = node.tickets.get(service.ticket)
+  const { view } = node
+  if (record === undefined || ticket === undefined || view === undefined) return hold("unknown")
+  if (!configurationAgrees(node, view)) return hold("configuration-mismatch")
+  const situation = { service, record, ticket, view, now, planned, condemned: condemned(node) }
+  const isMaintained = isInMaintenance(node.ordered, service.name)
+  const assignment = presentAssignment(record, view)
+  if (assignment !== undefined) {
+    const { owner } = assignment
+    if (assignment.revoked) return stuck(node, situation) ?? hold(`stopping on node ${owner}`)
+    const reason = reasonToStop(node, situation, assignment)
+    if (reason === undefined && isMaintained) return hold(inMaintenance)
+    if (reason === undefined) {
+      const waits = owner === stuckOn(view, service) ? stuck(node, situation) : undefined
+      return waits ?? hold(undefined)
+    }
+    const first = stopsAfter(node, situation, reason)
+    if (first !== undefined) return hold(`stops after ${first}`)
+    const preparation = isUrgent(reason) ? undefined : preparationOf(node, service, record, assignment)
+    if (preparation !== undefined && !hasLasted(node, preparation, now))
+      return hold("its primary prepares to end")
+    return { kind: "revoke", epoch: assignment.epoch, reason }
+  }
+  if (isMaintained) return hold(inMaintenance)
+  return takeover(node, situation)
+}
+
+const noPlan: Candidacy["planned"] = new Map()
+
+/**
+ * Services that go back to an earlier one of their nodes, with the time that this node has to be able before.
+ */
+export function failbacks(node: ServiceState, now: Instant): readonly Lasting[] {
+  const { view } = node
+  if (view === undefined) return []
+  return node.config.services.flatMap((service) => {
+    const record = node.ordered.services.find((each) => each.service === service.name)
+    if (service.failbackAfter === undefined || record?.assignment === undefined) return []
+    const candidacy = { service, record, view, planned: view.assigning, now, condemned: undefined }
+    return failbackOf(node, candidacy, record.assignment.owner) ?? []
+  })
+}
+
+const inMaintenance = "in maintenance"
+/** The reason in the status of a service that an operator has stopped. */
+export const stoppedByOperator = "stopped by an operator"
+
+/**
+ * For these reasons several services stop together. Those that started after others then stop before them
+ * (SPEC S28). For all other reasons a service stops at once.
+ */
+const shared: readonly RevokeReason[] = [
+  "ticket-moves",
+  "owner-departs",
+  "stop-ordered",
+  "configuration-changes",
+  "owner-standby",
+]
+
+/** Whether a primary has to end at once, without any preparation (SPEC RS14). */
+function isUrgent(reason: RevokeReason): boolean {
+  return !switchovers.includes(reason)
+}
+
+const switchovers: readonly RevokeReason[] = [
+  "move-ordered",
+  "ticket-moves",
+  "owner-standby",
+  "owner-departs",
+]
+
+/** A service that stops before this one, because it started after it; undefined if there is none. */
+function stopsAfter(node: ServiceState, situation: Situation, reason: RevokeReason): ServiceName | undefined {
+  if (!shared.includes(reason)) return undefined
+  const { view, service: awaited } = situation
+  const first = node.config.services.find((service) => {
+    if (!startsWith(service, awaited.name)) return false
+    const record = node.ordered.services.find((each) => each.service === service.name)
+    const ticket = node.tickets.get(service.ticket)
+    const assignment = record === undefined ? undefined : presentAssignment(record, view)
+    if (record === undefined || ticket === undefined || assignment === undefined) return false
+    // One that cannot be stopped keeps no other one from stopping.
+    if (view.phases.get(assignment.owner)?.get(service.name)?.phase === "failed") return false
+    if (assignment.revoked) return true
+    const why = reasonToStop(node, { ...situation, service, record, ticket }, assignment)
+    return why !== undefined && shared.includes(why)
+  })
+  return first?.name
+}
+
+function reasonToStop(
+  node: ServiceState,
+  situation: Situation,
+  assignment: Assignment,
+): RevokeReason | undefined {
+  const ended = reasonEnded(node, situation, assignment)
+  const isMaintained = isInMaintenance(node.ordered, situation.service.name)
+  return ended ?? (isMaintained ? undefined : reasonToRevoke(node, situation, assignment))
+}
+
+/** These reasons end an assignment in maintenance as well (SPEC S17). */
+function reasonEnded(
+  node: ServiceState,
+  { service, ticket, view }: Situation,
+  { owner, epoch }: Assignment,
+): RevokeReason | undefined {
+  if (needsMandate(node, ticket.ticket) && mandateOf(epoch) !== ticket.epoch) return "mandate-changed"
+  if (outrankingSite(node, service.name, mandateOf(epoch)) !== undefined) return "active-at-another-site"
+  if (isOvertaken(node, service, owner)) return "owner-lacks-writes"
+  if (moveOf(node, ticket.ticket) !== undefined) return "ticket-moves"
+  return view.departing.includes(owner) ? "owner-departs" : undefined
+}
+
+function reasonToRevoke(
+  node: ServiceState,
+  situation: Situation,
+  { owner }: Assignment,
+): RevokeReason | undefined {
+  const { service, record, view, now } = situation
+  if (record.wanted === "stopped") return "stop-ordered"
+  if (stopsForChange(node, service.name)) return "configuration-changes"
+  if (node.ordered.standby?.includes(owner)) return "owner-standby"
+  if (owner === situation.condemned && owner !== stuckOn(view, service)) return "owner-is-turned-off"
+  const told = view.phases.get(owner)?.get(service.name)
+  if (told?.phase === "stopped" && isInability(told.cause)) return "owner-cannot-start"
+  const isIncomplete = missingOn(service, view, owner) !== undefined
+  const isBetter = (member: NodeId) => member !== owner && isAble(node, situation, member)
+  if (isIncomplete && service.nodes.some(isBetter)) return "owner-lacks-companion"
+  const { preferred } = record
+  const better = preferred !== undefined && preferred !== owner && isAble(node, situation, preferred)
+  if (better) return "move-ordered"
+  const failback = failbackOf(node, situation, owner)
+  return failback !== undefined && hasLasted(node, failback, now) ? "failback" : undefined
+}
+
+interface Situation extends Candidacy {
+  readonly ticket: TicketState
+}
+
+function takeover(node: ServiceState, situation: Situation): Placement {
+  const { service, record, ticket, view, now } = situation
+  if (isTermsOpen(node, service)) return hold("its file was changed, and not all sites have the new one")
+  if (record.wanted === "stopped") return hold(stoppedByOperator)
+  if (moveOf(node, ticket.ticket) !== undefined) return hold("ticket moves to another site")
+  if (record.mode === "manual" && !record.summoned) return hold("manual")
+  if (isHeld(node, service.name) || isBeingReplaced(node, service.name))
+    return hold("its configuration is about to change")
+  if (needsMandate(node, ticket.ticket) && !hasMandate(node, ticket, now))
+    return hold(
+      isDataLost(node, service)
+        ? dataElsewhere(node, service)
+        : (whyLeftToSilentSite(node, service, now) ?? "no mandate"),
+    )
+  const elsewhere = outrankingSite(node, service.name, ticket.epoch)
+  if (elsewhere !== undefined) return hold(`active at site ${elsewhere}`)
+  const able = ableNodes(node, service)
+  const busy = view.members.find((member) => able.includes(member) && !isStopped(view, service, member))
+  if (busy !== undefined) return stuck(node, situation) ?? hold(`not confirmed stopped on node ${busy}`)
+  const awaited = awaitedPositions(node, situation)
+  if (awaited !== undefined && !hasLasted(node, awaited, now))
+    return hold(awaitedWords(node, service) ?? "its nodes compare their data")
+  const target = targetOf(node, situation)
+  if (target === undefined) {
+    const companion = awaitedCompanion(node, service)
+    const isEarly = companion !== undefined && !hasLasted(node, companion, now)
+    const reason = noNodeAble(node, situation)
+    return isEarly ? hold(reason) : { kind: "nowhere", reason }
+  }
+  const placement = assignWhenFenced(node, situation, target)
+  const first = placement.kind === "assign" ? startsAfter(node, service, view, now) : undefined
+  return first === undefined ? placement : hold(`starts after ${first}`)
+}
+
+/** The service waits for a node that cannot stop it. */
+function stuck(
+  node: ServiceState,
+  { service, record, view, condemned: target }: Situation,
+): Placement | undefined {
+  const member = stuckOn(view, service)
+  if (member === undefined) return undefined
+  if (member === target) return { kind: "turn-off", node: member }
+  const reason = byHand(node, view, service, member)
+  return record.wanted === "running" ? { kind: "nowhere", reason } : hold(reason)
+}
+
+/** Tells a person what to do about a service that a member cannot stop. */
+export function byHand(node: ServiceState, view: View, { name }: ServiceConfig, member: NodeId): string {
+  const on = node.config.nodes.find(({ id }) => id === member)?.name ?? String(member)
+  const why = view.phases.get(member)?.get(name)?.reason ?? ""
+  return `${on} cannot stop it (${why}): end it there by hand, or turn ${on} off`
+}
+
+function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean {
+  return view.phases.get(member)?.get(service.name)?.phase === "stopped"
+}
+
+/** Assigns the service if every absent node is fenced that may own it (SPEC S2). */
+function assignWhenFenced(node: ServiceState, situation: Situation, target: NodeId): Placement {
+  const { service, now } = situation
+  const suspects = suspectsOf(node, situation)
+  if (suspects.length === 0) return { kind: "assign", node: target }
+  const margin = marginOf(node, service, suspects)
+  if (margin !== undefined) {
+    const at = after(endOfRights(node, situation), margin)
+    return now >= at ? { kind: "assign", node: target } : { kind: "wait", node: target, at }
+  }
+  const open = suspects.filter(
+    (suspect) => !isConfirmedOff(node.ordered, situation.record, situation.ticket, suspect),
+  )
+  return open.length === 0 ? { kind: "assign", node: target } : { kind: "blocked", nodes: open }
+}
+
+/**
+ * Time from the end of the rights until the suspects are fenced, by former files as well (SPEC S27).
+ * Undefined if time does not fence them.
+ */
+function marginOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  suspects: readonly NodeId[],
+): Millis | undefined {
+  const own = fencedAfter(node.config, service, suspects)
+  const former = formerTermsOf(node, service)
+  if (own === undefined || former === undefined) return own
+  return former.fencedAfter === null ? undefined : millis(Math.max(own, former.fencedAfter))
+}
+
+/** Nodes that may run the service, by former files as well. */
+function ableNodes(node: ServiceState, service: ServiceConfig): readonly NodeId[] {
+  return [...new Set([...service.nodes, ...(formerTermsOf(node, service)?.nodes ?? [])])]
+}
+
+/** The instant at which all deadlines of former owners have passed (SPEC S3). */
+function endOfRights(node: ServiceState, { service, ticket, view }: Situation): Instant {
+  const mandate = needsMandate(node, service.ticket)
+    ? (ticket.gainedAt ?? instant(Number.POSITIVE_INFINITY))
+    : view.activateAt
+  // A lease that was vacant or moved to this ring adds nothing: any two quorate memberships share a member,
+  // and activateAt counts its old leases.
+  const voice =
+    view.standing.kind === "needs-witness" && view.voice.waitedOut
+      ? (view.voice.grantedAt ?? instant(Number.POSITIVE_INFINITY))
+      : view.activateAt
+  return instant(Math.max(view.activateAt, mandate, voice))
+}
+
+/** Absent nodes that may own the service, so that a takeover needs them fenced (SPEC S2). */
+function suspectsOf(node: ServiceState, situation: Situation): readonly NodeId[] {
+  return [...localSuspects(node, situation), ...remoteSuspects(node, situation)]
+}
+
+/**
+ * The owner, and nodes that have not reported that they stopped the service.
+ *
+ * If the owner is uncertain, every absent node of the site is a suspect.
+ */
+function localSuspects(node: ServiceState, { service, record, view }: Situation): readonly NodeId[] {
+  const away = ableNodes(node, service).filter(
+    (id) => siteOf(node, id) === node.self.site && !view.members.includes(id),
+  )
+  if (record.doubt) return away
+  return away.filter((id) => id === record.assignment?.owner || record.unstopped.includes(id))
+}
+
+/**
+ * Every node of the other sites, because the ticket may have come from there.
+ *
+ * There is none if the ticket was released with all owners stopped, or if the service was assigned here since
+ * this site gained the ticket, because that assignment needed fencing.
+ */
+function remoteSuspects(node: ServiceState, { service, record, ticket }: Situation): readonly NodeId[] {
+  const ownBefore = record.assignment !== undefined && mandateOf(record.assignment.epoch) === ticket.epoch
+  const proven = ownBefore || ticket.proven.includes(service.name)
+  const released = ticket.releasedEpoch >= ticket.epoch - 1
+  // A former file may have had the service on another ticket, or on one of more sites.
+  const isEdited = formerTermsOf(node, service) !== undefined
+  if (!isEdited && (!needsMandate(node, service.ticket) || proven || released)) return []
+  return ableNodes(node, service).filter((id) => siteOf(node, id) !== node.self.site)
+}
+
+/** Whether no former owner can still act. A site that gets the ticket then needs no fencing (SPEC W13). */
+export function isSettled(node: ServiceState, service: ServiceConfig, now: Instant): boolean {
+  const record = node.ordered.services.find((each) => each.service === service.name)
+  const ticket = node.tickets.get(service.ticket)
+  const { view } = node
+  if (record === undefined || ticket === undefined || view === undefined || record.assignment !== undefined)
+    return false
+  const situation = { service, record, ticket, view, now, planned: noPlan, condemned: undefined }
+  const assignedHere = record.provenAt === ticket.epoch && ticket.epoch > 0
+  return (
+    localSuspects(node, situation).length === 0 &&
+    (assignedHere || remoteSuspects(node, situation).length === 0)
+  )
+}
+
+/** While members have different configurations, no service is started, stopped or moved (SPEC S11). */
+export function configurationAgrees(node: ServiceState, view: View): boolean {
+  return view.members.every((member) => {
+    const told = node.peers.get(member)?.health?.configChecksum
+    return told === undefined || told === node.health.configChecksum
+  })
+}
+
+function hold(reason: string | undefined): Placement {
+  return { kind: "hold", reason }
+}

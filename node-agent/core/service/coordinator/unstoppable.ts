@@ -1,0 +1,99 @@
+/**
+ * Services that a member cannot stop (SPEC S24). They may still run there, so they start nowhere else.
+ *
+ * The coordinator has that member turned off if a fence device can do it and the others do without its vote.
+ * The other services of the member move before. Otherwise people are told what to do.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { millis, type NodeId } from "../../../../protocol/units.ts"
+import { giveRoleTo, uplinkOf } from "../../quorum/posts.ts"
+import { layoutsOf, siteStanding } from "../../quorum/rights.ts"
+import type { View } from "../../quorum/state.ts"
+import { isInMaintenance } from "../../replicated/apply.ts"
+import { obstacleIn } from "../../replicated/cause.ts"
+import { hasLasted, type Lasting } from "../since.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+import { fenceNodes, hasDevice } from "./fencing.ts"
+
+/** One failed stop may be chance. The next one comes 5 s later. */
+const failedStopsMax = 2
+
+/** 1 min: the other services get the time for a stop that fails once and is tried again. */
+const patience = millis(60_000)
+
+/** The member on which the service cannot be stopped. */
+export function stuckOn(view: View, { name, nodes }: ServiceConfig): NodeId | undefined {
+  return nodes.find((member) => {
+    const told = view.members.includes(member) ? view.phases.get(member)?.get(name) : undefined
+    return told !== undefined && told.phase !== "stopped" && (told.failedStops ?? 0) >= failedStopsMax
+  })
+}
+
+/** The member that is turned off, so that a service which it cannot stop may run elsewhere. */
+export function condemned(node: ServiceState): NodeId | undefined {
+  const { view, config } = node
+  if (view === undefined || config.fences === undefined) return undefined
+  for (const service of config.services) {
+    const member = stuckOn(view, service)
+    if (member !== undefined && couldMove(node, view, service) && canBeSpared(node, view, member))
+      return member
+  }
+  return undefined
+}
+
+/** Whether the service should run, and some member could start it. */
+function couldMove(node: ServiceState, view: View, { name, nodes }: ServiceConfig): boolean {
+  const record = node.ordered.services.find(({ service }) => service === name)
+  if (record?.wanted !== "running" || isInMaintenance(node.ordered, name)) return false
+  return nodes.some((member) => {
+    const told = view.phases.get(member)?.get(name)
+    const isFree = told?.phase === "stopped" && obstacleIn(told) === undefined
+    return isFree && !view.departing.includes(member) && node.ordered.standby?.includes(member) !== true
+  })
+}
+
+/** Whether a device can turn the member off, and the others then still have quorum. */
+function canBeSpared(node: ServiceState, view: View, member: NodeId): boolean {
+  if (!hasDevice(node, member)) return false
+  const rest = view.voters.filter((voter) => voter !== member)
+  const standing = siteStanding(layoutsOf(node, view), rest).kind
+  return standing === "majority-alone" || (standing === "needs-witness" && node.health.uplink === "ok")
+}
+
+/** For how long the member has been about to be turned off. */
+export function condemnedFor(node: ServiceState): readonly Lasting[] {
+  const member = condemned(node)
+  return member === undefined ? [] : [condemnation(member)]
+}
+
+const condemnation = (member: NodeId): Lasting => ({ what: `turn-off:${member}`, wait: patience })
+
+/** Called in each step of the coordinator while a service cannot be stopped on the member. */
+export function turnOff(step: ServiceStep, member: NodeId): void {
+  const { node, now } = step
+  if (hasOnlyStuckServices(node, member) || hasLasted(node, condemnation(member), now))
+    fenceNodes(step, [member])
+}
+
+function hasOnlyStuckServices(node: ServiceState, member: NodeId): boolean {
+  const { view, config, ordered } = node
+  if (view === undefined) return false
+  return config.services.every((service) => {
+    if (!service.nodes.includes(member) || stuckOn(view, service) === member) return true
+    const assignment = ordered.services.find((record) => record.service === service.name)?.assignment
+    const isOwner = assignment?.owner === member && assignment.incarnation === view.incarnations.get(member)
+    return !isOwner && view.phases.get(member)?.get(service.name)?.phase === "stopped"
+  })
+}
+
+/** No node turns itself off. A coordinator that should be turned off gives its role away first. */
+export function leaveTurningOffToOthers(step: ServiceStep): void {
+  const { node } = step
+  const { view, self } = node
+  if (view === undefined || condemned(node) !== self.id) return
+  const other = view.members.find(
+    (member) =>
+      member !== self.id && !view.departing.includes(member) && uplinkOf(node, member) !== "failing",
+  )
+  if (other !== undefined) giveRoleTo(step, other)
+}

@@ -1,0 +1,311 @@
+/**
+ * The local API: HTTP over a Unix socket that only the agent's user can open.
+ *
+ * `GET /v1/status` returns the newest status with its age, which shows when the real-time process hangs.
+ * `POST /v1/commands` hands an operator's command to the core and waits for the answer.
+ */
+import { chmodSync, existsSync, rmSync } from "node:fs"
+import type { Server, ServerResponse } from "node:http"
+import { dirname, join } from "node:path"
+import * as v from "valibot"
+import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import {
+  type AdjustedInstant,
+  elapsed,
+  nodeId,
+  serviceName,
+  siteId,
+  ticketName,
+  type WallTime,
+  wallTime,
+} from "../../../../protocol/units.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { CommandResult } from "../../../core/step/effects.ts"
+import type { OperatorCommand } from "../../../core/step/events.ts"
+import { createRuntimeDirectory } from "../../files/lease.ts"
+import { createHttpServer, type ReceivedRequest } from "../../http/http-server.ts"
+import { monotonicNow } from "../../kernel/clock.ts"
+import type { HistoryEntry } from "../history/history.ts"
+import type { HostStatus, StatusReport, UnprovedStop } from "../messages.ts"
+import type { RunningConfiguration } from "../own-file.ts"
+import type { FailedStop } from "../services/former-services.ts"
+
+/** Who gives a command, percent-encoded. Only for the history. */
+export const userHeader = "quorumbeat-user"
+
+export const apiSocketPath = (runtimeDirectory: string): string => join(runtimeDirectory, "agent.sock")
+
+/** What `GET /v1/status` answers. */
+export interface StatusAnswer {
+  /** Age of the status. More than some seconds means that the real-time process hangs. */
+  readonly age_ms: number
+  readonly status: NodeStatus
+  readonly host: HostStatus
+  /** Services that cannot be changed, because nodes that are away may still run them. */
+  readonly unproved_stops?: readonly UnprovedStop[]
+  /** Where the witness is, if this node has asked it and the witness says so. */
+  readonly witness_location?: string | undefined
+  /** The key file of this node, if it has a new key that the cluster has not accepted (SPEC LC15). */
+  readonly unaccepted_key?: string | undefined
+  /** What a change has removed or replaced, and this node cannot stop (SPEC H21). */
+  readonly failed_stops?: readonly FailedStop[] | undefined
+}
+
+/** In ms. An ordered message takes some rounds of the token, and so does the acceptance of a switchover. */
+const commandPatience = 20_000
+/** In ms. The ring carries a configuration of the greatest length that long with slow timings. */
+const configurePatience = 80_000
+/** In ms. The votes of a destroyed site have to end before the change. */
+const destroyedPatience = 600_000
+/** In bytes. The longest command contains a whole configuration, and little more. */
+const commandBytesMax = bounds.documentCharacters + 4_000
+/** Commands that may wait for their answers at the same time. */
+const commandsMax = 16
+
+export class LocalApi {
+  readonly #server: Server
+  readonly #command: (request: number, command: OperatorCommand) => void
+  readonly #keepRecord: (request: number) => void
+  readonly #waiting = new Map<number, (result: CommandResult) => void>()
+  #status: StatusReport | undefined
+  /** The active configuration. */
+  configuration: RunningConfiguration | undefined
+  /** Where the witness is, for people. */
+  witnessLocation: () => string | undefined = () => undefined
+  unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
+  failedStops: () => readonly FailedStop[] = () => []
+  /** Asks for a new status soon. */
+  lookAgain: () => void = () => undefined
+  /** What became of an operator's command. */
+  noteCommand: (by: string, command: OperatorCommand, result: CommandResult) => void = () => undefined
+  /** What happened on this node. */
+  historySince: (from: WallTime) => Promise<readonly HistoryEntry[]> = async () => []
+  /** Reports a request that failed by a fault of this program. */
+  failed: (reason: string) => void = () => undefined
+  #requests = 0
+
+  constructor(
+    command: (request: number, command: OperatorCommand) => void,
+    keepRecord: (request: number) => void,
+  ) {
+    this.#command = command
+    this.#keepRecord = keepRecord
+    this.#server = createHttpServer({
+      bodyBytesMax: commandBytesMax,
+      serve: (request, response) => this.#serve(request, response),
+      refuse: (response, status, error) => answer(response, status, { error }),
+      failed: (reason) => this.failed(reason),
+    })
+  }
+
+  /**
+   * Replaces the socket file of a previous control process. The agent's lock guarantees that no process still
+   * listens on it. Does nothing as long as the server listens and its socket file exists.
+   */
+  async listen(path: string): Promise<void> {
+    if (this.#server.listening && existsSync(path)) return
+    this.#server.close()
+    createRuntimeDirectory(dirname(path))
+    rmSync(path, { force: true })
+    await new Promise<void>((resolve, reject) => {
+      const before = process.umask(0o177)
+      this.#server.once("error", reject)
+      this.#server.listen(path, () => {
+        this.#server.off("error", reject)
+        chmodSync(path, 0o600)
+        resolve()
+      })
+      process.umask(before)
+    })
+  }
+
+  close(): void {
+    this.#server.close()
+    this.#server.closeAllConnections()
+  }
+
+  get status(): StatusReport | undefined {
+    return this.#status
+  }
+
+  set status(report: StatusReport) {
+    this.#status = report
+  }
+
+  /** For commands of the control process itself. Resolves with `undefined` if there is no answer. */
+  run(command: OperatorCommand): Promise<CommandResult | undefined> {
+    return this.#run((request) => this.#command(request, command), patienceFor(command))
+  }
+
+  answered(request: number, result: CommandResult): void {
+    this.#waiting.get(request)?.(result)
+  }
+
+  async #serve(request: ReceivedRequest, response: ServerResponse): Promise<void> {
+    const { path, query } = request
+    const route = `${request.method} ${path}`
+    if (route === "GET /v1/status") {
+      if (query.has("often")) this.lookAgain()
+      this.#answerStatus(response)
+    } else if (route === "GET /v1/configuration") answer(response, 200, this.configuration?.config ?? {})
+    else if (route === "GET /v1/configuration/file")
+      answer(response, 200, { text: this.configuration?.text ?? "" })
+    else if (route === "GET /v1/history") await this.#answerHistory(response, query)
+    else if (route === "POST /v1/commands") await this.#answerCommand(request, response)
+    else if (route === "POST /v1/blackbox") await this.#answerWith(response, this.#keepRecord)
+    else answer(response, 404, { error: "no such resource" })
+  }
+
+  #answerStatus(response: ServerResponse): void {
+    if (this.#status === undefined) {
+      answer(response, 503, { error: "the agent is starting" })
+      return
+    }
+    const { at, status, host, unproved_stops } = this.#status
+    const witness_location = this.witnessLocation()
+    const failedStops = this.failedStops()
+    const body: StatusAnswer = {
+      age_ms: Math.round(age(at)),
+      status,
+      host,
+      unproved_stops,
+      witness_location,
+      unaccepted_key: this.unacceptedKey(),
+      failed_stops: failedStops.length > 0 ? failedStops : undefined,
+    }
+    answer(response, 200, body)
+  }
+
+  /** `?since_ms=` is an instant of the wall clock. Without it, everything that is kept is returned. */
+  async #answerHistory(response: ServerResponse, query: URLSearchParams): Promise<void> {
+    const since = Number(query.get("since_ms") ?? 0)
+    if (!Number.isFinite(since)) answer(response, 400, { error: "since_ms is not a number" })
+    else answer(response, 200, { entries: await this.historySince(wallTime(since)) })
+  }
+
+  async #answerCommand(request: ReceivedRequest, response: ServerResponse): Promise<void> {
+    const command = parseCommand(request.body)
+    if (command === undefined) {
+      answer(response, 400, { error: "the body is not a valid command" })
+      return
+    }
+    const by = userOf(request)
+    if (by === undefined) {
+      answer(response, 400, { error: `the header ${userHeader} is not percent-encoded` })
+      return
+    }
+    const result = await this.#answerWith(
+      response,
+      (number) => this.#command(number, command),
+      patienceFor(command),
+    )
+    if (result !== undefined) this.noteCommand(by, command, result)
+  }
+
+  async #answerWith(
+    response: ServerResponse,
+    ask: (request: number) => void,
+    patience = commandPatience,
+  ): Promise<CommandResult | undefined> {
+    if (this.#waiting.size >= commandsMax) {
+      answer(response, 429, { error: "too many commands wait for their answer" })
+      return undefined
+    }
+    const result = await this.#run(ask, patience)
+    if (result === undefined) answer(response, 504, { error: "no answer; the command may still take effect" })
+    else answer(response, 200, result)
+    return result
+  }
+
+  async #run(ask: (request: number) => void, patience: number): Promise<CommandResult | undefined> {
+    this.#requests += 1
+    const request = this.#requests
+    const result = await new Promise<CommandResult | undefined>((resolve) => {
+      const timer = setTimeout(() => resolve(undefined), patience)
+      this.#waiting.set(request, (given) => {
+        clearTimeout(timer)
+        resolve(given)
+      })
+      ask(request)
+    })
+    this.#waiting.delete(request)
+    return result
+  }
+}
+
+/** Longest time in ms until the agent has answered the command. */
+export function patienceFor(command: OperatorCommand): number {
+  if (command.kind !== "configure") return commandPatience
+  return (command.destroyed ?? []).length === 0 ? configurePatience : destroyedPatience
+}
+
+const name = v.pipe(v.string(), v.nonEmpty())
+const service = v.pipe(name, v.transform(serviceName))
+const node = v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535), v.transform(nodeId))
+
+/** The commands as JSON. Unknown fields are dropped. */
+const commandSchema = v.variant("kind", [
+  v.object({
+    kind: v.picklist([
+      "service-start",
+      "service-stop",
+      "service-automatic",
+      "service-manual",
+      "service-cleanup",
+    ]),
+    service,
+  }),
+  v.object({ kind: v.literal("service-move"), service, to: node, once: v.optional(v.boolean()) }),
+  v.object({ kind: v.literal("service-accept-loss"), service, node }),
+  v.object({
+    kind: v.literal("ticket-move"),
+    ticket: v.pipe(name, v.transform(ticketName)),
+    to: v.pipe(name, v.transform(siteId)),
+  }),
+  v.object({ kind: v.literal("fence-confirm"), node }),
+  v.object({ kind: v.picklist(["node-standby", "node-online"]), node }),
+  v.pipe(
+    v.object({ kind: v.picklist(["maintenance-on", "maintenance-off"]), service: v.optional(service) }),
+    v.transform(({ kind, service }) => ({ kind, service })),
+  ),
+  v.object({
+    kind: v.literal("configure"),
+    document: name,
+    destroyed: v.optional(v.array(v.pipe(name, v.transform(siteId)))),
+    stopsServices: v.optional(v.boolean()),
+  }),
+  v.object({ kind: v.picklist(["witness-accept", "witness-reclaim", "machine-adopt"]) }),
+  v.object({ kind: v.literal("key-rotate") }),
+  v.object({ kind: v.literal("key-leave-out"), node }),
+  v.object({ kind: v.literal("ping"), node, size: v.pipe(v.number(), v.integer()) }),
+  v.object({ kind: v.literal("ask"), node, text: v.pipe(name, v.regex(/^[ -~]*$/)) }),
+])
+
+/** Reads a command. `undefined` if the text is not one. */
+export function parseCommand(text: string): OperatorCommand | undefined {
+  try {
+    const parsed = v.safeParse(commandSchema, JSON.parse(text))
+    return parsed.success ? parsed.output : undefined
+  } catch {
+    // The text is not JSON.
+    return undefined
+  }
+}
+
+function age(at: AdjustedInstant): number {
+  return Math.max(elapsed(at, monotonicNow()), 0)
+}
+
+/** `undefined` if the header is not percent-encoded. */
+function userOf({ headers }: ReceivedRequest): string | undefined {
+  try {
+    return decodeURIComponent(String(headers[userHeader] ?? ""))
+  } catch {
+    return undefined
+  }
+}
+
+function answer(response: ServerResponse, status: number, body: object): void {
+  response.writeHead(status, { "content-type": "application/json" })
+  response.end(`${JSON.stringify(body)}\n`)
+}

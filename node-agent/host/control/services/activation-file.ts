@@ -1,0 +1,75 @@
+/**
+ * `<runtime dir>/<service>.epoch`: the epoch with which a service was activated, and how far the activation
+ * came. The next control process reads it. If it finds `starting` or `stopping`, the operation was
+ * interrupted, and the service is stopped.
+ */
+import { readFileSync, statSync } from "node:fs"
+import { uptime } from "node:os"
+import { join } from "node:path"
+import { reasonOf } from "../../../../protocol/result.ts"
+import type { ServiceName } from "../../../../protocol/units.ts"
+import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
+import { wallNow } from "../../kernel/clock.ts"
+
+const phases = ["starting", "running", "stopping"] as const
+export type ActivationPhase = (typeof phases)[number]
+
+/** The third line. It says that the agent marks the addresses that it adds. */
+const marked = "marked"
+
+export interface Activation {
+  readonly epoch: string
+  readonly phase: ActivationPhase
+}
+
+/** Returns the reason if the file cannot be written, otherwise `undefined`. */
+export function writeActivation(
+  directory: string,
+  service: ServiceName,
+  activation: Activation,
+): string | undefined {
+  const path = activationPath(directory, service)
+  try {
+    replaceFileNow(path, `${activation.epoch}\n${activation.phase}\n${marked}\n`, {
+      mode: 0o600,
+      survives: "nothing",
+    })
+    return undefined
+  } catch (cause) {
+    return reasonOf(cause)
+  }
+}
+
+/** Returns `undefined` if no activation is recorded. */
+export function readActivation(directory: string, service: ServiceName): Activation | undefined {
+  let text: string
+  try {
+    text = readFileSync(activationPath(directory, service), "utf8")
+  } catch {
+    return undefined
+  }
+  const [epoch = "", word] = text.split("\n")
+  const phase = phases.find((each) => each === word)
+  return phase === undefined ? { epoch, phase: "stopping" } : { epoch, phase }
+}
+
+/** Whether an agent of a release before 0.3.0 began an activation since the last boot, and did not end it. */
+export function isUnmarkedActivation(directory: string, service: ServiceName): boolean {
+  const path = activationPath(directory, service)
+  try {
+    const isOfThisBoot = statSync(path).mtimeMs >= wallNow() - 1000 * uptime()
+    return isOfThisBoot && readFileSync(path, "utf8").split("\n")[2] !== marked
+  } catch {
+    // No activation is recorded.
+    return false
+  }
+}
+
+/** If the file cannot be removed, the next control process stops the service once more, which is harmless. */
+export function removeActivation(directory: string, service: ServiceName): void {
+  removeQuietly(activationPath(directory, service))
+}
+
+function activationPath(directory: string, service: ServiceName): string {
+  return join(directory, `${service}.epoch`)
+}

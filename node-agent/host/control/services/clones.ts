@@ -1,0 +1,233 @@
+/**
+ * The clones of this node (SPEC S29): services that run on all their nodes at once. The core says whether
+ * they are to run. This file starts again what failed, and tells the core whether they run.
+ */
+import { canonicalJson } from "../../../../protocol/canonical.ts"
+import type { CloneConfig, ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import { after, elapsed, millis, type ServiceName } from "../../../../protocol/units.ts"
+import type { CloneOrder } from "../../../core/step/effects.ts"
+import { neverStarted } from "../../../resources/resource.ts"
+import { monotonicNow } from "../../kernel/clock.ts"
+import type { Leftover } from "../../programs/leftovers.ts"
+import type { ControlEvent } from "../messages.ts"
+import { FormerServices } from "./former-services.ts"
+import type { RunnersOptions } from "./runners.ts"
+import { ServiceRunner } from "./service.ts"
+import { removeServiceFiles } from "./service-files.ts"
+
+/** Time in ms until a start that failed is repeated. It doubles up to the longest one. */
+const waitMin = 1_000
+const waitMax = 60_000
+
+/** A clone that ran for this long has not failed again and again. */
+const soundAfter = 60_000
+
+/** A start is not bound to a right, only to the time limits of its resources. */
+const startWithin = millis(3_600_000)
+
+export class Clones {
+  readonly former: FormerServices
+  readonly #options: RunnersOptions
+  readonly #keepers = new Map<ServiceName, { readonly text: string; readonly keeper: CloneKeeper }>()
+  /** Former ones stop before their successors start. */
+  #changes: Promise<unknown> = Promise.resolve()
+
+  constructor(options: RunnersOptions) {
+    this.former = new FormerServices(options.emit)
+    this.#options = options
+  }
+
+  /** Looks at what runs. `leftovers` are the operations that a previous control process left behind. */
+  start(leftovers: readonly Leftover[]): void {
+    this.#follow(this.#options.config, leftovers)
+  }
+
+  configure(config: ClusterConfig): void {
+    this.#follow(config, [])
+  }
+
+  keep(service: ServiceName, order: CloneOrder): void {
+    this.#keepers.get(service)?.keeper.follow(order)
+  }
+
+  async shutDown(): Promise<void> {
+    this.former.end()
+    // First, so that no successor begins while the process ends.
+    const present = [...this.#keepers.values()].map(({ keeper }) => keeper.shutDown())
+    await Promise.all([this.#changes, ...present])
+  }
+
+  #follow({ clones = [] }: ClusterConfig, leftovers: readonly Leftover[]): void {
+    const here = clones.filter(({ nodes }) => nodes.includes(this.#options.node.id))
+    const texts = new Map(here.map((clone) => [clone.name, canonicalJson(clone.resources)]))
+    const former = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
+    for (const [name] of former) this.#keepers.delete(name)
+    this.#changes = Promise.all([
+      this.#changes,
+      ...former.map(([, { keeper }]) => keeper.remove(this.former)),
+    ])
+    for (const clone of here.filter(({ name }) => !this.#keepers.has(name))) {
+      const keeper = new CloneKeeper(clone, this.#options)
+      this.#keepers.set(clone.name, { keeper, text: texts.get(clone.name) ?? "" })
+      const isInterrupted = leftovers.some(({ service }) => service === clone.name)
+      void this.#changes.then(() => keeper.begin(isInterrupted))
+    }
+    for (const { name, nodes } of here) {
+      const place = { index: nodes.indexOf(this.#options.node.id), count: nodes.length }
+      Object.assign(this.#keepers.get(name)?.keeper.place ?? {}, place)
+    }
+  }
+}
+
+type State = "unknown" | "stopped" | "starting" | "running" | "failed" | "stopping"
+
+class CloneKeeper {
+  readonly #name: ServiceName
+  readonly #runtimeDirectory: string
+  readonly #createRunner: () => ServiceRunner
+  /** Created at the beginning, because the former clone of this name has the same files until then. */
+  #runner: ServiceRunner | undefined
+  #isEnded = false
+  /** Of this node among the nodes of the clone. It changes in place, because the clone keeps running. */
+  readonly place = { index: 0, count: 0 }
+  readonly #emit: (event: ControlEvent) => void
+  #order: CloneOrder | undefined
+  #state: State = "unknown"
+  /** The resource that failed in a clone that runs. */
+  #failed: string | undefined
+  /** Why it was stopped last. */
+  #why = ""
+  #operation = 0
+  #wait = 0
+  #startedAt = monotonicNow()
+  #timer: NodeJS.Timeout | undefined
+  #told: string | undefined
+
+  constructor(clone: CloneConfig, { runtimeDirectory, config, node, log, emit }: RunnersOptions) {
+    this.#name = clone.name
+    this.#emit = emit
+    this.#runtimeDirectory = runtimeDirectory
+    this.#createRunner = () =>
+      new ServiceRunner({
+        service: clone,
+        clone: this.place,
+        nodes: () => [],
+        site: node.site,
+        runtimeDirectory,
+        replicationPasswords: () => [],
+        environment: {
+          QUORUMBEAT_CLUSTER: config.name,
+          QUORUMBEAT_NODE: node.name,
+          QUORUMBEAT_SITE: node.site,
+          QUORUMBEAT_SERVICE: clone.name,
+        },
+        printed: (name, resource, text) => log("info", "resource-output", { service: name, resource, text }),
+        emit: (event) => this.#noted(event),
+      })
+  }
+
+  /** What ran before this process keeps running. */
+  async begin(isInterrupted: boolean): Promise<void> {
+    if (this.#isEnded) return
+    this.#runner = this.#createRunner()
+    const { state, reason = "not running" } = await this.#runner.discover(isInterrupted)
+    if (this.#isEnded) return
+    if (state === "running") this.#enter("running")
+    else if (state === "stopped") this.#enter("stopped", reason)
+    else this.#stop(reason)
+  }
+
+  follow(order: CloneOrder): void {
+    this.#order = order
+    this.#tend()
+  }
+
+  async shutDown(): Promise<void> {
+    this.#end()
+    await this.#runner?.shutDown()
+  }
+
+  async remove(former: FormerServices): Promise<void> {
+    this.#end()
+    if (this.#runner === undefined) return
+    this.#tell(false, "stopping for a change")
+    await former.stop(this.#runner)
+    removeServiceFiles(this.#runtimeDirectory, this.#name)
+  }
+
+  #end(): void {
+    clearTimeout(this.#timer)
+    this.#order = "leave"
+    this.#state = "unknown"
+    this.#isEnded = true
+  }
+
+  #noted(event: ControlEvent): void {
+    if (this.#isEnded) return
+    const reason = "reason" in event ? (event.reason ?? "") : ""
+    switch (event.kind) {
+      case "service-started":
+        return this.#enter("running")
+      case "service-found":
+        // A person has started it.
+        return this.#state === "stopped" ? this.#stop("started by hand") : undefined
+      case "service-died":
+        if (this.#state !== "running") return
+        this.#failed = event.resource
+        return this.#enter("failed", reason)
+      case "service-start-failed":
+        return reason.startsWith("not-stopped") ? this.#stop(reason) : this.#enter("stopped", reason)
+      case "service-stopped":
+        return this.#enter("stopped", this.#why)
+      case "service-stop-failed":
+        return this.#later(() => this.#stop(reason))
+    }
+  }
+
+  #enter(state: State, reason = ""): void {
+    this.#state = state
+    this.#tell(state === "running", reason)
+    this.#tend()
+  }
+
+  #tell(runs: boolean, reason: string): void {
+    const told = `${runs} ${reason}`
+    if (told === this.#told) return
+    this.#told = told
+    this.#emit({ kind: "clone-told", service: this.#name, runs, reason })
+  }
+
+  /** Brings the clone closer to what was ordered. */
+  #tend(): void {
+    const isUp = this.#state === "running" || this.#state === "failed"
+    if (this.#order === "stop" && isUp) this.#stop("in standby")
+    if (this.#order !== "run") return
+    if (this.#state === "stopped") this.#later(() => this.#start(undefined))
+    if (this.#state === "failed") this.#later(() => this.#start(this.#failed))
+  }
+
+  /** At once the first time, and then after longer and longer waits. */
+  #later(run: () => void): void {
+    if (elapsed(this.#startedAt, monotonicNow()) > soundAfter) this.#wait = 0
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(run, this.#wait)
+    this.#wait = Math.min(Math.max(waitMin, 2 * this.#wait), waitMax)
+  }
+
+  #start(from: string | undefined): void {
+    if (this.#order !== "run" || (this.#state !== "stopped" && this.#state !== "failed")) return
+    this.#state = "starting"
+    this.#startedAt = monotonicNow()
+    this.#operation += 1
+    this.#runner?.start(this.#operation, neverStarted, after(monotonicNow(), startWithin), from)
+  }
+
+  #stop(reason: string): void {
+    clearTimeout(this.#timer)
+    this.#state = "stopping"
+    this.#why = reason
+    this.#tell(false, reason)
+    this.#operation += 1
+    this.#runner?.stop(this.#operation)
+  }
+}

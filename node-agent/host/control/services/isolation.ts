@@ -1,0 +1,240 @@
+/**
+ * Finds that this node reaches nobody on the interface of a virtual IP, while another link keeps it in the
+ * ring (SPEC G8.6). Its port is up, but the VLAN or the switch's uplink is gone.
+ *
+ * Silence alone does not say whose fault it is: in a pair, and behind a dead switch, all nodes hear nobody.
+ * So the node asks the other members, and gives a service up only for one that does reach somebody there.
+ */
+import { setTimeout as sleep } from "node:timers/promises"
+import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
+import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import { type AdjustedInstant, after, millis, nodeId, type ServiceName } from "../../../../protocol/units.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { CommandResult } from "../../../core/step/effects.ts"
+import type { OperatorCommand } from "../../../core/step/events.ts"
+import type { Obstacle } from "../../../core/step/obstacle.ts"
+import { Neighbours } from "../../../resources/ip/neighbours.ts"
+import { monotonicNow } from "../../kernel/clock.ts"
+import { gatewayOf, holdersOf, type NetworkInterface } from "../../kernel/interface.ts"
+import { loadNative } from "../../kernel/native.ts"
+import type { Question } from "../history/answers.ts"
+
+export interface IsolationOptions {
+  readonly config: () => ClusterConfig
+  /** Resolves with `undefined` if the real-time process does not answer. */
+  readonly command: (command: OperatorCommand) => Promise<CommandResult | undefined>
+  /** `obstacle` may now answer differently for the service. */
+  readonly changed: (service: ServiceName) => void
+}
+
+/** An interface on which this node reaches nobody. */
+interface Silence {
+  readonly device: string
+  /** Members that reached somebody in the last check, in the last two, and in any two in a row. */
+  readonly answered: readonly number[]
+  readonly reaching: readonly number[]
+  readonly reached: readonly number[]
+}
+
+/**
+ * Time before the first check, and between two. After a switch has failed, the status of every member shows
+ * it within this time.
+ */
+const checkInterval = millis(2_000)
+/** Routers answer ARP in software, and drop some requests. */
+const gatewayRequests = 3
+const gatewayTimeout = 100
+
+export class Isolation {
+  readonly #options: IsolationOptions
+  #status: NodeStatus | undefined
+  /** By the number of the link. */
+  readonly #silences = new Map<number, Silence>()
+  #checkAt: AdjustedInstant | undefined
+  #isChecking = false
+  /** Members that a service did not go to, although they seemed able. They are not tried again. */
+  readonly #useless = new Map<ServiceName, readonly number[]>()
+  /** The interfaces on which each service is not to run. */
+  readonly #isolated = new Map<ServiceName, readonly string[]>()
+
+  constructor(options: IsolationOptions) {
+    this.#options = options
+  }
+
+  obstacle(service: ServiceName, { name }: NetworkInterface): Obstacle | undefined {
+    if (this.#isolated.get(service)?.includes(name) !== true) return undefined
+    return {
+      cause: "isolated",
+      detail: `nobody is reached on ${name}, while another node reaches its network`,
+    }
+  }
+
+  see(status: NodeStatus): void {
+    this.#status = status
+    const silent = this.#links().flatMap((_, index) => (isSilent(status, index + 1) ? [index + 1] : []))
+    for (const link of this.#silences.keys()) if (!silent.includes(link)) this.#silences.delete(link)
+    this.#checkAt = silent.length === 0 ? undefined : (this.#checkAt ?? after(monotonicNow(), checkInterval))
+    if (this.#checkAt !== undefined && this.#checkAt <= monotonicNow() && !this.#isChecking)
+      void this.#check(silent)
+    this.#judge()
+  }
+
+  /** Whether this node reaches a member or the gateway through the interface of one of its links. */
+  async reaches(link: number): Promise<boolean> {
+    return (await this.#look(link))?.isReaching === true
+  }
+
+  async #check(silent: readonly number[]): Promise<void> {
+    this.#isChecking = true
+    for (const link of silent) {
+      const own = await this.#look(link)
+      if (own === undefined || own.isReaching) this.#silences.delete(link)
+      else {
+        const answered = await this.#membersReaching(link)
+        this.#silences.set(link, withAnswers(this.#silences.get(link), own.device, answered))
+      }
+    }
+    this.#checkAt = undefined
+    // Drops the links on which a member was heard meanwhile.
+    if (this.#status !== undefined) this.see(this.#status)
+    this.#isChecking = false
+  }
+
+  async #membersReaching(link: number): Promise<readonly number[]> {
+    const { config, command } = this.#options
+    const status = this.#status
+    const withIps = config().services.filter((service) => virtualIpsOf(service).length > 0)
+    const nodes = new Set<number>(withIps.flatMap(({ nodes }) => nodes))
+    if (status === undefined || !nodes.has(status.node.id)) return []
+    const members = membersOf(status).filter(({ id }) => nodes.has(id))
+    const text = JSON.stringify({ kind: "reach", link } satisfies Question)
+    const results = await Promise.all(
+      members.map(({ id }) => command({ kind: "ask", node: nodeId(id), text })),
+    )
+    // Agents before 0.3.0 answer with an error.
+    return members.filter((_, index) => results[index]?.message === "true").map(({ id }) => id)
+  }
+
+  /** `undefined` if no interface has the link's address, or the kernel does not answer. */
+  async #look(link: number): Promise<{ readonly device: string; readonly isReaching: boolean } | undefined> {
+    const library = await loadNative()
+    const links = this.#links()
+    const [own, status] = [links[link - 1], this.#status]
+    if (library.kind === "error" || own === undefined || status === undefined) return undefined
+    const interfaceOf = (address: string) =>
+      holdersOf(library.value, address).find(({ on }) => !on.isLoopback)?.on
+    try {
+      const on = interfaceOf(own)
+      if (on === undefined) return undefined
+      const isHeard = links.some(
+        (each, index) => hears(status, index + 1) && interfaceOf(each)?.index === on.index,
+      )
+      const gateway = isHeard ? undefined : gatewayOf(library.value, on, own)
+      const isReaching =
+        gateway === undefined ? isHeard : await answers(new Neighbours(library.value, on, gateway), own)
+      return { device: on.name, isReaching }
+    } catch {
+      // The node then neither gives a service up nor offers to take one.
+      return undefined
+    }
+  }
+
+  /** This node's address on each network link. */
+  #links(): readonly string[] {
+    const self = this.#options.config().nodes.find(({ id }) => id === this.#status?.node.id)
+    return self?.links.map(({ host }) => host.split("%")[0] ?? host) ?? []
+  }
+
+  #judge(): void {
+    const status = this.#status
+    if (
+      status === undefined ||
+      (this.#silences.size === 0 && this.#isolated.size === 0 && this.#useless.size === 0)
+    )
+      return
+    if (this.#silences.size === 0) this.#useless.clear()
+    for (const { name, nodes } of this.#options.config().services) {
+      const service = status.services.find((each) => each.name === name)
+      if (service === undefined) continue
+      const before = this.#isolated.get(name) ?? []
+      const able = ableMembers(status, service, nodes)
+      if (service.state === "running" && service.owner !== status.node.name) this.#useless.delete(name)
+      // Rules of placement may keep the service from a member, for example `anti_affinity`.
+      if (service.down && before.length > 0)
+        this.#useless.set(name, [...new Set([...(this.#useless.get(name) ?? []), ...able])])
+      const useful = able.filter((id) => this.#useless.get(name)?.includes(id) !== true)
+      const devices = isolatedDevices(
+        [...this.#silences.values()],
+        useful,
+        service.owner === status.node.name ? "owner" : "other",
+      )
+      if (devices.length > 0) this.#isolated.set(name, devices)
+      else this.#isolated.delete(name)
+      if (devices.join() !== before.join()) this.#options.changed(name)
+    }
+  }
+}
+
+function withAnswers(before: Silence | undefined, device: string, answered: readonly number[]): Silence {
+  const reaching = answered.filter((id) => before?.answered.includes(id))
+  return { device, answered, reaching, reached: [...new Set([...(before?.reached ?? []), ...reaching])] }
+}
+
+/**
+ * An owner gives a service up only for a member that reaches somebody now. Another node stays out of the way
+ * even after that member has lost its last neighbour, because the fault was shown to be here.
+ */
+function isolatedDevices(
+  silences: readonly Silence[],
+  able: readonly number[],
+  role: "owner" | "other",
+): readonly string[] {
+  return silences
+    .filter(({ reaching, reached }) =>
+      (role === "owner" ? reaching : reached).some((id) => able.includes(id)),
+    )
+    .map(({ device }) => device)
+}
+
+function ableMembers(
+  status: NodeStatus,
+  service: NodeStatus["services"][number],
+  nodes: readonly number[],
+): readonly number[] {
+  const { unable, failures, migration_threshold: threshold } = service
+  return membersOf(status)
+    .filter(({ id, standby }) => nodes.includes(id) && !standby)
+    .filter(({ name }) => !unable.some(({ node }) => node === name))
+    .filter(({ name }) => !failures.some(({ node, count }) => node === name && count >= threshold))
+    .map(({ id }) => id)
+}
+
+function membersOf({ node, peers }: NodeStatus): NodeStatus["peers"] {
+  return peers.filter(({ site, state }) => site === node.site && state === "alive")
+}
+
+function statesOf(status: NodeStatus, link: number): readonly string[] {
+  return membersOf(status).flatMap(({ links }) => links.find((each) => each.link === link)?.state ?? [])
+}
+
+function hears(status: NodeStatus, link: number): boolean {
+  return statesOf(status, link).some((state) => state !== "down")
+}
+
+function isSilent(status: NodeStatus, link: number): boolean {
+  return statesOf(status, link).length > 0 && !hears(status, link)
+}
+
+/** Closes `gateway`. */
+async function answers(gateway: Neighbours, own: string): Promise<boolean> {
+  try {
+    for (let requests = 0; requests < gatewayRequests; requests += 1) {
+      gateway.solicit(own)
+      await sleep(gatewayTimeout)
+      if (gateway.claimants().length > 0) return true
+    }
+    return false
+  } finally {
+    gateway.close()
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Checks the resources of one service regularly.
+ *
+ * One check that fails says little: the machine may be busy, or systemd may be executing itself again. So a
+ * resource has failed only after `monitor_failures` such checks in a row, and the later ones follow quickly.
+ * A resource that certainly does not run, or that an obstacle ended, is reported at once.
+ */
+import { setTimeout as sleep } from "node:timers/promises"
+import { defaults } from "../../../../protocol/configuration/profiles.ts"
+import {
+  type AdjustedInstant,
+  elapsed,
+  type Millis,
+  millis,
+  type ServiceName,
+} from "../../../../protocol/units.ts"
+import type { Obstacle } from "../../../core/step/obstacle.ts"
+import type { Check, Finding, Resource } from "../../../resources/resource.ts"
+import { monotonicNow } from "../../kernel/clock.ts"
+import type { ControlEvent } from "../messages.ts"
+
+/**
+ * Stopped resources are checked too, because a person may start them by hand. The interval is longer by this
+ * factor.
+ */
+const stoppedShare = 3
+const stoppedIntervalMin = millis(10_000)
+
+/** Time in ms until a check without a clear result is repeated. */
+const repeatInterval = 1_000
+
+export interface MonitorOptions {
+  readonly service: ServiceName
+  readonly resources: readonly Resource[]
+  /** What the checks should find. */
+  readonly expected: () => "running" | "stopped"
+  readonly epoch: () => string
+  readonly obstacleOf: (resource: Resource) => Promise<Obstacle | undefined>
+  readonly emit: (event: ControlEvent) => void
+  readonly printed: (resource: string, text: string) => void
+  /** Shortest time between two checks of a stopped resource. `undefined` for 10 s. */
+  readonly stoppedIntervalMin: Millis | undefined
+}
+
+/** What the latest checks of a resource found, if none of them had a clear result. */
+interface Doubt {
+  readonly failures: number
+  /** When a check first found the resource between two states. */
+  readonly changingSince: AdjustedInstant | undefined
+}
+
+interface Failure {
+  readonly reason: string
+  readonly obstacle: Obstacle | undefined
+}
+
+export class Monitors {
+  readonly #options: MonitorOptions
+  readonly #timers = new Set<NodeJS.Timeout>()
+  readonly #checks = new Set<Check>()
+  readonly #doubts = new Map<Resource, Doubt>()
+
+  constructor(options: MonitorOptions) {
+    this.#options = options
+  }
+
+  begin(): void {
+    // A check that was cancelled may have left one.
+    this.#doubts.clear()
+    for (const resource of this.#options.resources) this.#checkLater(resource)
+  }
+
+  /** Checks a resource that an earlier control process started, until the result is clear. */
+  async clearFinding(resource: Resource): Promise<Finding> {
+    for (;;) {
+      const finding = await resource.monitor(this.#options.epoch()).finding
+      if (finding.kind === "running" || finding.kind === "stopped") return finding
+      const failure = await this.#failureOf(resource, finding)
+      if (failure !== undefined) return { kind: "failed", reason: failure.reason }
+      await sleep(this.#intervalOf(resource))
+    }
+  }
+
+  /** Checks that are under way are cancelled, and have no consequence. */
+  end(): void {
+    for (const timer of this.#timers) clearTimeout(timer)
+    this.#timers.clear()
+    for (const check of this.#checks) check.cancel()
+    this.#checks.clear()
+  }
+
+  #checkLater(resource: Resource): void {
+    const timer = setTimeout(() => {
+      this.#timers.delete(timer)
+      void this.#check(resource)
+    }, this.#intervalOf(resource))
+    this.#timers.add(timer)
+  }
+
+  #intervalOf(resource: Resource): number {
+    const { monitorInterval } = resource.config
+    if (this.#doubts.has(resource)) return Math.min(repeatInterval, monitorInterval)
+    if (this.#options.expected() === "running") return monitorInterval
+    return Math.max(stoppedShare * monitorInterval, this.#options.stoppedIntervalMin ?? stoppedIntervalMin)
+  }
+
+  async #check(resource: Resource): Promise<void> {
+    const { service, emit, epoch, expected } = this.#options
+    const check = resource.monitor(epoch())
+    this.#checks.add(check)
+    const finding = await check.finding
+    const isExpected = finding.kind === expected()
+    const failure =
+      isExpected || expected() === "stopped" || !this.#checks.has(check)
+        ? undefined
+        : await this.#failureOf(resource, finding)
+    const standing = expected() === "stopped" ? await resource.standingObstacle?.() : undefined
+    if (!this.#checks.delete(check)) return
+    if (standing !== undefined) emit({ kind: "service-looked-at", service, obstacle: standing })
+    if (isExpected) this.#doubts.delete(resource)
+    // The result is reported again until the service is stopped, because an earlier report may have had no
+    // effect.
+    this.#checkLater(resource)
+    if (expected() === "stopped" && finding.kind === "running") emit({ kind: "service-found", service })
+    if (failure === undefined) return
+    const { name } = resource.config
+    const { reason, obstacle } = failure
+    emit({ kind: "service-died", service, resource: name, reason: `${name}: ${reason}`, obstacle })
+  }
+
+  /** Returns `undefined` as long as the resource may still be fine. */
+  async #failureOf(resource: Resource, finding: Finding): Promise<Failure | undefined> {
+    const reason = reasonOf(finding)
+    const obstacle = await this.#options.obstacleOf(resource)
+    if (obstacle !== undefined || finding.kind === "stopped")
+      return this.#concluded(resource, reason, obstacle)
+    const { name, startTimeout, monitorFailures = defaults.monitorFailures } = resource.config
+    const before = this.#doubts.get(resource)
+    if (finding.kind === "changing") {
+      const changingSince = before?.changingSince ?? monotonicNow()
+      if (elapsed(changingSince, monotonicNow()) >= startTimeout)
+        return this.#concluded(resource, reason, undefined)
+      this.#doubts.set(resource, { failures: before?.failures ?? 0, changingSince })
+      return undefined
+    }
+    const failures = (before?.failures ?? 0) + 1
+    if (failures >= monitorFailures) return this.#concluded(resource, reason, undefined)
+    this.#doubts.set(resource, { failures, changingSince: undefined })
+    this.#options.printed(
+      name,
+      `${reason}; it counts as failed after ${monitorFailures} such checks in a row`,
+    )
+    return undefined
+  }
+
+  #concluded(resource: Resource, reason: string, obstacle: Obstacle | undefined): Failure {
+    this.#doubts.delete(resource)
+    return { reason, obstacle }
+  }
+}
+
+function reasonOf(finding: Finding): string {
+  if (finding.kind === "failed" || finding.kind === "changing") return finding.reason
+  return finding.kind === "stopped" ? "not running" : "running"
+}

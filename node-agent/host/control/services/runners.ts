@@ -1,0 +1,129 @@
+/** The services that may run on this node, each with its runner, also while their configuration changes. */
+import { isSameService } from "../../../../protocol/configuration/change/change.ts"
+import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { ServiceName } from "../../../../protocol/units.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { FoundService } from "../../../core/step/events.ts"
+import { leaseFilePath } from "../../files/lease.ts"
+import type { Leftover } from "../../programs/leftovers.ts"
+import type { Log } from "../log-writer.ts"
+import type { ControlEvent } from "../messages.ts"
+import { FormerServices } from "./former-services.ts"
+import { Isolation, type IsolationOptions } from "./isolation.ts"
+import { ServiceRunner } from "./service.ts"
+import { removeServiceFiles } from "./service-files.ts"
+
+export interface RunnersOptions {
+  readonly config: ClusterConfig
+  readonly node: Pick<NodeConfig, "id" | "name" | "site">
+  readonly runtimeDirectory: string
+  /** They change with the ring keys. */
+  readonly replicationPasswords: () => readonly string[]
+  readonly log: Log
+  readonly emit: (event: ControlEvent) => void
+}
+
+export class ServiceRunners {
+  readonly isolation: Isolation
+  readonly former: FormerServices
+  readonly #options: RunnersOptions
+  readonly #runners = new Map<ServiceName, ServiceRunner>()
+  #config: ClusterConfig
+  /** Changes are made one after the other. */
+  #changes: Promise<void> = Promise.resolve()
+
+  constructor(options: RunnersOptions, command: IsolationOptions["command"]) {
+    this.isolation = new Isolation({
+      config: () => this.#config,
+      command,
+      changed: (service) => this.get(service)?.look(),
+    })
+    this.former = new FormerServices(options.emit)
+    this.#options = options
+    this.#config = options.config
+    for (const service of options.config.services) this.#create(service)
+  }
+
+  /** `undefined` if the service does not run on this node. */
+  get(service: ServiceName): ServiceRunner | undefined {
+    return this.#runners.get(service)
+  }
+
+  see(status: NodeStatus): void {
+    this.isolation.see(status)
+    for (const runner of this.#runners.values()) runner.see(status)
+  }
+
+  /** `leftovers` are the operations that a previous control process left behind. */
+  discover(leftovers: readonly Leftover[]): Promise<readonly FoundService[]> {
+    return Promise.all(this.#config.services.map(({ name }) => this.#discover(name, leftovers)))
+  }
+
+  /**
+   * Stops what runs of services that are removed or changed, then reports what runs of the changed and new
+   * ones (SPEC LC8). Other services are not touched.
+   */
+  configure(config: ClusterConfig): void {
+    const before = this.#config
+    this.#config = config
+    const replaced = before.services.filter(({ name }) => !isSameService(before, config, name))
+    const former = replaced.flatMap(({ name }) => this.#runners.get(name) ?? [])
+    const fresh = config.services.filter(
+      ({ name }) =>
+        replaced.some((each) => each.name === name) || !before.services.some((each) => each.name === name),
+    )
+    for (const { name } of replaced) this.#runners.delete(name)
+    if (former.length === 0 && fresh.length === 0) return
+    this.#changes = this.#changes.then(async () => {
+      await Promise.all(former.map((runner) => this.former.stop(runner)))
+      // A report would let other nodes start what still runs here.
+      if (this.former.failedStops.length > 0) return
+      for (const { name } of former) removeServiceFiles(this.#options.runtimeDirectory, name)
+      // A later change may have removed or replaced a service meanwhile. That change then reports it.
+      const wanted = fresh.filter(({ name }) => isSameService(config, this.#config, name))
+      for (const service of wanted) if (!this.#runners.has(service.name)) this.#create(service)
+      const found = await Promise.all(wanted.map(({ name }) => this.#discover(name, [])))
+      this.#options.emit({ kind: "control-connected", found })
+    })
+  }
+
+  async shutDown(): Promise<void> {
+    this.former.end()
+    await this.#changes
+    await Promise.all([...this.#runners.values()].map((runner) => runner.shutDown()))
+  }
+
+  async #discover(service: ServiceName, leftovers: readonly Leftover[]): Promise<FoundService> {
+    const left = leftovers.filter((each) => each.service === service)
+    const isInterrupted = left.some(({ action }) => action !== "change")
+    const found = await this.#runners.get(service)?.discover(isInterrupted)
+    if (found === undefined)
+      return { service, state: "stopped", epoch: undefined, reason: "not for this node" }
+    const alive = left.find(({ ended }) => !ended)
+    if (alive === undefined) return found
+    return { ...found, state: "unknown", reason: `a ${alive.action} of ${alive.resource} does not end` }
+  }
+
+  #create(service: ServiceConfig): void {
+    const { node, runtimeDirectory, replicationPasswords, log, emit } = this.#options
+    if (!service.nodes.includes(node.id)) return
+    const runner = new ServiceRunner({
+      service,
+      site: node.site,
+      nodes: () => this.#config.nodes,
+      isolation: (on) => this.isolation.obstacle(service.name, on),
+      runtimeDirectory,
+      replicationPasswords,
+      environment: {
+        QUORUMBEAT_CLUSTER: this.#config.name,
+        QUORUMBEAT_NODE: node.name,
+        QUORUMBEAT_SITE: node.site,
+        QUORUMBEAT_SERVICE: service.name,
+        QUORUMBEAT_LEASE_FILE: leaseFilePath(runtimeDirectory, service.name),
+      },
+      printed: (name, resource, text) => log("info", "resource-output", { service: name, resource, text }),
+      emit,
+    })
+    this.#runners.set(service.name, runner)
+  }
+}

@@ -1,0 +1,376 @@
+/**
+ * One service on this node: starts its resources in order and stops them in reverse order, one job at a time.
+ * It does what the core asks and reports the outcome.
+ *
+ * A stop overtakes a start: a waiting start fails at once, and a running one is ended. A failed start stops
+ * the resources it had started before it is reported. "Failed" therefore also means "stopped", unless the
+ * reason begins with `not-stopped`.
+ */
+import type { CloneConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { AdjustedInstant, Millis, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { FoundService } from "../../../core/step/events.ts"
+import type { Obstacle } from "../../../core/step/obstacle.ts"
+import type { ReplicaOrder } from "../../../core/step/replica.ts"
+import { createResource } from "../../../resources/drivers.ts"
+import {
+  type Action,
+  type Finding,
+  neverStarted,
+  type Resource,
+  type ResourceContext,
+} from "../../../resources/resource.ts"
+import { isRenewed, rightUntil } from "../../files/lease.ts"
+import { monotonicNow } from "../../kernel/clock.ts"
+import { endLeftoversOf, type Leftover } from "../../programs/leftovers.ts"
+import { hasNotBegun, operationsDirectory } from "../../programs/operation.ts"
+import type { ControlEvent } from "../messages.ts"
+import { type ActivationPhase, readActivation, removeActivation, writeActivation } from "./activation-file.ts"
+import { inTurn } from "./first-checks.ts"
+import { createKeeper, type ReplicaKeeper } from "./keeper.ts"
+import { Monitors } from "./monitors.ts"
+
+export interface ServiceOptions extends Omit<ResourceContext, "service" | "printed"> {
+  readonly service: ServiceConfig | (CloneConfig & { readonly replicas?: undefined })
+  /** That of this node. */
+  readonly site: SiteId
+  /** The nodes of the cluster now. They change while agents run. */
+  readonly nodes: () => readonly NodeConfig[]
+  /** They change with the ring keys. */
+  readonly replicationPasswords: () => readonly string[]
+  readonly printed: (service: ServiceName, resource: string, text: string) => void
+  readonly emit: (event: ControlEvent) => void
+  /** Shortest time between two checks of a stopped resource. `undefined` for 10 s. */
+  readonly stoppedIntervalMin?: Millis
+}
+
+interface StartOrder {
+  readonly epoch: string
+  readonly deadline: AdjustedInstant
+  readonly from: string | undefined
+}
+
+interface StartFailure {
+  readonly reason: string
+  readonly obstacle?: Obstacle | undefined
+}
+
+const overtaken = "overtaken by a stop"
+const tooLate: Obstacle = { cause: "right-ended", detail: "its right to start the service had ended" }
+
+/** The state as known here. `unknown` after a failed stop, or if the checks gave no clear result. */
+type Activity = "stopped" | "starting" | "running" | "stopping" | "unknown"
+
+export class ServiceRunner {
+  readonly name: ServiceName
+  readonly #options: ServiceOptions
+  readonly #resources: readonly Resource[]
+  #activity: Activity = "unknown"
+  #epoch = neverStarted
+  /** The last job. Each job starts when the previous one is done. */
+  #last: Promise<void> = Promise.resolve()
+  /** Rises with each stop. A waiting start compares it to see that it was overtaken. */
+  #stops = 0
+  #starting: Action | undefined
+  readonly #monitors: Monitors
+  /** Of a service with replicas: its instance on this node. */
+  readonly #replica: ReplicaKeeper | undefined
+
+  constructor(options: ServiceOptions) {
+    const { service } = options
+    this.name = service.name
+    this.#options = options
+    const context: ResourceContext = {
+      ...options,
+      service: service.name,
+      printed: (from, text) => options.printed(service.name, from, text),
+    }
+    this.#replica = service.replicas === true ? createKeeper(options, context) : undefined
+    const role = this.#replica?.primary
+    this.#resources = service.resources.map((config) =>
+      config === role?.config ? role : createResource(config, context),
+    )
+    this.#monitors = new Monitors({
+      service: service.name,
+      resources: this.#resources,
+      expected: () => (this.#activity === "stopped" ? "stopped" : "running"),
+      epoch: () => this.#epoch,
+      obstacleOf: (resource) => this.#obstacleOf(resource),
+      emit: options.emit,
+      printed: (from, text) => options.printed(service.name, from, text),
+      stoppedIntervalMin: options.stoppedIntervalMin,
+    })
+  }
+
+  /**
+   * Reports what runs now. `interrupted` means that an operation of a previous control process was ended
+   * before it was complete.
+   */
+  discover(interrupted: boolean): Promise<FoundService> {
+    const found = this.#last.then(() => this.#discover(interrupted))
+    this.#last = found.then(() => undefined)
+    return found
+  }
+
+  /** With `from`, the service runs, and only this resource and those after it are started again. */
+  start(operation: number, epoch: string, deadline: AdjustedInstant, from?: string): void {
+    const stopsBefore = this.#stops
+    this.#enqueue(async () => {
+      const failure = await this.#start({ epoch, deadline, from }, () => this.#stops !== stopsBefore)
+      const outcome = { operation, service: this.name }
+      this.#options.emit(
+        failure === undefined
+          ? { kind: "service-started", ...outcome }
+          : { kind: "service-start-failed", ...outcome, ...failure },
+      )
+    })
+  }
+
+  /** `inOrder`: a primary takes its time to send its replicas what they lack (SPEC RS14). */
+  stop(operation: number, inOrder = false): void {
+    this.#overtakeStart()
+    this.#enqueue(async () => {
+      if (inOrder) await this.#replica?.demote()
+      const failure = await this.#takeDown(this.#resources)
+      const outcome = { operation, service: this.name }
+      this.#options.emit(
+        failure === undefined
+          ? { kind: "service-stopped", ...outcome }
+          : { kind: "service-stop-failed", ...outcome, reason: failure },
+      )
+    })
+  }
+
+  /** Ignored unless the service has replicas. */
+  replicate(order: ReplicaOrder): void {
+    this.#replica?.follow(order)
+  }
+
+  see(status: NodeStatus): void {
+    for (const resource of this.#resources) resource.see?.(status)
+  }
+
+  /** Reports whether anything keeps this node from starting the service, without starting it. */
+  look(): void {
+    this.#enqueue(async () => {
+      const obstacle = this.#activity === "stopped" ? await this.#nextObstacle() : undefined
+      this.#options.emit({ kind: "service-looked-at", service: this.name, obstacle })
+    })
+  }
+
+  /**
+   * Stops the service unless it is known to be stopped, and ends this runner. After each stop that fails,
+   * `triesAgain` decides whether another one follows.
+   */
+  async shutDown(triesAgain?: (failure: string) => Promise<boolean>): Promise<void> {
+    this.#overtakeStart()
+    this.#replica?.end()
+    this.#enqueue(async () => {
+      let failure: string | undefined
+      if (this.#activity !== "stopped" || this.#replica !== undefined)
+        failure = await this.#takeDown(this.#resources)
+      while (failure !== undefined && triesAgain !== undefined) {
+        if (await this.#isEndedClone()) failure = undefined
+        else if (await triesAgain(failure)) failure = await this.#takeDown(this.#resources)
+        else break
+      }
+      this.#monitors.end()
+      for (const resource of this.#resources) resource.close()
+    })
+    await this.#last
+  }
+
+  /** A change may repair the stop of a clone, so for a clone it is enough that its checks find nothing. */
+  async #isEndedClone(): Promise<boolean> {
+    if (this.#options.clone === undefined) return false
+    const findings = await Promise.all(this.#resources.map((each) => each.monitor(this.#epoch).finding))
+    if (findings.some(({ kind }) => kind !== "stopped")) return false
+    removeActivation(this.#options.runtimeDirectory, this.name)
+    return true
+  }
+
+  async #discover(interrupted: boolean): Promise<FoundService> {
+    const activation = readActivation(this.#options.runtimeDirectory, this.name)
+    this.#epoch = activation?.epoch ?? neverStarted
+    if (interrupted || (activation !== undefined && activation.phase !== "running")) {
+      const failure = await this.#takeDown(this.#resources)
+      return failure === undefined ? this.#found("stopped") : this.#found("unknown", failure)
+    }
+    const findings = await Promise.all(
+      this.#resources.map((each) =>
+        inTurn(() =>
+          activation === undefined ? each.monitor(this.#epoch).finding : this.#monitors.clearFinding(each),
+        ),
+      ),
+    )
+    if (findings.every((finding) => finding.kind === "running")) {
+      this.#activity = "running"
+      this.#replica?.resume()
+      this.#monitors.begin()
+      return { ...this.#found("running"), epoch: activation?.epoch }
+    }
+    if (findings.every((finding) => finding.kind === "stopped")) {
+      const obstacle = await (activation === undefined ? this.#standingObstacle() : this.#nextObstacle())
+      this.#markStopped()
+      return { ...this.#found("stopped"), obstacle }
+    }
+    return this.#found("unknown", this.#describe(findings))
+  }
+
+  #enqueue(job: () => Promise<void>): void {
+    this.#last = this.#last.then(job)
+  }
+
+  #overtakeStart(): void {
+    this.#stops += 1
+    this.#starting?.cancel()
+  }
+
+  async #start(
+    { epoch, deadline, from }: StartOrder,
+    isOvertaken: () => boolean,
+  ): Promise<StartFailure | undefined> {
+    if (isOvertaken()) return { reason: overtaken }
+    this.#monitors.end()
+    this.#epoch = epoch
+    const unwritten = this.#note("starting")
+    if (unwritten !== undefined) {
+      this.#monitors.begin()
+      return { reason: unwritten, obstacle: { cause: "cannot-write", detail: unwritten } }
+    }
+    this.#activity = "starting"
+    const first = from === undefined ? 0 : this.#resources.findIndex(({ config }) => config.name === from)
+    if (from !== undefined) {
+      const unstopped = await this.#stopEach(this.#resources.slice(first))
+      if (unstopped.length > 0) return await this.#failedStart(unstopped.join("; "), this.#resources)
+    }
+    for (const [index, resource] of this.#resources.entries()) {
+      if (index < first) continue
+      if (index > first) await isRenewed(() => this.#rightUntil(epoch, deadline), isOvertaken)
+      const failure = isOvertaken() ? overtaken : await this.#startOne(resource, epoch, deadline)
+      if (failure === undefined) continue
+      const reason = `start of ${resource.config.name}: ${failure}`
+      // The lease may have been renewed since the start was refused.
+      const isLate = hasNotBegun(failure) || monotonicNow() >= this.#rightUntil(epoch, deadline)
+      const obstacle = isLate ? tooLate : await this.#obstacleOf(resource)
+      return { ...(await this.#failedStart(reason, this.#resources.slice(0, index + 1))), obstacle }
+    }
+    this.#activity = "running"
+    this.#note("running")
+    this.#monitors.begin()
+    return undefined
+  }
+
+  async #failedStart(reason: string, started: readonly Resource[]): Promise<StartFailure> {
+    const left = await this.#takeDown(started)
+    return { reason: left === undefined ? reason : `not-stopped: ${reason}; ${left}` }
+  }
+
+  async #startOne(resource: Resource, epoch: string, deadline: AdjustedInstant): Promise<string | undefined> {
+    const action = resource.start(epoch, this.#rightUntil(epoch, deadline))
+    this.#starting = action
+    const failure = await action.failure
+    this.#starting = undefined
+    return failure
+  }
+
+  #rightUntil(epoch: string, deadline: AdjustedInstant): AdjustedInstant {
+    return rightUntil(this.#options.runtimeDirectory, this.name, { epoch, deadline })
+  }
+
+  /** What keeps this node from running a resource, apart from the resource itself. */
+  async #obstacleOf(resource: Resource): Promise<Obstacle | undefined> {
+    return this.#isVisible(resource) ? await resource.obstacle() : undefined
+  }
+
+  /**
+   * A program may be on a disk that an earlier resource mounts. Whether it is there shows only at a start, so
+   * that start counts as failed.
+   */
+  #isVisible(resource: Resource): boolean {
+    const earlier = this.#resources.slice(0, this.#resources.indexOf(resource))
+    return resource.config.kind === "ip" || earlier.every(({ config }) => config.kind === "ip")
+  }
+
+  async #nextObstacle(): Promise<Obstacle | undefined> {
+    const unwritten = this.#note("stopping")
+    removeActivation(this.#options.runtimeDirectory, this.name)
+    if (unwritten !== undefined) return { cause: "cannot-write", detail: unwritten }
+    let obstacle = await this.#standingObstacle()
+    for (const resource of this.#resources) obstacle ??= await this.#obstacleOf(resource)
+    return obstacle
+  }
+
+  async #standingObstacle(): Promise<Obstacle | undefined> {
+    let obstacle: Obstacle | undefined
+    for (const resource of this.#resources) obstacle ??= await resource.standingObstacle?.()
+    return obstacle
+  }
+
+  /** Ends the service, of which at most these resources run. Returns what could not be stopped. */
+  async #takeDown(resources: readonly Resource[]): Promise<string | undefined> {
+    this.#monitors.end()
+    this.#activity = "stopping"
+    this.#note("stopping")
+    const failures = await this.#stopEach(resources)
+    // Operations that survived the stops above may have started something again. They are ended now and
+    // reported as failures, so the core stops the service once more.
+    for (const { action, resource } of await this.#leftBehind())
+      failures.push(`a ${action} of ${resource} did not end in time`)
+    if (failures.length === 0) {
+      this.#markStopped()
+      return undefined
+    }
+    this.#activity = "unknown"
+    return failures.join("; ")
+  }
+
+  /** Stops resources in reverse order and continues after a failure. Returns the failures. */
+  async #stopEach(resources: readonly Resource[]): Promise<string[]> {
+    const failures: string[] = []
+    for (const resource of this.#inOrderOfStop(resources)) {
+      const stopped = resource.stop(this.#epoch).failure
+      const failure = await (this.#replica?.whileStopping(this.#epoch, stopped) ?? stopped)
+      if (failure !== undefined) failures.push(`stop of ${resource.config.name}: ${failure}`)
+    }
+    return failures
+  }
+
+  /** Clients of a primary learn at once that it ends, because it ends before its addresses go (SPEC RS14). */
+  #inOrderOfStop(resources: readonly Resource[]): readonly Resource[] {
+    if (this.#replica?.isDisk === true) return resources.toReversed()
+    const primary = resources.filter((each) => each === this.#replica?.primary)
+    return [...primary, ...resources.filter((each) => !primary.includes(each)).reverse()]
+  }
+
+  #leftBehind(): Promise<readonly Leftover[]> {
+    return endLeftoversOf(this.name, operationsDirectory(this.#options.runtimeDirectory))
+  }
+
+  /**
+   * Records the phase. Only a start must not continue if that fails. In other phases the next control process
+   * finds less information and checks the resources.
+   */
+  #note(phase: ActivationPhase): string | undefined {
+    return writeActivation(this.#options.runtimeDirectory, this.name, { epoch: this.#epoch, phase })
+  }
+
+  #markStopped(): void {
+    this.#activity = "stopped"
+    removeActivation(this.#options.runtimeDirectory, this.name)
+    this.#replica?.beReplica()
+    this.#monitors.begin()
+  }
+
+  #found(state: FoundService["state"], reason?: string): FoundService {
+    return { service: this.name, state, epoch: undefined, reason }
+  }
+
+  #describe(findings: readonly Finding[]): string {
+    const words = findings.map((finding, index) => {
+      const name = this.#resources[index]?.config.name ?? ""
+      return `${name}: ${"reason" in finding ? finding.reason : finding.kind}`
+    })
+    return words.join("; ")
+  }
+}

@@ -1,0 +1,241 @@
+/**
+ * Sends this node's summaries to the witness for the core: signs them, posts them and verifies the replies.
+ * Each post results in exactly one event, with one word as the reason if it failed.
+ */
+import * as v from "valibot"
+import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import { err, ok, type Result } from "../../../../protocol/result.ts"
+import type { AdjustedInstant } from "../../../../protocol/units.ts"
+import {
+  encodePost,
+  parsePostReplies,
+  type Reply,
+  type Summary,
+} from "../../../../protocol/witness/summaries.ts"
+import { readAuthorities } from "../../files/authorities.ts"
+import type { NodeKey } from "../../files/key.ts"
+import { HttpClient, type PostFault } from "../../http/http-post.ts"
+import type { Log } from "../log-writer.ts"
+import type { ControlEffect, ControlEvent } from "../messages.ts"
+import { Documents, type ReplyFault } from "./documents.ts"
+import { UplinkWatch } from "./uplink-watch.ts"
+
+export interface WitnessClientOptions {
+  readonly config: Pick<ClusterConfig, "name" | "witness" | "sites">
+  readonly self: Pick<NodeConfig, "site">
+  /** `undefined` if the key file cannot be used. Every post then fails. */
+  readonly key: NodeKey | undefined
+  /** Reads the key file again, because an operator may have replaced it (SPEC LC15). */
+  readonly readKey?: () => NodeKey | undefined
+  /** File with the certificates of a private authority. `undefined`: the system's authorities are enough. */
+  readonly authorityFile: string | undefined
+  readonly emit: (event: ControlEvent) => void
+  readonly log: Log
+}
+
+/** Posts that may run at the same time. One is sent per renewal, and a timeout lasts several renewals. */
+export const postsMax = 8
+/** A region, a jurisdiction and an airport take half of this. */
+const locationCharactersMax = 80
+/** Why a post failed. `refused:<word>` contains the witness's own reason. */
+export type WitnessFault =
+  | PostFault
+  | ReplyFault
+  | `http-${number}`
+  | "garbage"
+  | "busy"
+  | "no-witness"
+  | "no-key"
+  | `refused:${string}`
+
+/** The witness's reasons if a node has another key than the configuration that the witness knows. */
+const keyRefusals = ["signature-invalid", "unknown-key"]
+
+export class WitnessClient {
+  readonly #emit: WitnessClientOptions["emit"]
+  /** Why no post is possible, while there is no URL. */
+  #unable: "no-witness" | "no-key" = "no-witness"
+  #documents: Documents | undefined
+  #key: NodeKey | undefined
+  readonly #readKey: WitnessClientOptions["readKey"]
+  #config: WitnessClientOptions["config"]
+  readonly #self: WitnessClientOptions["self"]
+  #url: URL | undefined
+  readonly #authorityFile: string | undefined
+  #http: HttpClient
+  #watch: UplinkWatch | undefined
+  readonly #log: Log
+  #posts = 0
+  #lastRefusal = ""
+  /** Where the witness says that it is, for people; `undefined` before the first reply. */
+  location: string | undefined
+
+  constructor({ config, self, key, readKey, authorityFile, emit, log }: WitnessClientOptions) {
+    this.#emit = emit
+    this.#log = log
+    this.#self = self
+    this.#authorityFile = authorityFile
+    this.#http = this.#createHttp()
+    this.#key = key
+    this.#readKey = readKey
+    this.#config = config
+    this.#take(config)
+  }
+
+  /** Takes the witness of another configuration. Posts under way end on the former way. */
+  configure(config: WitnessClientOptions["config"]): void {
+    const former = this.#url?.href
+    this.#take(config)
+    if (this.#url?.href === former) return
+    this.location = undefined
+    this.#watch?.close()
+    this.#watch = undefined
+    this.watch()
+  }
+
+  #take(config: WitnessClientOptions["config"]): void {
+    this.#config = config
+    const { witness } = config
+    const key = this.#key
+    this.#unable = witness === undefined ? "no-witness" : "no-key"
+    const isAble = witness !== undefined && key !== undefined
+    this.#url = isAble ? summariesUrl(config, this.#self) : undefined
+    this.#documents = isAble ? new Documents(config, witness.publicKey, key) : undefined
+  }
+
+  /** Reports from now on whether the witness can be reached, also while there is nothing to post. */
+  watch(): void {
+    const url = this.#url
+    if (url === undefined) {
+      if (this.#unable === "no-key") this.#emit({ kind: "uplink-checked", problem: "no-key" })
+      return
+    }
+    this.#watch = new UplinkWatch({
+      attempt: async (patience) => {
+        const fault = await this.#http.connect(url, patience)
+        this.#noteFault(fault)
+        return fault
+      },
+      report: (problem) => this.#emit({ kind: "uplink-checked", problem }),
+    })
+    this.#watch.start()
+  }
+
+  /** Emits one event, at the latest at the instant `timeout`. */
+  async post(effect: Extract<ControlEffect, { kind: "post-summary" }>): Promise<void> {
+    const { post } = effect
+    const answer = await this.#ask(effect.summary, effect.timeout)
+    if (answer.kind === "ok") this.#watch?.answered()
+    else this.#watch?.failed()
+    if (answer.kind === "ok") this.#emit({ kind: "witness-replied", post, reply: answer.value })
+    else this.#emit({ kind: "witness-failed", post, reason: answer.error })
+  }
+
+  close(): void {
+    this.#watch?.close()
+    this.#http.close()
+  }
+
+  async #ask(summary: Summary, timeout: AdjustedInstant): Promise<Result<Reply, WitnessFault>> {
+    // A change of the configuration may replace them, or take the witness away, while the post is under way.
+    const documents = this.#documents
+    if (documents === undefined) return err(this.#unable)
+    const body = encodePost([await documents.sign(summary)], documents.witnessKey)
+    const answer = await this.#post(body, timeout)
+    return answer.kind === "ok" ? documents.verify(answer.value, summary) : answer
+  }
+
+  #createHttp(): HttpClient {
+    if (this.#authorityFile === undefined) return new HttpClient()
+    const read = readAuthorities(this.#authorityFile)
+    if (read.kind === "ok") return new HttpClient({ authorities: read.value })
+    this.#log("error", "witness-authority-unusable", { reason: read.error })
+    return new HttpClient()
+  }
+
+  /** An operator may have replaced the authority's file. */
+  #noteFault(fault: PostFault | undefined): void {
+    if (this.#authorityFile !== undefined && fault === "certificate-unknown-issuer")
+      this.#http = this.#createHttp()
+  }
+
+  /** The signed reply to one summary, not yet verified. */
+  async #post(body: string, timeout: AdjustedInstant): Promise<Result<string, WitnessFault>> {
+    if (this.#url === undefined) return err(this.#unable)
+    if (this.#posts >= postsMax) return err("busy")
+    this.#posts += 1
+    const answer = await this.#http.post(this.#url, body, timeout)
+    this.#posts -= 1
+    if (answer.kind === "error") {
+      this.#noteFault(answer.error)
+      return answer
+    }
+    const { status, headers, body: text } = answer.value
+    this.location = headers["witness-location"]?.slice(0, locationCharactersMax) ?? this.location
+    if (status !== 200) {
+      const refusal = refusalIn(text)
+      return err<WitnessFault>(refusal === undefined ? `http-${status}` : this.#refused(refusal))
+    }
+    const replies = parsePostReplies(text)
+    if (replies.kind === "error") return err("garbage")
+    const [reply] = replies.value
+    if (reply === undefined) return err("garbage")
+    return reply.kind === "signed" ? ok(reply.document) : err(this.#refused(reply))
+  }
+
+  /**
+   * The core uses the reason's word. The message may name a wrong field, so it is logged whenever it changes.
+   */
+  #refused({ reason, message }: Refusal): `refused:${string}` {
+    if (message !== this.#lastRefusal) this.#log("warn", "witness-refused", { reason, message })
+    this.#lastRefusal = message
+    if (keyRefusals.includes(reason)) this.#renewKey()
+    return `refused:${reason}`
+  }
+
+  /** The next post is signed with the key that the file has now. */
+  #renewKey(): void {
+    const key = this.#readKey?.()
+    if (key === undefined || key.publicKey === this.#key?.publicKey) return
+    this.#log("info", "node-key-changed", { publicKey: key.publicKey })
+    this.#key = key
+    this.#take(this.#config)
+  }
+}
+
+function summariesUrl(
+  { name, sites, witness }: WitnessClientOptions["config"],
+  self: WitnessClientOptions["self"],
+): URL | undefined {
+  const base = sites.find((site) => site.name === self.site)?.witnessUrl ?? witness?.url
+  if (base === undefined) return undefined
+  const root = base.endsWith("/") ? base : `${base}/`
+  return new URL(`v1/clusters/${encodeURIComponent(name)}/summaries`, root)
+}
+
+interface Refusal {
+  readonly reason: string
+  readonly message: string
+}
+
+/**
+ * Reads the witness's refusal, `{"error": {"reason", "message"}}`. `undefined` if another program, such as a
+ * proxy, answered.
+ */
+function refusalIn(body: string): Refusal | undefined {
+  let value: unknown
+  try {
+    value = JSON.parse(body)
+  } catch {
+    return undefined
+  }
+  const parsed = v.safeParse(refusalSchema, value)
+  return parsed.success ? parsed.output.error : undefined
+}
+
+const refusalSchema = v.object({
+  error: v.object({
+    reason: v.pipe(v.string(), v.regex(/^[a-z0-9-]{1,64}$/)),
+    message: v.pipe(v.string(), v.maxLength(1_000)),
+  }),
+})

@@ -1,0 +1,87 @@
+/**
+ * What machines ask and answer on the local network before they know each other (`quorumbeat discover`): a
+ * question to all, and answers to its sender. Nobody has proved anything then, so an answer is a hint, and
+ * holds only what its machine was allowed to say.
+ */
+import { randomBytes } from "node:crypto"
+import * as v from "valibot"
+import { nameSchema } from "../../../../protocol/witness/schemas.ts"
+
+export const discoveryPort = 5409
+/** IPv6 multicast on one network, outside of the groups that IANA assigns (RFC 4291, section 2.7). */
+export const discoveryGroup = "ff12::7162"
+
+/**
+ * Bytes of a question, which is filled up with spaces. No answer is longer, so that answers to a forged
+ * sender carry no more than the question did.
+ */
+const questionBytes = 450
+
+/** What an agent says of itself. */
+export type Discoverable = "none" | "version" | "names"
+
+const idSchema = v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))
+
+const questionSchema = v.object({
+  quorumbeat: v.literal("question"),
+  id: idSchema,
+  /** Asks only for the node that invites the machine with this code (`host/joining/code.ts`). */
+  code: v.optional(idSchema),
+})
+
+const contentEntries = {
+  /** `joining`: waits for an invitation. `inviting`: only for a question with its code. */
+  is: v.picklist(["agent", "joining", "inviting"]),
+  node: v.optional(nameSchema),
+  cluster: v.optional(nameSchema),
+  /** Where an inviting node listens, with TCP. */
+  host: v.optional(v.pipe(v.string(), v.maxLength(60))),
+  port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))),
+}
+
+const answerSchema = v.object({
+  quorumbeat: v.literal("answer"),
+  /** That of the question. */
+  id: idSchema,
+  /** Random, and the same in all answers of one machine, which may have several addresses. */
+  machine: idSchema,
+  version: v.pipe(v.string(), v.maxLength(40)),
+  ...contentEntries,
+})
+
+export type Question = Omit<v.InferOutput<typeof questionSchema>, "quorumbeat">
+export type Answer = Omit<v.InferOutput<typeof answerSchema>, "quorumbeat">
+export type Content = Omit<Answer, "id" | "machine" | "version">
+
+export function randomId(): string {
+  return randomBytes(16).toString("hex")
+}
+
+export function writeQuestion(question: Question): Buffer {
+  return Buffer.from(JSON.stringify({ quorumbeat: "question", ...question }).padEnd(questionBytes))
+}
+
+/** `undefined` for anything else. */
+export function readQuestion(bytes: Uint8Array): Question | undefined {
+  return bytes.length === questionBytes ? parse(questionSchema, bytes) : undefined
+}
+
+/** `undefined` if it would be longer than the question. */
+export function writeAnswer(answer: Answer): Buffer | undefined {
+  const bytes = Buffer.from(JSON.stringify({ quorumbeat: "answer", ...answer }))
+  return bytes.length <= questionBytes ? bytes : undefined
+}
+
+export function readAnswer(bytes: Uint8Array): Answer | undefined {
+  return bytes.length <= questionBytes ? parse(answerSchema, bytes) : undefined
+}
+
+function parse<T>(schema: v.GenericSchema<unknown, T>, bytes: Uint8Array): T | undefined {
+  try {
+    const parsed = v.safeParse(schema, JSON.parse(Buffer.from(bytes).toString("utf8")))
+    return parsed.success ? parsed.output : undefined
+  } catch {
+    // Not JSON.
+    return undefined
+  }
+}

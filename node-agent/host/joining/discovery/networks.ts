@@ -1,0 +1,89 @@
+/** The networks that this machine is on, and how all machines there are reached. */
+import { readdirSync, readFileSync } from "node:fs"
+import { type NetworkInterfaceInfo, networkInterfaces } from "node:os"
+import { join } from "node:path"
+import { addressBytes } from "../../../../protocol/configuration/address.ts"
+import { discoveryGroup } from "./messages.ts"
+
+export interface Network {
+  readonly device: string
+  readonly family: "udp4" | "udp6"
+  /** Own address there. That of IPv6 names the device. */
+  readonly address: string
+  readonly all: string
+}
+
+type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
+
+/** Networks of IPv4 with a broadcast address, and of IPv6 with link-local addresses; each once. */
+export function networksIn(interfaces: Interfaces = networkInterfaces()): readonly Network[] {
+  const found = Object.entries(interfaces).flatMap(([device, addresses = []]) =>
+    addresses.flatMap((each): readonly Network[] => {
+      if (each.internal) return []
+      if (each.family === "IPv6")
+        return each.address.startsWith("fe80:")
+          ? [
+              {
+                device,
+                family: "udp6",
+                address: `${each.address}%${device}`,
+                all: `${discoveryGroup}%${device}`,
+              },
+            ]
+          : []
+      const all = broadcastOf(each)
+      return all === undefined ? [] : [{ device, family: "udp4", address: each.address, all }]
+    }),
+  )
+  const isFirst = ({ device, all }: Network, index: number): boolean =>
+    found.findIndex((each) => each.device === device && each.all === all) === index
+  return found.filter(isFirst)
+}
+
+/** A network of one or two addresses has none. */
+function broadcastOf({ address, netmask }: NetworkInterfaceInfo): string | undefined {
+  const mask = addressBytes(netmask)
+  const hosts = mask.reduce((sum, byte) => sum * 256 + (255 - byte), 0)
+  if (hosts < 3) return undefined
+  return addressBytes(address)
+    .map((byte, index) => byte | (255 - (mask[index] ?? 255)))
+    .join(".")
+}
+
+/** Whether an address is on one of the networks of this machine, so that no router is in between. */
+export function isNeighbour(address: string, interfaces: Interfaces = networkInterfaces()): boolean {
+  const bytes = bytesOf(address)
+  return Object.values(interfaces).some((addresses = []) =>
+    addresses.some((own) => {
+      const [base, mask] = [bytesOf(own.address), bytesOf(own.netmask)]
+      const isSame = (part: number, index: number): boolean =>
+        ((bytes[index] ?? 0) & part) === ((base[index] ?? 0) & part)
+      return base.length === bytes.length && mask.every(isSame)
+    }),
+  )
+}
+
+function bytesOf(address: string): Uint8Array {
+  return addressBytes(address.split("%")[0] ?? "")
+}
+
+const devicesDirectory = "/sys/class/net"
+
+/** Devices that are up and have no carrier. Nothing can be asked there. */
+export function devicesWithoutCarrier(): readonly string[] {
+  try {
+    return readdirSync(devicesDirectory).filter(hasNoCarrier)
+  } catch {
+    // Without /sys nobody can tell.
+    return []
+  }
+}
+
+function hasNoCarrier(device: string): boolean {
+  try {
+    return readFileSync(join(devicesDirectory, device, "carrier"), "utf8").trim() === "0"
+  } catch {
+    // The device is down.
+    return false
+  }
+}

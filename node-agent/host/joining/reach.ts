@@ -1,0 +1,79 @@
+/**
+ * Finds out whether datagrams as long as the longest of the ring arrive at a port, so that firewalls and a
+ * smaller MTU are noticed before a node joins.
+ */
+import { createSocket, type Socket } from "node:dgram"
+import { once } from "node:events"
+import { isIPv6 } from "node:net"
+import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
+
+export interface Place {
+  readonly host: string
+  readonly port: number
+}
+
+/** Datagrams of one probe. Some may be lost on a healthy network. */
+export const probeCount = 10
+
+/** Counts the datagrams of probes that arrive at a port where no agent listens. */
+export class Listener {
+  readonly #socket: Socket
+  #arrived = 0
+
+  private constructor(socket: Socket) {
+    this.#socket = socket
+    socket.on("message", (message) => {
+      if (message.length === datagramBytesMax) this.#arrived += 1
+    })
+  }
+
+  /** Rejects with the error of the system, for example if an agent has the port. */
+  static open({ host, port }: Place): Promise<Listener> {
+    return new Promise((resolve, reject) => {
+      const socket = socketFor(host)
+      socket.once("error", reject)
+      socket.bind(port, host, () => resolve(new Listener(socket)))
+    })
+  }
+
+  get arrived(): number {
+    return this.#arrived
+  }
+
+  close(): void {
+    this.#socket.close()
+  }
+}
+
+/** The place as seen from `own`: the zone of an IPv6 address names an interface of the sender. */
+export function inZoneOf(own: Place, { host, port }: Place): Place {
+  return { host: `${host.replace(/%.*/, "")}${/%.*/.exec(own.host)?.[0] ?? ""}`, port }
+}
+
+/**
+ * Sends the datagrams of one probe, from the address `from` if it is given. Whether they arrive, only the
+ * other side can tell.
+ */
+export async function sendProbe({ host, port }: Place, from?: string): Promise<void> {
+  const socket = socketFor(host)
+  if (from !== undefined) {
+    // Without that address nothing is sent, which shows in what arrives.
+    const isBound = await once(socket.bind(0, from), "listening").then(
+      () => true,
+      () => false,
+    )
+    if (!isBound) return void socket.close()
+  }
+  const datagram = Buffer.alloc(datagramBytesMax)
+  for (let sent = 0; sent < probeCount; sent += 1) {
+    // An error, for example of a firewall on the way, shows in what arrives.
+    await new Promise<void>((resolve) => socket.send(datagram, port, host, () => resolve()))
+  }
+  socket.close()
+}
+
+function socketFor(host: string): Socket {
+  const socket = createSocket(isIPv6(host) ? "udp6" : "udp4")
+  socket.on("error", () => undefined)
+  return socket
+}

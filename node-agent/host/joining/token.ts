@@ -1,0 +1,47 @@
+/**
+ * The token of an invitation, which an operator copies from one node to the next. It says where the inviting
+ * node listens, and holds the secret by which both sides recognize each other.
+ */
+import { createHash } from "node:crypto"
+import * as v from "valibot"
+import { err, ok, type Result } from "../../../protocol/result.ts"
+
+export interface Invitation {
+  readonly cluster: string
+  /** Where the inviting node listens, with TCP. */
+  readonly host: string
+  readonly port: number
+  /** Wall time in seconds. */
+  readonly expires: number
+  readonly secret: Uint8Array
+}
+
+const prefix = "qb1"
+const secretBytes = 32
+const sumBytes = 3
+
+const content = v.tuple([v.string(), v.string(), v.number(), v.number()])
+
+export function writeToken({ cluster, host, port, expires, secret }: Invitation): string {
+  const body = Buffer.concat([secret, Buffer.from(JSON.stringify([cluster, host, port, expires]))])
+  return prefix + Buffer.concat([sumOf(body), body]).toString("base64url")
+}
+
+/** The error never contains the token. */
+export function readToken(text: string): Result<Invitation, string> {
+  const token = text.trim()
+  if (!token.startsWith(prefix))
+    return err(`a token begins with ${prefix}; copy the whole command that the other node printed`)
+  const bytes = Buffer.from(token.slice(prefix.length), "base64url")
+  const [sum, body] = [bytes.subarray(0, sumBytes), bytes.subarray(sumBytes)]
+  if (!sum.equals(sumOf(body))) return err("a part of the token is missing or differs; copy it again")
+  const [cluster, host, port, expires] = v.parse(
+    content,
+    JSON.parse(body.subarray(secretBytes).toString("utf8")),
+  )
+  return ok({ cluster, host, port, expires, secret: new Uint8Array(body.subarray(0, secretBytes)) })
+}
+
+function sumOf(body: Uint8Array): Buffer {
+  return createHash("sha256").update(body).digest().subarray(0, sumBytes)
+}

@@ -1,0 +1,21 @@
+/** The hidden command `quorumbeat control`: the second process of the agent, started by the first. */
+import { fstatSync } from "node:fs"
+import { complain, exitStatus } from "../cli/command.ts"
+import { runControl } from "../host/control/control.ts"
+import { controlDescriptor } from "../host/control/start.ts"
+
+export async function control(): Promise<number> {
+  if (!isSocket(controlDescriptor))
+    return complain(exitStatus.usage, "this command is started by `quorumbeat agent`, not by hand")
+  runControl(controlDescriptor)
+  return new Promise(() => undefined)
+}
+
+function isSocket(descriptor: number): boolean {
+  try {
+    return fstatSync(descriptor).isSocket()
+  } catch {
+    // The descriptor is not open.
+    return false
+  }
+}

@@ -1,0 +1,15 @@
+/** The hidden command `quorumbeat realtime LAUNCH-FILE`: the second stage of `quorumbeat agent`. */
+
+import { complain, exitStatus } from "../cli/command.ts"
+import { LaunchFailure, runRealtime } from "../host/launch.ts"
+
+export async function realtime([file = ""]: readonly string[]): Promise<number> {
+  try {
+    await runRealtime(file)
+  } catch (cause) {
+    if (cause instanceof LaunchFailure) return complain(exitStatus.failed, cause.message)
+    throw cause
+  }
+  // Sockets and timers may still be open, and the process would otherwise stay.
+  process.exit(exitStatus.done)
+}

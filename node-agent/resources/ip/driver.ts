@@ -1,0 +1,349 @@
+/**
+ * A floating address (SPEC S14): the agent checks for a duplicate, adds the address and announces it
+ * repeatedly. It uses system calls and no programs, so a start takes some milliseconds. The gate decides
+ * whether traffic passes. An address that no agent added is the machine's own, and is left alone (SPEC G8.4).
+ */
+import type { IpResource as IpConfig } from "../../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../../protocol/result.ts"
+import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
+import type { NodeStatus } from "../../core/status.ts"
+import type { Obstacle } from "../../core/step/obstacle.ts"
+import { isRenewed, rightUntil } from "../../host/files/lease.ts"
+import { monotonicNow } from "../../host/kernel/clock.ts"
+import {
+  addAddress,
+  dropWaiting,
+  findInterface,
+  interfaceOfNetwork,
+  interfaceOwning,
+  markedHoldersOf,
+  type NetworkInterface,
+  removeAddress,
+} from "../../host/kernel/interface.ts"
+import { loadNative, type Native } from "../../host/kernel/native.ts"
+import type { Action, Check, Finding, Resource, ResourceContext } from "../resource.ts"
+import { Duplicates } from "./duplicates.ts"
+import { Neighbours } from "./neighbours.ts"
+
+/**
+ * Delays in ms after the start: the first announcement at once, then soon in case one was lost, and later for
+ * machines that were away.
+ */
+const announcements = [0, 50, 200, 600, 1_500, 4_000, 10_000]
+/** Interval in ms after those, for routers that missed them and keep their entries for hours. */
+const refreshInterval = 30_000
+/** Interval in ms for detecting other claims while announcements are sent. */
+const rivalPoll = 50
+/** An address that is removed again within this time was removed on purpose, and counts as stopped. */
+const restoringInterval = millis(60_000)
+
+export class IpResource implements Resource {
+  readonly config: IpConfig
+  readonly #context: ResourceContext
+  readonly #duplicates: Duplicates
+  /** The members and their links that the last status showed as reachable. */
+  #reachable: readonly string[] = []
+  #neighbours: Neighbours | undefined
+  #timers: NodeJS.Timeout[] = []
+  #poll: NodeJS.Timeout | undefined
+  /** Announces the address if the lease allows it. */
+  #announceNow: () => void = () => undefined
+  /** Rises with each stop. A start that is running compares it and ends. */
+  #stops = 0
+  /** Repeats the last start. `undefined` while the address is stopped. */
+  #startAgain: ((isCancelled: () => boolean) => Promise<string | undefined>) | undefined
+  #restoredAt: AdjustedInstant | undefined
+
+  constructor(config: IpConfig, context: ResourceContext) {
+    this.config = config
+    this.#context = context
+    this.#duplicates = new Duplicates(config.address)
+  }
+
+  start(epoch: string, deadline: AdjustedInstant): Action {
+    const stopsBefore = this.#stops
+    const isCancelled = (): boolean => this.#stops !== stopsBefore
+    return {
+      failure: failureOf(() => this.#start(epoch, deadline, isCancelled)),
+      cancel: () => {
+        this.#stops += 1
+      },
+    }
+  }
+
+  stop(): Action {
+    this.#stops += 1
+    this.#startAgain = undefined
+    return { failure: failureOf(() => this.#stop()), cancel: () => undefined }
+  }
+
+  monitor(epoch: string): Check {
+    const stopsBefore = this.#stops
+    let isOver = false
+    const isCancelled = (): boolean => isOver || this.#stops !== stopsBefore
+    const found = async (): Promise<Finding> => {
+      const failure = await failureOf(async () => {
+        const library = await native()
+        if (!isCancelled()) this.#resume(library, epoch)
+        this.#defend()
+        return this.#missing(library)
+      })
+      if (failure === undefined || (failure === absent && (await this.#isRestored(isCancelled))))
+        return { kind: "running" }
+      return failure === absent ? { kind: "stopped" } : { kind: "failed", reason: failure }
+    }
+    return {
+      finding: found(),
+      cancel: () => {
+        isOver = true
+      },
+    }
+  }
+
+  /** Continues the announcements of an address that a previous control process has started. */
+  #resume(library: Native, epoch: string): void {
+    const [holder] = this.#neighbours === undefined ? markedHoldersOf(library, this.config.address) : []
+    if (holder === undefined || holder.on.isLoopback) return
+    this.#neighbours = new Neighbours(library, holder.on, this.config.address)
+    this.#announce(epoch, adjustedInstant(0))
+  }
+
+  /**
+   * Announces again when a node or a link returns, because a part of the network may have been away with it.
+   * Notes the hardware address of another node that runs the service.
+   */
+  see(status: NodeStatus): void {
+    const before = this.#reachable
+    this.#reachable = reachableIn(status)
+    if (this.#timers.length > 0 && this.#reachable.some((each) => !before.includes(each)))
+      this.#announceRepeatedly()
+    const {
+      state,
+      owner: node,
+      epoch,
+    } = status.services.find(({ name }) => name === this.#context.service) ?? {}
+    if (state !== "running" || node === undefined || node === status.node.name || epoch === undefined) return
+    if (!this.#duplicates.isProbeDue({ node, epoch })) return
+    // If the kernel refuses, the owner stays unknown, and an answer in its name counts as a duplicate.
+    void failureOf(async () => {
+      const library = await native()
+      const on = this.#interface(library)
+      if (on?.isLoopback === false) await this.#duplicates.noteOwner(library, on, { node, epoch })
+      return undefined
+    })
+  }
+
+  /**
+   * Adds an address again that was started here. Programs that configure the network, such as
+   * systemd-networkd when it restarts, remove what they did not add.
+   */
+  async #isRestored(isCancelled: () => boolean): Promise<boolean> {
+    const startAgain = this.#startAgain
+    const now = monotonicNow()
+    const isRepeated = this.#restoredAt !== undefined && elapsed(this.#restoredAt, now) < restoringInterval
+    if (startAgain === undefined || isRepeated) return false
+    this.#restoredAt = now
+    const failure = await failureOf(() => startAgain(isCancelled))
+    const result = failure === undefined ? "is there again" : `is not added again: ${failure}`
+    const { name, address } = this.config
+    this.#context.printed(name, `${address} was removed by another program and ${result}`)
+    return failure === undefined
+  }
+
+  async obstacle(): Promise<Obstacle | undefined> {
+    const library = await loadNative()
+    if (library.kind === "error") return undefined
+    try {
+      const place = this.#place(library.value)
+      if ("cause" in place) return place
+      if (place.isLoopback) return undefined
+      const neighbours = new Neighbours(library.value, place, this.config.address)
+      const rival = await this.#duplicates.find(neighbours).finally(() => neighbours.close())
+      return rival === undefined ? undefined : this.#heldBy(rival)
+    } catch (cause) {
+      // The kernel refuses to look, and refuses a start for the same reason. That start counts as failed.
+      this.#context.printed(this.config.name, reasonOf(cause))
+      return undefined
+    }
+  }
+
+  async standingObstacle(): Promise<Obstacle | undefined> {
+    // If the kernel does not answer, the check of the resource reports that.
+    return await native()
+      .then((library) => this.#standing(library))
+      .catch(() => undefined)
+  }
+
+  close(): void {
+    this.#silence()
+  }
+
+  async #start(
+    epoch: string,
+    deadline: AdjustedInstant,
+    isCancelled: () => boolean,
+  ): Promise<string | undefined> {
+    const library = await native()
+    const on = this.#place(library)
+    if ("cause" in on) return on.detail
+    this.#silence()
+    // A loopback interface has no neighbours. A routing daemon announces its addresses.
+    this.#neighbours = on.isLoopback ? undefined : new Neighbours(library, on, this.config.address)
+    const rival = this.#neighbours && (await this.#duplicates.find(this.#neighbours, isCancelled))
+    if (rival !== undefined) return this.#heldBy(rival).detail
+    if (isCancelled()) return "cancelled"
+    // The search may have taken longer than the right with which it began. The lease may be renewed.
+    if (!(await isRenewed(() => this.#rightUntil(epoch, deadline), isCancelled)))
+      return "not begun: the right to start has ended"
+    if (!markedHoldersOf(library, this.config.address).some((holder) => holder.on.index === on.index))
+      addAddress(library, on, this.config)
+    this.#startAgain = (isOver) => this.#start(epoch, deadline, isOver)
+    this.#announce(epoch, deadline)
+    return undefined
+  }
+
+  /** The interface that gets the address, or why there is none. */
+  #place(library: Native): NetworkInterface | Obstacle {
+    const standing = this.#standing(library)
+    if (standing !== undefined) return standing
+    const on = this.#interface(library)
+    if (on === undefined) return { cause: "no-interface", detail: this.#noDevice() }
+    return on.isRunning ? on : { cause: "no-carrier", detail: `${on.name} has no carrier` }
+  }
+
+  #interface(library: Native): NetworkInterface | undefined {
+    const { device } = this.config
+    return device === undefined ? interfaceOfNetwork(library, this.config) : findInterface(library, device)
+  }
+
+  #standing(library: Native): Obstacle | undefined {
+    const owning = interfaceOwning(library, this.config)
+    if (owning !== undefined)
+      return {
+        cause: "own-address",
+        detail: `${this.config.address} is the machine's own address on ${owning.name}`,
+      }
+    const on = this.#interface(library)
+    return on?.isRunning === true ? this.#context.isolation?.(on) : undefined
+  }
+
+  #heldBy(rival: string): Obstacle {
+    return {
+      cause: "address-in-use",
+      detail: `duplicate address: ${this.config.address} is held by ${rival}`,
+    }
+  }
+
+  #rightUntil(epoch: string, deadline: AdjustedInstant): AdjustedInstant {
+    const { runtimeDirectory, service } = this.#context
+    return rightUntil(runtimeDirectory, service, { epoch, deadline })
+  }
+
+  /** Announces now and several times later, as long as this activation's lease is valid. */
+  #announce(epoch: string, deadline: AdjustedInstant): void {
+    this.#announceNow = () => {
+      const until = this.#rightUntil(epoch, deadline)
+      if (monotonicNow() < until) this.#neighbours?.announce()
+    }
+    this.#announceRepeatedly()
+  }
+
+  #announceRepeatedly(): void {
+    this.#endAnnouncements()
+    for (const delay of announcements) {
+      if (delay === 0) this.#announceNow()
+      else this.#timers.push(setTimeout(() => this.#announceNow(), delay))
+    }
+    this.#timers.push(setInterval(() => this.#announceNow(), refreshInterval))
+    const end = after(monotonicNow(), millis(announcements.at(-1) ?? 0))
+    const poll = setInterval(() => {
+      this.#defend()
+      if (monotonicNow() > end) clearInterval(poll)
+    }, rivalPoll)
+    this.#poll = poll
+  }
+
+  /**
+   * Announces the address again if the interface has another hardware address than before or has lost its
+   * carrier meanwhile, or if another machine claims the address. Such a claim is outdated, because this node
+   * is the only valid holder.
+   */
+  #defend(): void {
+    if (this.#neighbours?.refresh() === true) this.#announceRepeatedly()
+    const [rival] = this.#neighbours?.claimants() ?? []
+    if (rival === undefined) return
+    this.#announceNow()
+    this.#context.printed(this.config.name, `${this.config.address} was claimed by ${rival}, announced again`)
+  }
+
+  async #stop(): Promise<string | undefined> {
+    this.#silence()
+    const library = await native()
+    const { address } = this.config
+    for (const { on, prefix } of markedHoldersOf(library, address)) {
+      removeAddress(library, on, { address, prefix })
+      // Packets that wait for a carrier would be sent when the cable is back, when another node may have the
+      // address.
+      dropWaiting(library, on, address)
+    }
+    const [left] = markedHoldersOf(library, address)
+    return left === undefined ? undefined : `${address} is still on ${left.on.name}`
+  }
+
+  #endAnnouncements(): void {
+    for (const timer of this.#timers) clearTimeout(timer)
+    this.#timers = []
+    clearInterval(this.#poll)
+  }
+
+  #silence(): void {
+    this.#endAnnouncements()
+    this.#neighbours?.close()
+    this.#neighbours = undefined
+  }
+
+  /** Returns the reason if the address is not in use here, otherwise `undefined`. */
+  #missing(library: Native): string | undefined {
+    const { address, device } = this.config
+    const holders = markedHoldersOf(library, address).map(({ on }) => on)
+    const [first] = holders
+    if (first === undefined) return absent
+    const wanted = device === undefined ? first : findInterface(library, device)
+    const on = holders.find(({ index }) => index === wanted?.index)
+    if (on === undefined) return `the address is on ${first.name} instead of ${device}`
+    return on.isRunning ? this.#context.isolation?.(on)?.detail : `${on.name} has no carrier`
+  }
+
+  #noDevice(): string {
+    const { device, address, prefix } = this.config
+    return device === undefined
+      ? `no interface is in the network of ${address}/${prefix}`
+      : `there is no interface ${device}`
+  }
+}
+
+function reachableIn({ peers }: NodeStatus): readonly string[] {
+  return peers
+    .filter(({ state }) => state === "alive")
+    .flatMap(({ name, links }) => [
+      name,
+      ...links.filter(({ state }) => state !== "down").map(({ link }) => `${name} ${link}`),
+    ])
+}
+
+const absent = "the address is not there"
+
+async function native(): Promise<Native> {
+  const loaded = await loadNative()
+  if (loaded.kind === "error") throw new Error(`no functions of the C library: ${loaded.error}`)
+  return loaded.value
+}
+
+/** Errors in here are refusals by the kernel: the resource has failed, not this process. */
+async function failureOf(work: () => Promise<string | undefined>): Promise<string | undefined> {
+  try {
+    return await work()
+  } catch (cause) {
+    return reasonOf(cause)
+  }
+}

@@ -1,0 +1,286 @@
+/**
+ * Probes for duplicates, announcements and claims of a floating address: ARP for IPv4 (RFC 5227), neighbour
+ * discovery for IPv6 (RFC 4861, 4862).
+ *
+ * Packet sockets bypass the gate, so the caller checks the lease right before it announces. If this process
+ * is paused in between, the announcement may be late. The new holder then receives it and announces the
+ * address again.
+ */
+import { close } from "node:fs"
+import { setTimeout as sleep } from "node:timers/promises"
+import { addressBytes, addressText } from "../../../protocol/configuration/address.ts"
+import { filterSocket } from "../../host/datagrams/native-socket.ts"
+import { decide, passAll, passNone, sentFrom } from "../../host/datagrams/socket-filter.ts"
+import { addressEntries, interfaceAt, type NetworkInterface } from "../../host/kernel/interface.ts"
+import { attempt, int32, type Native, NativeFailure } from "../../host/kernel/native.ts"
+
+/** linux/socket.h, linux/if_ether.h, linux/icmpv6.h */
+const familyPacket = 17
+const familyInet6 = 10
+const rawQuiet = 3 | 0o4000 | 0o2000000
+const arpProtocol = 0x0806
+const ipv4Protocol = 0x0800
+const ipv6Protocol = 0x86dd
+const icmpv6 = 58
+const icmpv6Filter = 1
+const socketLevel = 1
+const bindToIndex = 62
+const neighbourSolicitation = 135
+const neighbourAdvertisement = 136
+const overrideFlag = 0x20
+const sourceOption = 1
+const targetOption = 2
+const icmpv4 = 1
+const echoRequest4 = 8
+const echoRequest6 = 128
+
+const arpRequest = 1
+const arpReply = 2
+const broadcast = Uint8Array.from({ length: 6 }, () => 0xff)
+const nothing = new Uint8Array(6)
+const unspecified = new Uint8Array(16)
+const allNodes = addressBytes("ff02::1")
+/** Frames read per call. More than that is a flood. */
+const framesMax = 256
+
+export class Neighbours {
+  readonly #native: Native
+  #on: NetworkInterface
+  readonly #address: Uint8Array
+  readonly #sender: number
+  readonly #listener: number
+  readonly #frame = new Uint8Array(2_048)
+
+  /** Throws `NativeFailure`. */
+  constructor(native: Native, on: NetworkInterface, address: string) {
+    this.#native = native
+    this.#on = on
+    this.#address = addressBytes(address)
+    const socket = native.declare("socket", "int", ["int", "int", "int"])
+    const isIpv6 = this.#address.length === 16
+    // A packet socket with protocol 0 receives nothing until it is bound. Binding one that already receives
+    // would wait for all processors, which takes 10 ms and more.
+    this.#sender = socket(familyPacket, rawQuiet, 0)
+    this.#listener = isIpv6 ? socket(familyInet6, rawQuiet, icmpv6) : this.#sender
+    if (isIpv6) this.#hearAdvertisementsOnly()
+    else this.#bind(this.#sender, arpProtocol)
+  }
+
+  /**
+   * Reads the interface's hardware address, which changes when a bond changes its active port. Returns
+   * whether it has changed, or the carrier was away. If the kernel does not answer, the last address stays.
+   */
+  refresh(): boolean {
+    const before = this.#on
+    attempt(() => {
+      this.#on = interfaceAt(this.#native, before.index) ?? before
+    })
+    const { hardwareAddress, carrierChanges } = this.#on
+    return !same(hardwareAddress, before.hardwareAddress) || carrierChanges !== before.carrierChanges
+  }
+
+  /** Asks whether another machine has the address, without a sender address of its own. */
+  probe(): void {
+    if (this.#address.length === 4) this.#sendArp(arpRequest, new Uint8Array(4), nothing)
+    else this.#sendDiscovery(neighbourSolicitation, unspecified, solicitedNode(this.#address), nonceless)
+  }
+
+  /** Asks for the address as the kernel would, from an address of this machine. */
+  solicit(from: string): void {
+    if (this.#address.length === 4) this.#sendArp(arpRequest, addressBytes(from), nothing)
+    else
+      this.#sendDiscovery(
+        neighbourSolicitation,
+        addressBytes(from),
+        solicitedNode(this.#address),
+        this.#linkLayer(sourceOption),
+      )
+  }
+
+  /**
+   * Pings the address at this hardware address, and returns whether nothing came from it for `timeout` ms.
+   * `false` if the interface has no address to ping from. Throws `NativeFailure`.
+   */
+  async isSilent(hardware: string, timeout: number): Promise<boolean> {
+    const address = this.#address
+    const source = addressEntries(this.#native).find(
+      ({ index, bytes, origin }) =>
+        index === this.#on.index && bytes.length === address.length && origin !== "agent",
+    )
+    if (source === undefined) return false
+    const to = Buffer.from(hardware.replaceAll(":", ""), "hex")
+    const protocol = address.length === 4 ? ipv4Protocol : ipv6Protocol
+    // A packet socket gets the answer before a firewall does, which has not seen the request.
+    const listener = this.#native.declare("socket", "int", ["int", "int", "int"])(familyPacket, rawQuiet, 0)
+    try {
+      const isFromAddress = sentFrom({ host: addressText(address), port: 0 }, undefined)
+      filterSocket(this.#native, listener, decide(isFromAddress, passAll, passNone))
+      this.#bind(listener, protocol)
+      this.#send(to, protocol, echoRequest(source.bytes, address))
+      await sleep(timeout)
+      return this.#receive(listener) === undefined
+    } finally {
+      close(listener, () => undefined)
+    }
+  }
+
+  /** Tells all neighbours that the address is on this machine. */
+  announce(): void {
+    if (this.#address.length === 4) {
+      // Some systems only accept a request, others only a reply.
+      this.#sendArp(arpRequest, this.#address, nothing)
+      this.#sendArp(arpReply, this.#address, broadcast)
+    } else this.#sendDiscovery(neighbourAdvertisement, this.#address, allNodes, this.#linkLayer(targetOption))
+  }
+
+  /** The hardware addresses of other machines that have claimed the address since the last call. */
+  claimants(): readonly string[] {
+    const found = new Set<string>()
+    for (let count = 0; count < framesMax; count += 1) {
+      const frame = this.#receive(this.#listener)
+      if (frame === undefined) break
+      const claimant = this.#address.length === 4 ? this.#arpClaimant(frame) : this.#advertiser(frame)
+      if (claimant !== undefined && !same(claimant, this.#on.hardwareAddress))
+        found.add(hardwareText(claimant))
+    }
+    return [...found]
+  }
+
+  /** Closes outside the loop, because closing a packet socket waits for all processors. */
+  close(): void {
+    for (const descriptor of new Set([this.#sender, this.#listener])) close(descriptor, () => undefined)
+  }
+
+  #bind(descriptor: number, protocol: number): void {
+    const bind = this.#native.declare("bind", "int", ["int", "bytes", "unsigned"])
+    bind(descriptor, this.#link(broadcast, protocol), linkLength)
+  }
+
+  #sendArp(operation: number, sender: Uint8Array, target: Uint8Array): void {
+    const head = Uint8Array.of(0, 1, 0x08, 0x00, 6, 4, 0, operation)
+    const own = this.#on.hardwareAddress
+    this.#send(broadcast, arpProtocol, Buffer.concat([head, own, sender, target, this.#address]))
+  }
+
+  #sendDiscovery(type: number, source: Uint8Array, destination: Uint8Array, option: Uint8Array): void {
+    const flags = type === neighbourAdvertisement ? overrideFlag : 0
+    const message = Buffer.concat([Uint8Array.of(type, 0, 0, 0, flags, 0, 0, 0), this.#address, option])
+    const group = Uint8Array.of(0x33, 0x33, ...destination.subarray(12))
+    this.#send(group, ipv6Protocol, icmpv6Packet(source, destination, message))
+  }
+
+  #linkLayer(option: number): Uint8Array {
+    return Uint8Array.of(option, 1, ...this.#on.hardwareAddress)
+  }
+
+  /** Errors are ignored: a link that is down loses the frame, as a cut cable would. */
+  #send(to: Uint8Array, protocol: number, payload: Uint8Array): void {
+    const type = Uint8Array.of(protocol >> 8, protocol & 0xff)
+    const frame = Buffer.concat([to, this.#on.hardwareAddress, type, payload])
+    const send = this.#native.declare("sendto", "long", ["int", "bytes", "size", "int", "bytes", "unsigned"])
+    try {
+      send(this.#sender, frame, frame.length, 0, this.#link(to, protocol), linkLength)
+    } catch (cause) {
+      if (!(cause instanceof NativeFailure)) throw cause
+    }
+  }
+
+  /** `struct sockaddr_ll`. */
+  #link(to: Uint8Array, protocol: number): Uint8Array {
+    const address = Buffer.alloc(linkLength)
+    address.writeUInt16LE(familyPacket, 0)
+    address.writeUInt16BE(protocol, 2)
+    address.writeInt32LE(this.#on.index, 4)
+    address.writeUInt8(6, 11)
+    address.set(to, 12)
+    return address
+  }
+
+  #receive(descriptor: number): Uint8Array | undefined {
+    const receive = this.#native.declare("recv", "long", ["int", "bytes", "size", "int"])
+    try {
+      return this.#frame.subarray(0, receive(descriptor, this.#frame, this.#frame.length, 0))
+    } catch (cause) {
+      // No frame waits, or the link went down.
+      if (cause instanceof NativeFailure) return undefined
+      throw cause
+    }
+  }
+
+  #arpClaimant(frame: Uint8Array): Uint8Array | undefined {
+    const isArp = frame.length >= 42 && frame[12] === arpProtocol >> 8 && frame[13] === (arpProtocol & 0xff)
+    return isArp && same(frame.subarray(28, 32), this.#address) ? frame.slice(22, 28) : undefined
+  }
+
+  /** Reads a neighbour advertisement with the option that contains the sender's hardware address. */
+  #advertiser(message: Uint8Array): Uint8Array | undefined {
+    const isOurs = message[0] === neighbourAdvertisement && same(message.subarray(8, 24), this.#address)
+    return isOurs && message.length >= 32 && message[24] === targetOption ? message.slice(26, 32) : undefined
+  }
+
+  #hearAdvertisementsOnly(): void {
+    const blocked = Buffer.alloc(32, 0xff)
+    const word = (neighbourAdvertisement >> 5) * 4
+    blocked.writeUInt32LE((0xffff_ffff & ~(1 << (neighbourAdvertisement & 31))) >>> 0, word)
+    const set = this.#native.declare("setsockopt", "int", ["int", "int", "int", "bytes", "unsigned"])
+    set(this.#listener, icmpv6, icmpv6Filter, blocked, blocked.length)
+    // Routers on different networks often have the same link-local address.
+    set(this.#listener, socketLevel, bindToIndex, int32(this.#on.index), 4)
+  }
+}
+
+const linkLength = 20
+/** A solicitation without a source address carries no option. */
+const nonceless = new Uint8Array(0)
+
+function solicitedNode(address: Uint8Array): Uint8Array {
+  return Uint8Array.from([...addressBytes("ff02::1:ff00:0").subarray(0, 13), ...address.subarray(13)])
+}
+
+function echoRequest(source: Uint8Array, destination: Uint8Array): Uint8Array {
+  const message = Buffer.from([source.length === 4 ? echoRequest4 : echoRequest6, 0, 0, 0, 0, 0, 0, 0])
+  if (source.length === 16) return icmpv6Packet(source, destination, message)
+  message.writeUInt16BE(checksum(message), 2)
+  const header = Buffer.from([
+    0x45,
+    0,
+    0,
+    20 + message.length,
+    0,
+    0,
+    0,
+    0,
+    1,
+    icmpv4,
+    0,
+    0,
+    ...source,
+    ...destination,
+  ])
+  header.writeUInt16BE(checksum(header), 10)
+  return Buffer.concat([header, message])
+}
+
+/** Fills in the checksum of `message`. */
+function icmpv6Packet(source: Uint8Array, destination: Uint8Array, message: Buffer): Uint8Array {
+  const pseudoHeader = [source, destination, Uint8Array.of(0, 0, 0, message.length, 0, 0, 0, icmpv6)]
+  message.writeUInt16BE(checksum(Buffer.concat([...pseudoHeader, message])), 2)
+  const header = Uint8Array.of(0x60, 0, 0, 0, 0, message.length, icmpv6, 255)
+  return Buffer.concat([header, source, destination, message])
+}
+
+/** RFC 1071. */
+function checksum(all: Buffer): number {
+  let sum = 0
+  for (let at = 0; at < all.length; at += 2) sum += all.readUInt16BE(at)
+  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16)
+  return ~sum & 0xffff
+}
+
+function same(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, index) => byte === b[index])
+}
+
+function hardwareText(address: Uint8Array): string {
+  return [...address].map((byte) => byte.toString(16).padStart(2, "0")).join(":")
+}

@@ -1,0 +1,186 @@
+/**
+ * A resource that runs an agent of the Open Cluster Framework, as in Debian's `resource-agents` (OCF resource
+ * agent API 1.1): parameters as OCF_RESKEY_*, the action as the only argument, the exit status as answer.
+ *
+ * Parameters are checked against the agent's meta-data when the control process starts, which costs no time
+ * during a takeover. If they are wrong, each start fails with that reason.
+ */
+import type { OcfResource } from "../../../protocol/configuration/cluster.ts"
+import type { AdjustedInstant, Millis, ServiceName } from "../../../protocol/units.ts"
+import type { Obstacle } from "../../core/step/obstacle.ts"
+import { type ProgramAction, ProgramResource } from "../program.ts"
+import {
+  type Action,
+  type Check,
+  type CloneInstance,
+  type Finding,
+  failed,
+  type Resource,
+  type ResourceContext,
+} from "../resource.ts"
+import { checkOcfParameters, ocfProgram, ocfRoot } from "./metadata.ts"
+
+/** OCF resource agent API 1.1, section "Return codes". */
+const statusNames: Readonly<Record<number, string>> = {
+  1: "error",
+  2: "invalid arguments",
+  3: "action not supported",
+  4: "insufficient privileges",
+  5: "not installed",
+  6: "not configured properly",
+  7: "not running",
+  8: "running in promoted role",
+  9: "failed in promoted role",
+  190: "degraded",
+  191: "degraded in promoted role",
+}
+const runningStatus = 0
+const notRunningStatus = 7
+/** "Not installed" and "not configured properly". */
+const unavailableStatuses = [5, 6]
+/** Only `monitor` returns it: the resource runs, but is likely to fail. */
+const degradedStatus = 190
+
+/** Tests use another `root`. */
+export function createOcf(config: OcfResource, context: ResourceContext, root = ocfRoot): Resource {
+  const reasons = new ExitReasons(context.printed)
+  const timeouts = { start: config.startTimeout, stop: config.stopTimeout, monitor: config.monitorTimeout }
+  const programs = {
+    line: (action: ProgramAction) => [ocfProgram(config.agent, root), action],
+    environment: (action: ProgramAction, interval: Millis) => ({
+      ...ocfVariables(config, context.service, { action, timeout: timeouts[action], interval }),
+      ...cloneVariables(config, context.clone),
+    }),
+    finding,
+    unavailable: unavailableStatuses,
+    failure: (action: ProgramAction, status: number) => reasons.added(failure(action, status)),
+  }
+  const program = new ProgramResource(config, programs, { ...context, printed: reasons.printed })
+  return new CheckedOcf(config, program, context, root)
+}
+
+/** The environment of an agent for one action (OCF resource agent API 1.1, section "Parameter passing"). */
+export function ocfVariables(
+  { name: resource, agent, parameters }: OcfResource,
+  service: ServiceName,
+  run: { readonly action: string; readonly timeout: Millis; readonly interval: Millis },
+): Readonly<Record<string, string>> {
+  const [, provider = "", type = ""] = agent.split(":")
+  return {
+    OCF_ROOT: ocfRoot,
+    OCF_RA_VERSION_MAJOR: "1",
+    OCF_RA_VERSION_MINOR: "1",
+    OCF_RESOURCE_INSTANCE: `${service}_${resource}`,
+    OCF_RESOURCE_PROVIDER: provider,
+    OCF_RESOURCE_TYPE: type,
+    OCF_CHECK_LEVEL: "0",
+    OCF_RESKEY_CRM_meta_timeout: String(run.timeout),
+    OCF_RESKEY_CRM_meta_name: run.action,
+    OCF_RESKEY_CRM_meta_interval: String(run.interval),
+    ...Object.fromEntries(Object.entries(parameters).map(([name, value]) => [`OCF_RESKEY_${name}`, value])),
+  }
+}
+
+/**
+ * Pacemaker's variables for an anonymous clone (SPEC S29.4). By these, agents such as Filesystem and Raid1
+ * refuse to use one disk on several nodes. IPaddr2 does not get them, because it would switch to load sharing
+ * by CLUSTERIP, which the kernel no longer has.
+ */
+function cloneVariables(
+  { agent }: OcfResource,
+  clone: CloneInstance | undefined,
+): Readonly<Record<string, string>> {
+  if (clone === undefined || agent === "ocf:heartbeat:IPaddr2") return {}
+  return {
+    OCF_RESKEY_CRM_meta_clone: String(clone.index),
+    OCF_RESKEY_CRM_meta_clone_max: String(clone.count),
+    OCF_RESKEY_CRM_meta_clone_node_max: "1",
+    OCF_RESKEY_CRM_meta_globally_unique: "false",
+  }
+}
+
+/** Refuses to start a resource with wrong parameters. Stop and monitor always run. */
+class CheckedOcf implements Resource {
+  readonly config: OcfResource
+  readonly #program: Resource
+  readonly #check: () => Promise<readonly string[]>
+  #problems: readonly string[] = []
+
+  constructor(config: OcfResource, program: Resource, context: ResourceContext, root: string) {
+    this.config = config
+    this.#program = program
+    this.#check = () => checkOcfParameters(config, root)
+    void this.#check().then((problems) => {
+      this.#problems = problems
+      for (const problem of problems) context.printed(config.name, problem)
+    })
+  }
+
+  start(epoch: string, deadline: AdjustedInstant): Action {
+    return this.#problems.length === 0
+      ? this.#program.start(epoch, deadline)
+      : failed(this.#problems.join("; "))
+  }
+
+  stop(epoch: string): Action {
+    return this.#program.stop(epoch)
+  }
+
+  monitor(epoch: string): Check {
+    return this.#program.monitor(epoch)
+  }
+
+  /** An agent that was missing or had no meta-data may be installed by now. */
+  async obstacle(): Promise<Obstacle | undefined> {
+    const missing = await this.#program.obstacle()
+    if (missing === undefined && this.#problems.length > 0) this.#problems = await this.#check()
+    return missing
+  }
+
+  close(): void {
+    this.#program.close()
+  }
+}
+
+/** Agents print the reason of a failure as `ocf-exit-reason:...` (resource-agents, ocf_exit_reason). */
+export function exitReason(line: string): string | undefined {
+  return /^ocf-exit-reason:(.+)/.exec(line)?.[1]
+}
+
+/** Adds the last reason that the agent printed to its exit status. */
+class ExitReasons {
+  #last: string | undefined
+  readonly #printed: ResourceContext["printed"]
+
+  constructor(printed: ResourceContext["printed"]) {
+    this.#printed = printed
+  }
+
+  readonly printed = (resource: string, text: string): void => {
+    this.#last = exitReason(text) ?? this.#last
+    this.#printed(resource, text)
+  }
+
+  added(failure: string | undefined): string | undefined {
+    const reason = this.#last
+    this.#last = undefined
+    return failure === undefined || reason === undefined ? failure : `${failure}: ${reason}`
+  }
+}
+
+function finding(status: number): Finding {
+  if (status === runningStatus || status === degradedStatus) return { kind: "running" }
+  if (status === notRunningStatus) return { kind: "stopped" }
+  return { kind: "failed", reason: `monitor: ${describeStatus(status)}` }
+}
+
+/** For a stop, "not running" is a success. */
+function failure(action: ProgramAction, status: number): string | undefined {
+  if (status === 0 || (action === "stop" && status === notRunningStatus)) return undefined
+  return describeStatus(status)
+}
+
+export function describeStatus(status: number): string {
+  const name = statusNames[status]
+  return name === undefined ? `exit status ${status}` : `exit status ${status}, ${name}`
+}

@@ -1,0 +1,103 @@
+/**
+ * Checks whether this machine can run an OCF agent with its parameters, before the cluster starts it. The
+ * agent's own check is its action `validate-all`, which by the standard changes nothing.
+ */
+import { execFile } from "node:child_process"
+import {
+  type CloneConfig,
+  type OcfResource,
+  replicatedDisk,
+  type ServiceConfig,
+} from "../../../protocol/configuration/cluster.ts"
+import { millis } from "../../../protocol/units.ts"
+import { interpreterProblem } from "../interpreter.ts"
+import type { MachineCheck } from "../resource.ts"
+import { describeStatus, exitReason, ocfVariables } from "./agent.ts"
+import { drbdVariables, wrongSettings } from "./drbd.ts"
+import { type OcfMetadata, ocfProgram, ocfRoot, problemsOf, readOcfMetadata } from "./metadata.ts"
+
+/** Tests use another `root`. */
+export async function checkOcf(
+  config: OcfResource,
+  service: CloneConfig & Partial<Pick<ServiceConfig, "replicas">>,
+  root = ocfRoot,
+): Promise<MachineCheck> {
+  const { agent } = config
+  if (agent === replicatedDisk && service.replicas !== true)
+    return found([`${agent} only works in a service with replicas = true, as its first resource`])
+  if (pacemakerAgents.has(agent))
+    return found([`${agent} only works with Pacemaker, because it needs its programs or roles`])
+  const unreadable = interpreterProblem(ocfProgram(agent, root))
+  if (unreadable !== undefined) return found([unreadable])
+  const result = await readOcfMetadata(agent, root)
+  if (result.kind === "failed") return found([`${agent}: ${result.reason}`])
+  const { metadata } = result
+  const wrong = problemsOf(config, metadata)
+  const problems = [...wrong, ...shortLimits(config, metadata)]
+  if (wrong.length > 0 || !metadata.timeouts.has("validate-all")) return found(problems)
+  const refusal = await validate(config, service, root)
+  if (refusal === undefined) {
+    const wrong = agent === replicatedDisk ? await wrongSettings(config, service.name) : []
+    return found([...problems, ...wrong.map((each) => `${agent}: ${each}`)])
+  }
+  const reason = `${agent}: validate-all: ${refusal}`
+  // The data or configuration may be on a disk that an earlier resource mounts.
+  const earlier = service.resources.slice(0, service.resources.indexOf(config))
+  if (earlier.every(({ kind }) => kind === "ip")) return found([...problems, reason])
+  const hint = "this is harmless if it needs an earlier resource of the service, which is not active here"
+  return { problems, warnings: [`${reason}; ${hint}`] }
+}
+
+function found(problems: readonly string[]): MachineCheck {
+  return { problems, warnings: [] }
+}
+
+/**
+ * Agents whose only purpose is to set attributes of Pacemaker's nodes, or that do not serve before Pacemaker
+ * has promoted them. Others that have roles, such as pgsql and redis, also run without.
+ */
+const pacemakerAgents: ReadonlySet<string> = new Set([
+  ...[
+    ...["ClusterMon", "NodeUtilization", "SysInfo", "azure-events", "azure-events-az", "ethmonitor"],
+    ...["lxd-info", "machine-info", "openstack-info", "ovsmonitor", "pingd", "storage-mon"],
+    ...["galera", "mariadb", "rabbitmq-cluster", "rabbitmq-server-ha"],
+    // They would count as running, and neither reserve a disk nor take over connections.
+    ...["Stateful", "conntrackd", "mpathpersist", "sg_persist"],
+  ].map((type) => `ocf:heartbeat:${type}`),
+  ...["ClusterMon", "SysInfo", "ping"].map((type) => `ocf:pacemaker:${type}`),
+])
+
+function shortLimits(config: OcfResource, { timeouts }: OcfMetadata): readonly string[] {
+  const limits = [
+    ["start", config.startTimeout],
+    ["stop", config.stopTimeout],
+    ["monitor", config.monitorTimeout],
+  ] as const
+  return limits.flatMap(([action, limit]) => {
+    const advised = timeouts.get(action) ?? 0
+    return limit < advised ? [`${action}_timeout_ms is ${limit}, ${config.agent} advises ${advised}`] : []
+  })
+}
+
+const validationTimeout = millis(20_000)
+
+/** Returns the agent's reason if it refuses its parameters on this machine, otherwise `undefined`. */
+function validate(config: OcfResource, service: CloneConfig, root: string): Promise<string | undefined> {
+  const run = { action: "validate-all", timeout: validationTimeout, interval: millis(0) }
+  const options = {
+    timeout: validationTimeout,
+    env: {
+      ...process.env,
+      ...ocfVariables(config, service.name, run),
+      ...(config.agent === replicatedDisk ? drbdVariables : {}),
+    },
+  }
+  return new Promise((resolve) => {
+    const child = execFile(ocfProgram(config.agent, root), [run.action], options, (cause, _out, printed) => {
+      if (cause === null) return resolve(undefined)
+      const status = child.exitCode
+      const reason = printed.split("\n").flatMap((line) => exitReason(line) ?? [])
+      resolve([status === null ? cause.message : describeStatus(status), ...reason].join(": "))
+    })
+  })
+}

@@ -1,0 +1,131 @@
+/**
+ * Reads an OCF agent's description of itself (`meta-data`): parameters and recommended time limits. Wrong
+ * parameters are found before the first start.
+ */
+import { execFile } from "node:child_process"
+import { accessSync, constants } from "node:fs"
+import { SaxesParser, type SaxesTagPlain } from "saxes"
+import type { OcfResource } from "../../../protocol/configuration/cluster.ts"
+import { type Millis, millis } from "../../../protocol/units.ts"
+
+export const ocfRoot = "/usr/lib/ocf"
+
+/** Path of an agent, for example of `ocf:heartbeat:IPaddr2`. */
+export function ocfProgram(agent: string, root = ocfRoot): string {
+  const [, provider, type] = agent.split(":")
+  return `${root}/resource.d/${provider}/${type}`
+}
+
+export interface OcfMetadata {
+  readonly parameters: ReadonlyMap<string, OcfParameter>
+  /** The shortest time limit that the agent recommends, by action. */
+  readonly timeouts: ReadonlyMap<string, Millis>
+  /** Set by a fence agent whose action `on` must run before a node may use the device (FenceAgentAPI). */
+  readonly needsUnfencing: boolean
+}
+
+export interface OcfParameter {
+  readonly isRequired: boolean
+  /** The agent's own word: string, integer, boolean, second, ... */
+  readonly type: string
+}
+
+/** In ms. Nearly all agents recommend 5 s for `meta-data` itself. */
+const metadataTimeout = 20_000
+const metadataBytesMax = 1 << 20
+
+/** Problems with a resource's agent or parameters, in words for the operator. Empty if there are none. */
+export async function checkOcfParameters(config: OcfResource, root: string): Promise<readonly string[]> {
+  const metadata = await readOcfMetadata(config.agent, root)
+  if (metadata.kind === "failed") return [`${config.agent}: ${metadata.reason}`]
+  return problemsOf(config, metadata.metadata)
+}
+
+export type OcfMetadataResult =
+  | { readonly kind: "read"; readonly metadata: OcfMetadata }
+  | { readonly kind: "failed"; readonly reason: string }
+
+/** Runs the agent's action `meta-data`, which by the standard changes nothing. */
+export function readOcfMetadata(agent: string, root = ocfRoot): Promise<OcfMetadataResult> {
+  const program = ocfProgram(agent, root)
+  try {
+    accessSync(program, constants.X_OK)
+  } catch {
+    return Promise.resolve({ kind: "failed", reason: `${program} is not there or cannot be run` })
+  }
+  const options = {
+    timeout: metadataTimeout,
+    maxBuffer: metadataBytesMax,
+    env: { ...process.env, OCF_ROOT: ocfRoot },
+  }
+  return new Promise((resolve) => {
+    execFile(program, ["meta-data"], options, (cause, printed) => {
+      if (cause !== null) resolve({ kind: "failed", reason: `meta-data: ${cause.message.trim()}` })
+      else resolve(parseOcfMetadata(printed))
+    })
+  })
+}
+
+export function parseOcfMetadata(xml: string): OcfMetadataResult {
+  const parameters = new Map<string, OcfParameter>()
+  const timeouts = new Map<string, Millis>()
+  let failure: string | undefined
+  let parameter: SaxesTagPlain | undefined
+  let needsUnfencing = false
+  const parser = new SaxesParser()
+  parser.on("error", (cause) => {
+    failure ??= cause.message
+  })
+  parser.on("opentag", (tag) => {
+    const { name } = tag.attributes
+    if (tag.name === "parameter") parameter = tag
+    if (tag.name === "content" && parameter?.attributes.name !== undefined)
+      parameters.set(parameter.attributes.name, {
+        isRequired: parameter.attributes.required === "1",
+        type: tag.attributes.type ?? "string",
+      })
+    if (tag.name === "action" && name !== undefined && !timeouts.has(name))
+      timeouts.set(name, durationOf(tag.attributes.timeout ?? ""))
+    if (tag.name === "action" && name === "on")
+      needsUnfencing = ["automatic", "required", "on_target"].some((key) => tag.attributes[key] === "1")
+  })
+  parser.write(xml).close()
+  if (failure !== undefined) return { kind: "failed", reason: `meta-data: ${failure}` }
+  if (timeouts.size === 0) return { kind: "failed", reason: "meta-data: names no actions" }
+  return { kind: "read", metadata: { parameters, timeouts, needsUnfencing } }
+}
+
+/** Unknown parameters, missing required ones, and values of the wrong form. */
+export function problemsOf({ agent, parameters }: OcfResource, metadata: OcfMetadata): readonly string[] {
+  const known = [...metadata.parameters.keys()].sort().join(", ")
+  const unknown = Object.keys(parameters).filter((name) => !metadata.parameters.has(name))
+  const surplus =
+    unknown.length === 0 ? [] : [`${agent}: no parameter ${unknown.join(", ")}; there are ${known}`]
+  const missing = [...metadata.parameters]
+    .filter(([name, { isRequired }]) => isRequired && parameters[name] === undefined)
+    .map(([name]) => `${agent}: parameter ${name} is required`)
+  const malformed = Object.entries(parameters).flatMap(([name, value]) => {
+    const expected = expectedForm(metadata.parameters.get(name)?.type ?? "", value)
+    return expected === undefined ? [] : [`${agent}: parameter ${name} is "${value}", expected ${expected}`]
+  })
+  return [...surplus, ...missing, ...malformed]
+}
+
+const booleans = ["true", "false", "yes", "no", "on", "off", "1", "0"]
+
+/**
+ * Returns the expected form, or `undefined` if the value has it. Types other than integer and boolean accept
+ * any text.
+ */
+function expectedForm(type: string, value: string): string | undefined {
+  if (type === "integer" && !/^-?\d+$/.test(value)) return "a whole number"
+  if (type === "boolean" && !booleans.includes(value.toLowerCase())) return "true or false"
+  return undefined
+}
+
+/** Reads `20s`, `20`, `500ms` or `1m`. Returns 0 for any other text. */
+function durationOf(text: string): Millis {
+  const [, amount = "0", unit = "s"] = /^(\d+)(ms|s|m)?$/.exec(text) ?? []
+  const factor = unit === "ms" ? 1 : unit === "m" ? 60_000 : 1_000
+  return millis(Number(amount) * factor)
+}

@@ -1,0 +1,136 @@
+/**
+ * Redis with replicas (SPEC RD), run by the agent `ocf:heartbeat:redis` of resource-agents.
+ *
+ * The agent starts, promotes, connects and stops the servers. The script asks the server how far the data are
+ * and who receives them.
+ */
+import type { NodeConfig, OcfResource } from "../../../protocol/configuration/cluster.ts"
+import { CommandReplica } from "../command/replica.ts"
+import type { ReplicaResource } from "../replica.ts"
+import type { ResourceContext } from "../resource.ts"
+import { scriptedAgent } from "./scripted.ts"
+
+/**
+ * A server is a replica from its first moment on (SPEC RS2). The agent starts it with `su`, and later gives
+ * it the same name of no host. Redis stands still while it looks a name up, so that must not take long.
+ */
+const startAsReplica = `
+su() { RES_OPTIONS="timeout:1 attempts:1" command su "\${@:1:$#-1}" "\${!#} --replicaof no-such-master 6379"; }
+`
+
+/** With `follow`, exit status 3 has the data replaced by those of the primary (SPEC RS16). */
+const text = `
+socket=\${OCF_RESKEY_rundir:-/var/run/redis}/\${OCF_RESKEY_socket_name:-redis.sock}
+passwords=$(sed -n 's/^\\s*requirepass\\s\\+\\(\\S*\\).*/\\1/p' "\${OCF_RESKEY_config:-/etc/redis/redis.conf}")
+test -z "$passwords" || export REDISCLI_AUTH=\${passwords##*$'\\n'}
+ask() { "\${OCF_RESKEY_client_bin:-redis-cli}" -s "$socket" "$@" 2> /dev/null; }
+# Bash reads the answer itself, because a primary is asked twice a second.
+replication() {
+  state=$(ask info replication)
+  state=$'\\n'\${state//$'\\r'/}$'\\n'
+  [[ $state == *role:* ]]
+}
+field() {
+  value=\${state#*$'\\n'"$1:"}
+  if [ "$value" = "$state" ]; then value=; else value=\${value%%$'\\n'*}; fi
+}
+beside() { echo "$(ask config get dir | tail -n 1)/quorumbeat.$1"; }
+# NODE OFFSET of each replica that confirmed what it received within the last two seconds
+receiving() {
+  local line node pattern='^slave[0-9]+:ip=(.*),port=.*,state=online,offset=([0-9]+),lag=[012]$'
+  while read -r line; do
+    [[ $line =~ $pattern ]] || continue
+    for node in $QUORUMBEAT_NODES; do
+      [ "\${node#*=}" != "\${BASH_REMATCH[1]}" ] || echo "\${node%%=*} \${1:-\${BASH_REMATCH[2]}}"
+    done
+  done <<< "$state"
+}
+all_receive() {
+  local node
+  for node in "$@"; do
+    receiving | grep -q "^$node " || return 1
+  done
+}
+connect() {
+  OCF_RESKEY_CRM_meta_notify_type=post OCF_RESKEY_CRM_meta_notify_operation=promote agent notify
+}
+case $verb in
+  start)
+    agent start || exit
+    test "$(ask config get appendonly | tail -n 1)" != yes || exit 0
+    echo "appendonly is not yes, so a restart would lose data"
+    agent stop
+    exit 1 ;;
+  stop | monitor) agent "$verb" ;;
+  follow)
+    replication || exit 1
+    field master_host
+    if [ "$value" = "\${QUORUMBEAT_PRIMARY_ADDRESS:-no-such-master}" ]; then
+      test -n "$QUORUMBEAT_PRIMARY_ADDRESS" || exit 0
+      field master_link_status
+      if [ "$value" = up ]; then
+        note epoch "$QUORUMBEAT_EPOCH"
+        exit
+      fi
+    fi
+    test -z "$QUORUMBEAT_PRIMARY_ADDRESS" || exit 3
+    connect ;;
+  rejoin)
+    rm -f "$(beside epoch)"
+    connect ;;
+  position)
+    replication || exit 1
+    field role
+    if [ "$value" = master ]; then
+      # Offsets begin again with each server, so a primary tells none that others would be compared with.
+      echo "0 0"
+      receiving 0
+      exit 0
+    fi
+    ask info persistence | grep -q '^loading:0' || exit 1
+    epoch=$(cat "$(beside epoch)" 2> /dev/null) || epoch=0
+    field slave_repl_offset
+    test "$epoch" != 0 || value=$(ask info keyspace | grep -c '^db')
+    echo "$epoch $value" ;;
+  wait-for)
+    replication || exit 1
+    note nodes "$*" || exit 1
+    field role
+    test "$value" = slave || all_receive "$@" ;;
+  promote)
+    agent promote || exit
+    nodes=$(beside nodes)
+    # A node that does not follow leaves the in-sync set, and another wait-for tells so.
+    until replication && all_receive $(cat "$nodes"); do sleep 0.05; done
+    note epoch "$QUORUMBEAT_EPOCH" ;;
+  demote)
+    ask client pause 600000 write > /dev/null
+    while replication; do
+      field master_repl_offset
+      receiving | grep -qv " $value$" || exit 0
+      sleep 0.05
+    done ;;
+esac
+`
+
+export function createRedis(
+  config: OcfResource,
+  { nodes }: { readonly nodes: () => readonly NodeConfig[] },
+  context: ResourceContext,
+): ReplicaResource {
+  const variables = (): Readonly<Record<string, string>> => {
+    const own = nodes().find(({ name }) => name === context.environment.QUORUMBEAT_NODE)
+    const addresses = nodes().flatMap(({ name, links }) => links.map(({ host }) => `${name}=${host}`))
+    return {
+      OCF_RESKEY_CRM_meta_on_node: own?.links[0]?.host ?? "",
+      QUORUMBEAT_NODES: addresses.join(" "),
+    }
+  }
+  const script = { text, standIns: startAsReplica, variables }
+  return new RedisReplica(scriptedAgent(config, script, context), context)
+}
+
+class RedisReplica extends CommandReplica {
+  /** Each question takes several programs. A replica that is missing once stays in the set (SPEC RS10). */
+  readonly progressInterval = 500
+}

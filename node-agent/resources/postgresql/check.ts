@@ -1,0 +1,37 @@
+/** Finds what this machine lacks to run PostgreSQL for the cluster, before the cluster does. */
+import { existsSync } from "node:fs"
+import { join } from "node:path"
+import type { PostgresqlResource } from "../../../protocol/configuration/cluster.ts"
+import type { MachineCheck } from "../resource.ts"
+import { installationOf, knownData } from "./installation.ts"
+import { readOwned } from "./owner.ts"
+
+export function checkPostgresql(
+  { data }: Pick<PostgresqlResource, "data">,
+  places?: Parameters<typeof installationOf>[1],
+): MachineCheck {
+  const installation = installationOf(data, places)
+  if (installation === undefined)
+    return { problems: [`the programs of PostgreSQL for ${data} are not installed`], warnings: [] }
+  const { configuration } = installation
+  const file = configuration === undefined ? "" : join(configuration, "../start.conf")
+  // pg_createcluster(1): the first word that is no comment. Without the file the server starts by itself.
+  const [, mode = "auto"] = /^\s*(auto|manual|disabled)\b/m.exec(readOwned(file) ?? "") ?? []
+  const isStartedTwice = configuration !== undefined && mode === "auto"
+  return {
+    problems: isStartedTwice
+      ? [
+          `systemd starts the server on ${data} by itself, without the settings that the cluster needs; write manual to ${file}`,
+        ]
+      : [],
+    warnings:
+      configuration === undefined && !existsSync(join(data, "PG_VERSION")) ? [unknown(data, places)] : [],
+  }
+}
+
+/** The cluster would make a new database there, so a mistyped path has to be noticed before. */
+function unknown(data: string, places: Parameters<typeof knownData>[0]): string {
+  const others = knownData(places)
+  const found = others.length === 0 ? "" : `; this machine has ${others.join(" and ")}`
+  return `${data} has no data, and no configuration of a server names it${found}`
+}

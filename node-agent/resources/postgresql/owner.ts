@@ -1,0 +1,126 @@
+/**
+ * Files and programs of the user that owns the data.
+ *
+ * The agent runs as root, and the owner can replace its own directories and files by links to others. So the
+ * agent changes files only where the owner could change them, too, and leaves the rest to programs that run
+ * as the owner.
+ */
+import {
+  closeSync,
+  constants,
+  fchownSync,
+  fstatSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs"
+import { userInfo } from "node:os"
+import { basename, dirname, join } from "node:path"
+import { codeOf } from "../../../protocol/result.ts"
+
+export interface Owner {
+  readonly user: number
+  readonly group: number
+  readonly name: string
+}
+
+const root = 0
+
+/** The owner of a directory, or of the nearest one above it that is there. Debian's user if that is root. */
+export function ownerOf(directory: string): Owner {
+  const self = userInfo()
+  if (self.uid !== root) return { user: self.uid, group: self.gid, name: self.username }
+  for (let folder = directory; ; folder = dirname(folder)) {
+    const { uid } = statSync(folder, { throwIfNoEntry: false }) ?? {}
+    if (uid === undefined) continue
+    return userWhere((_name, id) => (uid === root ? _name === "postgres" : id === uid))
+  }
+}
+
+function userWhere(isMeant: (name: string, id: number) => boolean): Owner {
+  for (const line of readFileSync("/etc/passwd", "utf8").split("\n")) {
+    const [name = "", , user = "", group = ""] = line.split(":")
+    if (name !== "" && isMeant(name, Number(user))) return { name, user: Number(user), group: Number(group) }
+  }
+  throw new Error("the data belong to root, and there is no user postgres")
+}
+
+/** The command line that runs a program as the owner, with the owner's further groups. */
+export function asOwner({ user, group }: Owner, program: readonly string[]): readonly string[] {
+  if (userInfo().uid !== root) return program
+  return ["setpriv", `--reuid=${user}`, `--regid=${group}`, "--init-groups", "--", ...program]
+}
+
+/** `undefined` if there is no such file. */
+export function readOwned(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8")
+  } catch (cause) {
+    if (codeOf(cause) === "ENOENT") return undefined
+    throw cause
+  }
+}
+
+/** Replaces the text of a file in one step, if it changes. The new text stays after a power failure. */
+export function editOwned(owner: Owner, path: string, edit: (text: string) => string, mode = 0o600): void {
+  inFolder(owner, dirname(path), (folder, descriptor) => {
+    const file = join(folder, basename(path))
+    const former = readFileOf(owner, file)
+    const text = edit(former ?? "")
+    if (text === former) return
+    const draft = `${file}.quorumbeat`
+    rmSync(draft, { force: true })
+    const output = openSync(draft, "wx", mode)
+    try {
+      writeFileSync(output, text)
+      if (userInfo().uid === root) fchownSync(output, owner.user, owner.group)
+      fsyncSync(output)
+    } finally {
+      closeSync(output)
+    }
+    renameSync(draft, file)
+    fsyncSync(descriptor)
+  })
+}
+
+export function removeOwned(owner: Owner, path: string): void {
+  inFolder(owner, dirname(path), (folder) => rmSync(join(folder, basename(path)), { force: true }))
+}
+
+/**
+ * Calls `work` with a path that stays with this directory, whatever becomes of its name. It has to belong to
+ * the owner, who could otherwise make root change files elsewhere.
+ */
+function inFolder(owner: Owner, path: string, work: (folder: string, descriptor: number) => void): void {
+  const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY)
+  try {
+    assertOwned(owner, path, descriptor)
+    work(`/proc/self/fd/${descriptor}`, descriptor)
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+function readFileOf(owner: Owner, path: string): string | undefined {
+  let descriptor: number
+  try {
+    descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW)
+  } catch (cause) {
+    if (codeOf(cause) === "ENOENT") return undefined
+    throw cause
+  }
+  try {
+    assertOwned(owner, path, descriptor)
+    return readFileSync(descriptor, "utf8")
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+function assertOwned({ user, name }: Owner, path: string, descriptor: number): void {
+  if (fstatSync(descriptor).uid !== user) throw new Error(`${path} does not belong to ${name}`)
+}

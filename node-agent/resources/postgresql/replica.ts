@@ -1,0 +1,240 @@
+/**
+ * PostgreSQL with replicas: the verbs of `../replica.ts`, one after the other, each with a reason when it
+ * fails.
+ *
+ * A node without data has nothing to run. It counts as a replica that has nothing, until it is copied from
+ * the primary, or becomes the first primary of a new database.
+ */
+import type { PostgresqlResource } from "../../../protocol/configuration/cluster.ts"
+import type { AdjustedInstant, Millis } from "../../../protocol/units.ts"
+import type { Obstacle } from "../../core/step/obstacle.ts"
+import type { InstanceDetails, Position } from "../../core/step/replica.ts"
+import type { Act, Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
+import type { ResourceContext } from "../resource.ts"
+import { missing } from "./agent-settings.ts"
+import { divergedData } from "./diverged.ts"
+import { follow, replicaName } from "./following.ts"
+import { installationOf } from "./installation.ts"
+import { Instance, type ServerNetwork } from "./instance.ts"
+import { parsePosition, replayPatience, waitsForMore } from "./journal.ts"
+import { isReplica, isToBeTakenOver, promote } from "./promotion.ts"
+import { rejoin } from "./rejoining.ts"
+import { RoleCheck } from "./role-check.ts"
+import { endInOrder } from "./shutdown.ts"
+import { until } from "./until.ts"
+import { act, order, question } from "./verbs.ts"
+import { waitFor } from "./waiting.ts"
+import { Work } from "./work.ts"
+
+/** In bytes: one file of the journal. A primary that cannot make the next one ends. */
+const roomMin = 16 << 20
+
+export class PostgresqlReplica implements ReplicaResource {
+  readonly #instance: Instance
+  readonly #check: RoleCheck
+  readonly #timeLimit: Millis
+  readonly #work: Work
+  /** The instance was started without data. */
+  #waitsForData = false
+  /** When the position was told last. */
+  #hadData = false
+  /** Whom to wait for once there are data. */
+  #noted: readonly string[] = []
+  /** Orders to wait that are being carried out. */
+  #waits = 0
+  /** A replica that is being promoted is no primary before it is open. */
+  #isPromoting = false
+  /** Of the last promotion by this process. It cannot be read in the data before the primary is open. */
+  #epoch: string | undefined
+
+  constructor(
+    config: PostgresqlResource,
+    network: ServerNetwork,
+    context: Pick<ResourceContext, "service" | "runtimeDirectory" | "printed">,
+  ) {
+    this.#instance = new Instance({ config, network, printed: (text) => context.printed(config.name, text) })
+    this.#check = new RoleCheck(this.#instance)
+    this.#work = new Work(config.name, context)
+    this.#timeLimit = config.monitorTimeout
+  }
+
+  start(): Act {
+    return order(async (signal) => {
+      if (!this.#instance.hasData) {
+        this.#waitsForData = true
+        return
+      }
+      if (this.#instance.isRunning) {
+        if (this.#instance.settings().phase === "replica" && (await isReplica(this.#instance)))
+          return this.#instance.change({ source: "" })
+        if (await isToBeTakenOver(this.#instance)) return
+        await this.#instance.shutDown(signal)
+      }
+      await this.#instance.start(signal)
+    })
+  }
+
+  stop(): Act {
+    return order(async () => {
+      this.#waitsForData = false
+      await this.#instance.end()
+    })
+  }
+
+  monitor(): Act<RoleFinding> {
+    return this.#ask(async () => {
+      const isReady = this.#waitsForData && !this.#instance.hasData
+      if (!this.#instance.isRunning) return { kind: isReady ? "replica" : "stopped" }
+      if (this.#isPromoting) return { kind: "replica" }
+      const found = await this.#check.find(() => this.#waits > 0 || this.#isPromoting)
+      // A promotion may have begun during the check.
+      return this.#isPromoting ? { kind: "replica" } : found
+    })
+  }
+
+  follow(primary: Peer | undefined): Act<"following" | "diverged"> {
+    return act(async (signal) => {
+      this.#check.followed = undefined
+      if (!this.#instance.hasData) return "diverged"
+      const isOfPeople = await isToBeTakenOver(this.#instance)
+      if (primary === undefined) {
+        if (!isOfPeople) this.#instance.change({ source: "" })
+        return "following"
+      }
+      if (isOfPeople) {
+        await this.#instance.shutDown(signal)
+        await this.#instance.start(signal)
+      }
+      const relation = await follow(this.#instance, primary, signal)
+      if (relation.kind !== "contained") return "diverged"
+      this.#check.followed = primary
+      return "following"
+    })
+  }
+
+  rejoin(primary: Peer): Act {
+    return order((signal) => rejoin(this.#instance, primary, this.#work, signal))
+  }
+
+  position(): Act<Position> {
+    return this.#ask(async (signal) => {
+      this.#hadData = this.#instance.hasData
+      if (!this.#hadData) return { epoch: "0", offset: 0 }
+      return { epoch: await this.#instance.epoch(), offset: await positionOf(this.#instance, signal) }
+    })
+  }
+
+  progress(): Act<Progress> {
+    return this.#ask(async () => {
+      const rows = await this.#instance.query(`SELECT '', pg_current_wal_flush_lsn()
+        UNION ALL SELECT application_name, flush_lsn FROM pg_stat_replication WHERE flush_lsn IS NOT NULL`)
+      const all = rows.map(([name = "", position = ""]) => ({ name, offset: parsePosition(position) }))
+      this.#epoch ??= await this.#instance.epoch()
+      const replicas = all.flatMap(({ name, offset }) => {
+        const [node = "", itsEpoch] = name.split(" ")
+        return itsEpoch === this.#epoch ? [{ name: node, offset }] : []
+      })
+      return { offset: all.find(({ name }) => name === "")?.offset ?? 0, replicas }
+    })
+  }
+
+  details(): Act<InstanceDetails> {
+    return this.#ask(async () => {
+      const diverged = divergedData(this.#instance)
+      const [[timeline] = []] = this.#instance.isRunning ? await this.#instance.query(timelineQuery) : []
+      return { timeline: timeline === undefined ? undefined : Number(timeline), diverged }
+    })
+  }
+
+  waitFor(nodes: readonly Peer[], lacking = 0): Act {
+    const names = nodes.map(({ name, epoch }) => replicaName(name, epoch))
+    const replicas = lacking > 0 ? [...names, missing] : names
+    return order(async (signal) => {
+      if (!this.#instance.hasData) {
+        this.#noted = replicas
+        return
+      }
+      this.#waits += 1
+      await waitFor(this.#instance, replicas, signal).finally(() => {
+        this.#waits -= 1
+      })
+    })
+  }
+
+  promote(epoch: string, rightUntil: () => AdjustedInstant): Act {
+    return order(async (signal) => {
+      this.#isPromoting = true
+      this.#epoch = epoch
+      // After a crash it is a replica again, which must not look for its former primary.
+      this.#check.followed = undefined
+      try {
+        // The cluster has chosen this node because of them.
+        if (this.#hadData && !this.#instance.hasData)
+          throw new Error(`the data that were in ${this.#instance.data} are gone`)
+        if (!this.#instance.hasData) await this.#create(signal)
+        await promote(this.#instance, epoch, rightUntil, signal)
+      } finally {
+        this.#isPromoting = false
+      }
+    })
+  }
+
+  /** What the checkpoint at the end of the server finds already written does not hold up its clients. */
+  prepare(): Act {
+    return order(async () => {
+      const session = this.#instance.connect()
+      await session.query("CHECKPOINT").finally(() => session.close())
+    })
+  }
+
+  demote(): Act {
+    return order((signal) => endInOrder(this.#instance, signal))
+  }
+
+  async obstacle(): Promise<Obstacle | undefined> {
+    const { data } = this.#instance
+    if (installationOf(data) === undefined)
+      return { cause: "no-program", detail: `the programs of PostgreSQL for ${data} are not installed` }
+    if (!this.#instance.hasData || this.#instance.freeBytes >= roomMin) return undefined
+    return { cause: "cannot-write", detail: `no room in ${data}` }
+  }
+
+  close(): void {
+    this.#instance.close()
+  }
+
+  #ask<T>(work: (signal: AbortSignal) => Promise<T>): Act<T> {
+    return question(work, this.#timeLimit, () => this.#instance.close())
+  }
+
+  /** Makes a new database. A server that runs on it is a replica at first, as everywhere. */
+  async #create(signal: AbortSignal): Promise<void> {
+    const { data, owner } = this.#instance
+    if (!this.#instance.isEmpty) throw new Error(`${data} has files that are no database; move them away`)
+    const options = [`--pgdata=${data}`, "--data-checksums", "--auth-local=peer", "--auth-host=scram-sha-256"]
+    await this.#work.run("creating the database", this.#instance.command("initdb", ...options), signal)
+    await this.#instance.start(signal)
+    this.#instance.write({ waitsFor: this.#noted })
+    this.#instance.options.printed(`created a new database in ${data}, which belongs to ${owner.name}`)
+  }
+}
+
+/** A replica learns of a new timeline before its next checkpoint. */
+const timelineQuery = `SELECT CASE WHEN pg_is_in_recovery()
+  THEN coalesce((SELECT received_tli FROM pg_stat_wal_receiver), (SELECT timeline_id FROM pg_control_checkpoint()))
+  ELSE ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int END`
+
+/** How far the data are. A replica is asked once it waits for more, so that nothing received is missing. */
+async function positionOf(instance: Instance, signal: AbortSignal): Promise<number> {
+  if (!(await isReplica(instance))) {
+    const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_flush_lsn()")
+    return parsePosition(position)
+  }
+  const patience = AbortSignal.timeout(replayPatience)
+  return await until(signal, async () => {
+    const [[received = "", played = "", isWaiting] = []] = await instance.query(`SELECT
+      pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), ${waitsForMore}`)
+    if (isWaiting === "t") return parsePosition(played)
+    return patience.aborted ? Math.max(parsePosition(received), parsePosition(played)) : undefined
+  })
+}

@@ -1,0 +1,83 @@
+/**
+ * What a live change does to sites and tickets (SPEC LC18, LC19). Two majorities of a ticket's voters always
+ * share a voter. That holds only as long as all sites count the same voters. So a ticket that gets other
+ * sites is removed first, with its services, and added again once no site knows the former one.
+ *
+ * A ticket may lose sites that are destroyed at once, because they vote no more (SPEC LC21).
+ */
+import type { SiteId, Ticket } from "../../units.ts"
+import type { ClusterConfig, TicketConfig } from "../cluster.ts"
+
+/**
+ * Tickets that both configurations have, with other sites. Their order is no difference, and neither is a
+ * site that is missing because it is destroyed.
+ */
+export function ticketsWithOtherSites(
+  from: ClusterConfig,
+  to: ClusterConfig,
+  destroyed: readonly SiteId[],
+): readonly Ticket[] {
+  const changed = from.tickets.filter(({ name, sites }) => {
+    const next = ticketOf(to, name)?.sites
+    if (next === undefined) return false
+    const lost = sites.filter((site) => !next.includes(site))
+    return next.some((site) => !sites.includes(site)) || lost.some((site) => !destroyed.includes(site))
+  })
+  return changed.map(({ name }) => name)
+}
+
+/** Whether every site has to be known to have the present configuration before the change (SPEC LC18). */
+export function needsAllSites(from: ClusterConfig, to: ClusterConfig): boolean {
+  const isAdded = to.tickets.some(({ name }) => ticketOf(from, name) === undefined)
+  const comesOrGoes = (from.witness === undefined) !== (to.witness === undefined)
+  const isOther = isAdded || comesOrGoes || siteLines(from, to).length > 0
+  return from.sites.length > 1 && (isOther || ticketsWithOtherSites(from, to, []).length > 0)
+}
+
+export function ticketRefusals(
+  from: ClusterConfig,
+  to: ClusterConfig,
+  destroyed: readonly SiteId[],
+): readonly string[] {
+  return ticketsWithOtherSites(from, to, destroyed).map(
+    (ticket) =>
+      `ticket ${ticket} gets other sites: first apply a version without the ticket and its services, and then this one [LC18]`,
+  )
+}
+
+/** Sites that the cluster loses, with all their nodes. */
+export function sitesGone(from: ClusterConfig, to: ClusterConfig): readonly SiteId[] {
+  return missing(from.sites, to.sites)
+}
+
+export function siteLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+  return [
+    ...missing(to.sites, from.sites).map((name) => `+ site ${name}`),
+    ...sitesGone(from, to).map((name) => `- site ${name}`),
+  ]
+}
+
+export function ticketLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+  const described = ({ name, sites }: TicketConfig): string => `ticket ${name}: sites ${sites.join(" ")}`
+  const added = to.tickets.filter(({ name }) => ticketOf(from, name) === undefined)
+  const others = from.tickets.flatMap((ticket) => {
+    const next = ticketOf(to, ticket.name)
+    if (next === undefined) return [`- ticket ${ticket.name}`]
+    return next.sites.join() === ticket.sites.join()
+      ? []
+      : [`~ ${described(ticket)} -> ${next.sites.join(" ")}`]
+  })
+  return [...added.map((ticket) => `+ ${described(ticket)}`), ...others]
+}
+
+function ticketOf({ tickets }: ClusterConfig, name: Ticket): TicketConfig | undefined {
+  return tickets.find((ticket) => ticket.name === name)
+}
+
+interface Named {
+  readonly name: SiteId
+}
+
+function missing(all: readonly Named[], from: readonly Named[]): readonly SiteId[] {
+  return all.map(({ name }) => name).filter((name) => !from.some((each) => each.name === name))
+}

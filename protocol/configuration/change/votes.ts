@@ -1,0 +1,65 @@
+/**
+ * What a live change does to the votes of a site (SPEC LC3). If a set of nodes has a majority by the former
+ * configuration, no set without any of these nodes may have one by the new configuration.
+ */
+import { canonicalJson } from "../../canonical.ts"
+import type { NodeId, SiteId } from "../../units.ts"
+import type { ClusterConfig } from "../cluster.ts"
+import { siteLayout, type VoteLayout } from "../votes.ts"
+
+/** Whether the majority of a site, or who votes there, changes. */
+export function changesVotes(from: ClusterConfig, to: ClusterConfig, site: SiteId): boolean {
+  return canonicalJson(layoutOf(from, site) ?? null) !== canonicalJson(layoutOf(to, site) ?? null)
+}
+
+/** Undefined for a site that has lost all its nodes. */
+export function layoutOf(config: ClusterConfig, site: SiteId): VoteLayout | undefined {
+  return config.nodes.some((node) => node.site === site) ? siteLayout(config, site) : undefined
+}
+
+export function rivalRefusals(from: ClusterConfig, to: ClusterConfig, site: SiteId): readonly string[] {
+  const [before, after] = [layoutOf(from, site), layoutOf(to, site)]
+  if (before === undefined || after === undefined || !disjointMajorities(before, after)) return []
+  return [
+    `at ${site} two sets of nodes that share no node could both have a majority, one by the old configuration and one by the new: change fewer votes at a time [LC3]`,
+  ]
+}
+
+/**
+ * Whether two disjoint sets exist of which one has a majority by `a` and the other by `b`. For each sum of
+ * votes by `a`, `best` has the most votes by `b` among the other nodes.
+ */
+function disjointMajorities(a: VoteLayout, b: VoteLayout): boolean {
+  const nodes = new Set([...a.voters, ...b.voters].map(({ node }) => node))
+  const votes = ({ voters }: VoteLayout, id: NodeId) => voters.find(({ node }) => node === id)?.votes ?? 0
+  let best = new Map<number, number>([[0, 0]])
+  for (const id of nodes) {
+    const next = new Map<number, number>()
+    const keep = (sum: number, rest: number) => next.set(sum, Math.max(rest, next.get(sum) ?? 0))
+    for (const [sum, rest] of best) {
+      keep(sum + votes(a, id), rest)
+      keep(sum, rest + votes(b, id))
+    }
+    best = next
+  }
+  return [...best].some(([sum, rest]) => sum >= a.majority && rest >= b.majority)
+}
+
+/** One line for each difference, for people. */
+export function voteLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+  return from.sites.flatMap((site) => {
+    const next = to.sites.find(({ name }) => name === site.name)
+    const [before, after] = [layoutOf(from, site.name), layoutOf(to, site.name)]
+    const name = (id: NodeId | undefined) => from.nodes.find((node) => node.id === id)?.name ?? "none"
+    const lines: string[] = []
+    if (next !== undefined && next.policy !== site.policy)
+      lines.push(`policy ${site.policy} -> ${next.policy}`)
+    if (next !== undefined && next.tieBreaker !== site.tieBreaker)
+      lines.push(`tie_breaker ${name(site.tieBreaker)} -> ${name(next.tieBreaker)}`)
+    if (before !== undefined && after !== undefined && changesVotes(from, to, site.name))
+      lines.push(
+        `majority ${before.majority} -> ${after.majority}, witness ${before.weight} -> ${after.weight}`,
+      )
+    return lines.map((line) => `~ site ${site.name}: ${line}`)
+  })
+}

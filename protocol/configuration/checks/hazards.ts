@@ -1,0 +1,67 @@
+/**
+ * Dangers in a configuration that an earlier release accepted (SPEC C20). An error would keep the agent from
+ * starting after an upgrade. So a hazard is a warning while the cluster already has it, and what it would
+ * damage is disabled. A command that would introduce one is refused.
+ *
+ * To add a rule, write a function from the configuration to its hazards and list it in `rules`. The rules run
+ * in the real-time process, once for each configuration.
+ */
+import type { ClusterConfig, FenceDevice } from "../cluster.ts"
+import { reservedAddressHazards } from "./reserved-addresses.ts"
+import { gateTimingHazards } from "./timings.ts"
+import { unfencingHazards } from "./unfencing.ts"
+
+export interface Hazard {
+  /**
+   * Where it is, what is wrong and what to do. Two configurations have the same hazard if this text is the
+   * same, so it names the values that cause the hazard and no others.
+   */
+  readonly message: string
+  /** Left out if the hazard is only a warning. */
+  readonly disables?: Disabled
+}
+
+export interface Disabled {
+  /** Clones are services here. */
+  readonly kind: "service" | "fence device"
+  readonly name: string
+  /** For the status, which shows 80 characters. */
+  readonly reason: string
+}
+
+const rules: readonly ((config: ClusterConfig) => readonly Hazard[])[] = [
+  reservedAddressHazards,
+  unfencingHazards,
+  gateTimingHazards,
+]
+
+const known = new WeakMap<ClusterConfig, readonly Hazard[]>()
+
+function hazardsOf(config: ClusterConfig): readonly Hazard[] {
+  const hazards = known.get(config) ?? rules.flatMap((rule) => rule(config))
+  known.set(config, hazards)
+  return hazards
+}
+
+/** One line for each hazard, for `config check` and the log of a starting agent. */
+export function hazardWarnings(config: ClusterConfig): readonly string[] {
+  return hazardsOf(config).map(({ message, disables }) =>
+    disables === undefined ? message : `${message}. Until then the ${disables.kind} is disabled`,
+  )
+}
+
+/** One line for each hazard that `to` introduces. `from` is undefined for a new cluster. */
+export function hazardRefusals(from: ClusterConfig | undefined, to: ClusterConfig): readonly string[] {
+  const before = new Set((from === undefined ? [] : hazardsOf(from)).map(({ message }) => message))
+  return hazardsOf(to).flatMap(({ message }) => (before.has(message) ? [] : [`${message} [C20]`]))
+}
+
+/** Undefined if no hazard disables the service, clone or fence device. */
+export function whyDisabled(config: ClusterConfig, kind: Disabled["kind"], name: string): string | undefined {
+  const hazard = hazardsOf(config).find(({ disables }) => disables?.kind === kind && disables.name === name)
+  return hazard?.disables?.reason
+}
+
+export function enabledFences(config: ClusterConfig): readonly FenceDevice[] {
+  return (config.fences ?? []).filter(({ name }) => whyDisabled(config, "fence device", name) === undefined)
+}

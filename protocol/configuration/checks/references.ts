@@ -1,0 +1,162 @@
+/**
+ * Names and other identities in a configuration: what must be unique (SPEC C3) and what must exist (SPEC C4).
+ */
+import { type ConfigPath, describe, dotted, nearest } from "../errors.ts"
+import type { Draft } from "../keys.ts"
+import { defaults } from "../profiles.ts"
+import { refuse, type Table } from "../schema.ts"
+
+/** Where a value stands that may be in the file once. `undefined` was not written and repeats nothing. */
+export interface Occurrence {
+  readonly table: Table
+  readonly path: ConfigPath
+  /** For the error: `no other node`. */
+  readonly others: string
+  readonly value: unknown
+}
+
+export function refuseRepeated(occurrences: readonly Occurrence[]): void {
+  const seen = new Map<unknown, Occurrence>()
+  for (const each of occurrences) {
+    if (each.value === undefined) continue
+    const first = seen.get(each.value)
+    if (first === undefined) {
+      seen.set(each.value, each)
+      continue
+    }
+    const where = dotted([...first.table.path, ...first.path])
+    refuse(
+      each.table,
+      each.path,
+      `found ${describe(each.value)}, which ${where} has too, expected one that ${each.others} has`,
+    )
+  }
+}
+
+export function checkUnique(draft: Draft): void {
+  const field = (key: string, others: string, drafts: readonly { readonly table: Table }[]) =>
+    refuseRepeated(drafts.map(({ table }) => ({ table, path: [key], others, value: table.fields[key] })))
+  field("name", "no other site", draft.sites)
+  field("name", "no other node", draft.nodes)
+  field("id", "no other node", draft.nodes)
+  field("name", "no other ticket", draft.tickets)
+  field("name", "no other service", draft.services)
+  field("name", "no other fence device", draft.fences)
+  for (const service of draft.services) field("name", "no other resource of the service", service.resources)
+  // Two holders of one key could sign for each other.
+  field("public_key", "neither another node nor the witness", [
+    ...(draft.witness === undefined ? [] : [draft.witness]),
+    ...draft.nodes,
+  ])
+}
+
+export function checkReferences(draft: Draft): void {
+  const sites = namesOf(draft.sites)
+  const nodes = namesOf(draft.nodes)
+  const services = namesOf(draft.services)
+  const clones = namesOf(draft.services.filter(({ clone }) => clone === true))
+  for (const node of draft.nodes) refuseUnknown(node.table, ["site"], node.site, sites)
+  for (const site of draft.sites) refuseUnknown(site.table, ["tie_breaker"], site.tieBreaker, nodes)
+  for (const ticket of draft.tickets) checkNames(ticket.table, "sites", ticket.sites, sites)
+  const tickets = draft.tickets.length === 0 ? [defaults.ticket] : namesOf(draft.tickets)
+  for (const service of draft.services) {
+    const isClone = service.clone === true
+    if (!isClone) refuseUnknown(service.table, ["ticket"], service.ticket, tickets)
+    const able = isClone ? nodes : namesOf(nodesOfTicket(draft, service.ticket))
+    // If the ticket or its sites are unknown, that is the only error: the nodes are compared with all nodes.
+    checkNames(service.table, "nodes", service.nodes, able.length === 0 ? nodes : able)
+    const others = services.filter((name) => name !== service.name)
+    const single = others.filter((name) => !clones.includes(name))
+    checkNames(service.table, "anti_affinity", service.antiAffinity, single)
+    checkNames(service.table, "after", service.after, single)
+    checkNames(service.table, "only_with", service.onlyWith, others)
+  }
+  checkOrder(draft.services)
+  for (const fence of draft.fences) {
+    checkNames(fence.table, "nodes", fence.nodes, nodes)
+    const own = (fence.nodes ?? []).flatMap((name) => (name === undefined ? [] : [name]))
+    for (const name of Object.keys(fence.plugs)) refuseUnknown(fence.table, ["plugs", name], name, own)
+  }
+}
+
+/**
+ * Services that wait for each other would never start. Each circle is refused at its first service. The
+ * real-time process runs this check, so it visits each service once from each start, and not each path.
+ */
+function checkOrder(services: Draft["services"]): void {
+  const awaited = new Map<string | undefined, readonly string[]>(
+    services.map(({ name, after = [], onlyWith = [] }) => [
+      name,
+      [...after, ...onlyWith].flatMap((other) => (other === undefined || other === name ? [] : [other])),
+    ]),
+  )
+  const reported = new Set<string>()
+  for (const { name, table, after } of services) {
+    const circle = name === undefined ? undefined : shortestCircle(name, awaited, reported)
+    if (circle === undefined) continue
+    for (const member of circle) reported.add(member)
+    const key = after?.some((other) => other === circle[1]) ? "after" : "only_with"
+    refuse(table, key, `[C18] found a circle: ${circle.join(" waits for ")}`)
+  }
+}
+
+/** Breadth-first search for a path from `start` back to it that avoids the services in `avoided`. */
+function shortestCircle(
+  start: string,
+  awaited: ReadonlyMap<string | undefined, readonly string[]>,
+  avoided: ReadonlySet<string>,
+): readonly string[] | undefined {
+  const paths = new Map<string, readonly string[]>(avoided.has(start) ? [] : [[start, [start]]])
+  // The loop also visits the entries that it adds.
+  for (const [name, path] of paths) {
+    for (const next of awaited.get(name) ?? []) {
+      if (next === start) return [...path, start]
+      if (!paths.has(next) && !avoided.has(next)) paths.set(next, [...path, next])
+    }
+  }
+  return undefined
+}
+
+/**
+ * The nodes at the sites of a ticket, in file order. Without `[[ticket]]` tables there is one ticket for all
+ * sites.
+ */
+export function nodesOfTicket(draft: Draft, ticket: string | undefined): Draft["nodes"] {
+  if (draft.tickets.length === 0) return draft.nodes
+  const sites = draft.tickets.find((each) => each.name === ticket)?.sites ?? []
+  return draft.nodes.filter((node) => node.site !== undefined && sites.includes(node.site))
+}
+
+export function namesOf<Name extends string>(
+  drafts: readonly { readonly name: Name | undefined }[],
+): readonly Name[] {
+  return drafts.flatMap(({ name }) => (name === undefined ? [] : [name]))
+}
+
+/** A list of names: each is known, and none is in it twice. */
+function checkNames(
+  table: Table,
+  key: string,
+  names: readonly (string | undefined)[] = [],
+  known: readonly string[],
+): void {
+  names.forEach((name, index) => {
+    refuseUnknown(table, [key, index], name, known)
+  })
+  refuseRepeated(
+    names.map((value, index) => ({ table, path: [key, index], others: "no other entry of the list", value })),
+  )
+}
+
+function refuseUnknown(
+  table: Table,
+  path: ConfigPath,
+  name: string | undefined,
+  known: readonly string[],
+): void {
+  // Without a single known name, the missing tables are the error.
+  if (name === undefined || known.length === 0 || known.includes(name)) return
+  const near = nearest(name, known)
+  const hint = near === undefined ? "" : `; did you mean ${near}?`
+  refuse(table, path, `found ${describe(name)}, expected one of ${known.join(", ")}${hint}`)
+}

@@ -1,0 +1,96 @@
+/**
+ * Addresses that cannot be virtual IPs (SPEC C21): those of the nodes, and those that stand for a whole
+ * network. Multicast, loopback, link-local and unspecified addresses are errors of `values.ts`.
+ */
+import type { NodeId } from "../../units.ts"
+import { addressBytes } from "../address.ts"
+import type { ClusterConfig, IpResource, NodeConfig, ServiceConfig } from "../cluster.ts"
+import type { Hazard } from "./hazards.ts"
+
+export function reservedAddressHazards(config: ClusterConfig): readonly Hazard[] {
+  const owners = ownersOf(config.nodes)
+  return config.services.flatMap((service) =>
+    virtualIpsOf(service).flatMap((ip): readonly Hazard[] => {
+      const use = useByNode(config, service, owners.get(ip.address)) ?? useInNetwork(ip.address, ip)
+      if (use === undefined) return []
+      const reason = `${ip.address} is ${use}`
+      const message = `service ${service.name}: the virtual IP ${reason}; give the service an unused address`
+      return [{ message, disables: { kind: "service", name: service.name, reason } }]
+    }),
+  )
+}
+
+export function virtualIpsOf({ resources }: Pick<ServiceConfig, "resources">): readonly IpResource[] {
+  return resources.filter((resource) => resource.kind === "ip")
+}
+
+/** Those of the services that may run at the site. */
+export function virtualIpsAt({ nodes, services }: ClusterConfig, site: string): readonly IpResource[] {
+  const isThere = (id: NodeId) => nodes.some((node) => node.id === id && node.site === site)
+  return services.filter((service) => service.nodes.some(isThere)).flatMap(virtualIpsOf)
+}
+
+/** Whether the configuration gives the address to one of these nodes, as a link or between sites. */
+export function isAddressOf(nodes: readonly NodeConfig[], address: string): boolean {
+  return nodes.some((node) => usesOf(node).some((use) => use.address === address))
+}
+
+interface Use {
+  readonly address: string
+  readonly node: NodeConfig
+  readonly key: "link" | "wan" | "wan_bind"
+}
+
+function ownersOf(nodes: readonly NodeConfig[]): ReadonlyMap<string, readonly Use[]> {
+  const owners = new Map<string, readonly Use[]>()
+  for (const use of nodes.flatMap(usesOf)) owners.set(use.address, [...(owners.get(use.address) ?? []), use])
+  return owners
+}
+
+function usesOf(node: NodeConfig): readonly Use[] {
+  const use = (key: Use["key"], host: string | undefined): readonly Use[] =>
+    host === undefined ? [] : [{ address: onInterface(host), node, key }]
+  return [
+    ...node.links.flatMap(({ host }) => use("link", host)),
+    ...use("wan", node.wan?.host),
+    ...use("wan_bind", node.wanBind?.host),
+  ]
+}
+
+/** The address as an interface has it: without a zone, and an IPv4-mapped one as IPv4. */
+function onInterface(host: string): string {
+  const [address = host] = host.split("%")
+  return isMapped(address) ? addressBytes(address).slice(12).join(".") : address
+}
+
+function isMapped(address: string): boolean {
+  return /^::ffff:[^:]+:[^:]+$/.test(address)
+}
+
+/** Two sites may have the same private network, so only `wan` counts where the service never runs. */
+function useByNode({ nodes }: ClusterConfig, service: ServiceConfig, uses: readonly Use[] = []) {
+  if (uses.length === 0) return undefined
+  const sites = new Set(nodes.filter(({ id }) => service.nodes.includes(id)).map(({ site }) => site))
+  const use = uses.find(({ key, node }) => key === "wan" || sites.has(node.site))
+  return use && `the ${use.key} address of node ${use.node.name}`
+}
+
+/**
+ * What the address stands for in the network of `member`, if it cannot be that of a host. Networks of one or
+ * two addresses have only hosts (RFC 3021, RFC 6164), and IPv6 has no broadcast.
+ */
+export function useInNetwork(
+  address: string,
+  member: { readonly address: string; readonly prefix: number },
+): string | undefined {
+  if (isMapped(address)) return "an IPv4-mapped address"
+  const [bytes, network] = [addressBytes(address), addressBytes(member.address)]
+  const { prefix } = member
+  if (bytes.length !== network.length || prefix >= 8 * bytes.length - 1) return undefined
+  const hostMask = (index: number) => 0xff >> Math.min(8, Math.max(0, prefix - 8 * index))
+  if (network.every((byte, index) => bytes[index] === (byte & ~hostMask(index))))
+    return `the network address of its /${prefix}`
+  const isBroadcast =
+    bytes.length === 4 && network.every((byte, index) => bytes[index] === (byte | hostMask(index)))
+  return isBroadcast ? `the broadcast address of its /${prefix}` : undefined
+}

@@ -1,0 +1,226 @@
+/**
+ * The inequalities between the timings of a cluster (SPEC T). A set of timings that breaks one is refused.
+ *
+ * - T1 to T5: a healthy ring keeps its lease, and a failed node does not hold the ring up.
+ * - T6 to T11: one lost message or one failed node costs no right.
+ * - T12 to T15: alerts come, and sites act, in a sensible order.
+ * - T16 bounds each figure alone (`keys.ts`). T17 ties the pass to the number of nodes.
+ * - T19: the gate of a healthy node stays open. Earlier releases did not ask for it, so it is a hazard (C20).
+ *
+ * Exclusivity needs none of them, because it rests on deadlines and on a true `rho`. They let a cluster make
+ * progress.
+ */
+
+import { restMax, slowdownMax } from "../../handover.ts"
+import { type Millis, millis, stretched } from "../../units.ts"
+import type { ClusterConfig, Timings } from "../cluster.ts"
+import type { Hazard } from "./hazards.ts"
+
+type Written = { readonly [Name in keyof Timings]?: Timings[Name] | undefined }
+
+/** The timings of a profile with those that the configuration sets instead. */
+export function timingsFrom(profile: Timings, written: Written = {}): Timings {
+  const set = Object.entries(written).filter(([name, value]) => name in profile && value !== undefined)
+  return { ...profile, ...Object.fromEntries(set) }
+}
+
+/**
+ * Time between two renewals of a site's vote: eight a TTL, and at most `renewal_ms`. Datagrams carry them at
+ * no cost (SPEC M12).
+ */
+export function voteRenewal({ mandateTtl, renewal }: Pick<Timings, "mandateTtl" | "renewal">): Millis {
+  return millis(Math.min(renewal, mandateTtl / 8))
+}
+
+/**
+ * Time between two renewals of the witness's vote: eight a TTL, and at least `renewal_ms`. Posts carry them,
+ * and posts are counted (SPEC W16).
+ */
+export function leaseRenewal({ voiceTtl, renewal }: Pick<Timings, "voiceTtl" | "renewal">): Millis {
+  return millis(Math.max(renewal, voiceTtl / 8))
+}
+
+/** One inequality: `left` is at least the sum of `right`. SPEC T has the reason for each. */
+export interface TimingRule {
+  /** As SPEC.md and test names quote it. */
+  readonly id: string
+  /** With the keys of the configuration. */
+  readonly text: string
+  /** The keys in the inequality. An error stands at the first of them that the file sets. */
+  readonly keys: readonly string[]
+  readonly left: (timings: Timings) => number
+  readonly right: (timings: Timings) => readonly number[]
+}
+
+export const timingRules: readonly TimingRule[] = [
+  {
+    id: "T1",
+    text: "lease_ms >= heartbeat_ms + 2 * pass_ms + misses * retransmit_ms + lateness_ms",
+    keys: ["lease_ms", "heartbeat_ms", "pass_ms", "misses", "retransmit_ms", "lateness_ms"],
+    left: (t) => t.lease,
+    right: (t) => [t.heartbeat, 2 * t.pass, t.misses * t.retransmit, t.lateness],
+  },
+  {
+    id: "T2",
+    text: "(misses - 1) * retransmit_ms >= pass_ms + lateness_ms",
+    keys: ["retransmit_ms", "misses", "pass_ms", "lateness_ms"],
+    left: (t) => (t.misses - 1) * t.retransmit,
+    right: (t) => [t.pass, t.lateness],
+  },
+  {
+    id: "T3",
+    text: "heartbeat_ms >= 2 * pass_ms",
+    keys: ["heartbeat_ms", "pass_ms"],
+    left: (t) => t.heartbeat,
+    right: (t) => [2 * t.pass],
+  },
+  {
+    id: "T4",
+    text: "gather_wait_ms >= retransmit_ms + lateness_ms",
+    keys: ["gather_wait_ms", "retransmit_ms", "lateness_ms"],
+    left: (t) => t.gatherWait,
+    right: (t) => [t.retransmit, t.lateness],
+  },
+  {
+    id: "T5",
+    text: "lease_ms >= gather_wait_ms",
+    keys: ["gather_wait_ms", "lease_ms"],
+    left: (t) => t.lease,
+    right: (t) => [t.gatherWait],
+  },
+  {
+    id: "T6",
+    text: "voice_ttl_ms >= 3 * renewal_ms",
+    keys: ["voice_ttl_ms", "renewal_ms"],
+    left: (t) => t.voiceTtl,
+    right: (t) => [3 * t.renewal],
+  },
+  {
+    id: "T8",
+    text: "voice_ttl_ms >= 3 * summary_interval_ms",
+    keys: ["summary_interval_ms", "voice_ttl_ms"],
+    left: (t) => t.voiceTtl,
+    right: (t) => [3 * t.summaryInterval],
+  },
+  {
+    id: "T10",
+    text: "voice_ttl_ms >= lease_ms * (1 + rho) / (1 - rho) + gather_wait_ms + renewal_ms",
+    keys: ["voice_ttl_ms", "lease_ms", "gather_wait_ms", "renewal_ms", "rho_ppm"],
+    left: (t) => t.voiceTtl,
+    right: (t) => [stretched(t.lease, t.rho), t.gatherWait, t.renewal],
+  },
+  {
+    id: "T11",
+    text: "mandate_ttl_ms >= heartbeat_ms + misses * retransmit_ms + gather_wait_ms + lease_ms * (1 + rho) / (1 - rho) + min(renewal_ms, mandate_ttl_ms / 8)",
+    keys: [
+      "mandate_ttl_ms",
+      "heartbeat_ms",
+      "misses",
+      "retransmit_ms",
+      "gather_wait_ms",
+      "lease_ms",
+      "renewal_ms",
+      "rho_ppm",
+    ],
+    left: (t) => t.mandateTtl,
+    // The site detects that the node is lost, gathers, waits for activateAt, and renews.
+    right: (t) => [
+      t.heartbeat,
+      t.misses * t.retransmit,
+      t.gatherWait,
+      stretched(t.lease, t.rho),
+      voteRenewal(t),
+    ],
+  },
+  {
+    id: "T12",
+    text: "wan_silent_ms >= 3 * wan_heartbeat_ms",
+    keys: ["wan_silent_ms", "wan_heartbeat_ms"],
+    left: (t) => t.wanSilent,
+    right: (t) => [3 * t.wanHeartbeat],
+  },
+  {
+    id: "T13",
+    text: "mandate_ttl_ms >= wan_silent_ms",
+    keys: ["wan_silent_ms", "mandate_ttl_ms"],
+    left: (t) => t.mandateTtl,
+    right: (t) => [t.wanSilent],
+  },
+  {
+    id: "T14",
+    text: "claim_stagger_ms >= wan_heartbeat_ms",
+    keys: ["claim_stagger_ms", "wan_heartbeat_ms"],
+    left: (t) => t.claimStagger,
+    right: (t) => [t.wanHeartbeat],
+  },
+  {
+    id: "T15",
+    text: "claim_stagger_ms >= summary_interval_ms",
+    keys: ["claim_stagger_ms", "summary_interval_ms"],
+    // If the WAN is cut, a site learns of a free ticket from a reply of the witness, up to one interval late.
+    left: (t) => t.claimStagger,
+    right: (t) => [t.summaryInterval],
+  },
+]
+
+/** One inequality with its numbers, for example `400 >= 200 + 20 + 150 + 30 = 400`. */
+export interface TimingProof {
+  readonly rule: TimingRule
+  readonly holds: boolean
+  readonly figures: string
+}
+
+export function timingProofs(timings: Timings): readonly TimingProof[] {
+  return timingRules.map((rule) => {
+    const left = rule.left(timings)
+    const terms = rule.right(timings)
+    const right = terms.reduce((sum, term) => sum + term, 0)
+    const sum = terms.length === 1 ? "" : `${terms.map(figure).join(" + ")} = `
+    return { rule, holds: left >= right, figures: `${figure(left)} >= ${sum}${figure(right)}` }
+  })
+}
+
+export interface BrokenTimingRule {
+  readonly rule: TimingRule
+  /** The rule and its numbers, for example `[T3] heartbeat_ms >= 2 * pass_ms: 100 >= 120 is false`. */
+  readonly message: string
+}
+
+export function brokenTimingRules(timings: Timings): readonly BrokenTimingRule[] {
+  return timingProofs(timings)
+    .filter(({ holds }) => !holds)
+    .map(({ rule, figures }) => ({ rule, message: `[${rule.id}] ${rule.text}: ${figures} is false` }))
+}
+
+/** T19: whether a renewal comes before the gate closes. Only virtual IPs and databases have a gate. */
+export function gateTimingHazards({ timings, services }: ClusterConfig): readonly Hazard[] {
+  const isGated = services.some(({ resources }) =>
+    resources.some(({ kind }) => kind === "ip" || kind === "postgresql"),
+  )
+  const { lease, heartbeat, pass, lateness } = timings
+  const share = 1 - slowdownMax
+  const needed = Math.ceil((heartbeat + 2 * pass + lateness + restMax) / share)
+  if (!isGated || lease >= needed) return []
+  const rule = `${share} * lease_ms - ${restMax} >= heartbeat_ms + 2 * pass_ms + lateness_ms`
+  const figures = `${share} * ${lease} - ${restMax} >= ${heartbeat} + ${2 * pass} + ${lateness}`
+  return [
+    {
+      message: `[T19] ${rule}: ${figures} is false, so the gate may close between two renewals and drop the traffic of a healthy service; set lease_ms = ${needed} or more`,
+    },
+  ]
+}
+
+/** Hops in a millisecond that `pass_ms` allows for. */
+const hopsPerMilli = 3
+
+/** T17: whether a pass reaches all nodes of the site in time. Returns undefined if it does. */
+export function passTooShort(timings: Timings, nodes: number): string | undefined {
+  const needed = Math.ceil(nodes / hopsPerMilli)
+  if (timings.pass >= needed) return undefined
+  return `[T17] pass_ms >= nodes / ${hopsPerMilli}: ${figure(timings.pass)} >= ${nodes} / ${hopsPerMilli} is false, because the token would not reach all nodes in time; set pass_ms = ${needed} and raise lease_ms by twice the difference (T1)`
+}
+
+/** Thousandths of a millisecond are enough to see why an inequality fails. */
+export function figure(value: number): string {
+  return String(Math.round(value * 1000) / 1000)
+}

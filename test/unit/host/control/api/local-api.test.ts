@@ -1,0 +1,77 @@
+import { existsSync, rmSync } from "node:fs"
+import { join } from "node:path"
+import { describe, expect, it, onTestFinished } from "vitest"
+import { fetchStatus } from "../../../../../node-agent/cli/agent-client.ts"
+import {
+  apiSocketPath,
+  LocalApi,
+  parseCommand,
+} from "../../../../../node-agent/host/control/api/local-api.ts"
+import { temporaryDirectory } from "../../fixtures.ts"
+
+it("listens again after a program has removed its socket, or the whole directory", async () => {
+  const directory = join(temporaryDirectory(), "run")
+  const api = new LocalApi(
+    () => undefined,
+    () => undefined,
+  )
+  onTestFinished(() => api.close())
+  const path = apiSocketPath(directory)
+  for (const removed of [path, directory]) {
+    await api.listen(path)
+    rmSync(removed, { recursive: true })
+  }
+  await api.listen(path)
+  expect(existsSync(path)).toBe(true)
+  await expect(fetchStatus(directory)).rejects.toThrow("the agent is starting")
+})
+
+describe("an operator's command", () => {
+  it.each([
+    { kind: "service-start", service: "ledger" },
+    { kind: "service-stop", service: "ledger" },
+    { kind: "service-automatic", service: "ledger" },
+    { kind: "service-manual", service: "ledger" },
+    { kind: "service-cleanup", service: "ledger" },
+    { kind: "service-move", service: "ledger", to: 3 },
+    { kind: "service-accept-loss", service: "ledger", node: 3 },
+    { kind: "ticket-move", ticket: "main", to: "b" },
+    { kind: "node-standby", node: 3 },
+    { kind: "node-online", node: 3 },
+    { kind: "maintenance-on" },
+    { kind: "maintenance-off", service: "ledger" },
+    { kind: "witness-accept" },
+  ])("is read as it is written: $kind", (command) => {
+    expect(parseCommand(JSON.stringify({ ...command, more: 1 }))).toEqual(command)
+  })
+
+  it("to confirm fencing leaves the incarnation to the core", () => {
+    expect(parseCommand('{"kind":"fence-confirm","node":3,"incarnation":9}')).toEqual({
+      kind: "fence-confirm",
+      node: 3,
+      incarnation: undefined,
+    })
+  })
+
+  it.each([
+    "",
+    "null",
+    "[]",
+    "7",
+    "{}",
+    '{"kind":"exit"}',
+    '{"kind":"service-start"}',
+    '{"kind":"service-start","service":""}',
+    '{"kind":"service-start","service":7}',
+    '{"kind":"service-move","service":"ledger","to":"b"}',
+    '{"kind":"service-move","service":"ledger","to":0}',
+    '{"kind":"ticket-move","ticket":"main"}',
+    '{"kind":"node-standby","node":"a1"}',
+    '{"kind":"node-online"}',
+    '{"kind":"maintenance-on","service":7}',
+    '{"kind":"fence-confirm","node":1.5}',
+    '{"kind":"fence-confirm","node":65536}',
+  ])("is refused if it is not a command: %s", (text) => {
+    expect(parseCommand(text)).toBeUndefined()
+  })
+})

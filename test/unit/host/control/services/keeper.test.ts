@@ -1,0 +1,250 @@
+/** What the keeper does with an instance, by a double that notes each verb. */
+import { mkdtempSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import { expect, test } from "vitest"
+import type { ReplicaOrder, ToldInstance } from "../../../../../node-agent/core/step/replica.ts"
+import { ReplicaKeeper } from "../../../../../node-agent/host/control/services/keeper.ts"
+import { monotonicNow, nanosecondsOf } from "../../../../../node-agent/host/kernel/clock.ts"
+import type { Act, Outcome, ReplicaResource } from "../../../../../node-agent/resources/replica.ts"
+import { type AdjustedInstant, after, millis, nodeId, siteId } from "../../../../../protocol/units.ts"
+import { accepted, oneSite, parse, service } from "../../../../support/config-builder.ts"
+import { eventually } from "../../fixtures.ts"
+
+const config = accepted(parse({ ...oneSite(3), service: [service("db")] }))
+const resource = config.services[0]?.resources[0]
+
+/** An instance that answers at once, unless a verb is in `hanging` or in `failing`. */
+function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
+  const verbs: string[] = []
+  /** With which promotions began. */
+  const rights: AdjustedInstant[] = []
+  const runtimeDirectory = mkdtempSync(join(tmpdir(), "quorumbeat-keeper-"))
+  const told: ToldInstance[] = []
+  const hanging = new Set<string>()
+  const diverged = new Set<string>()
+  let role: "stopped" | "replica" | "primary" = "stopped"
+  /** Lets the last verb succeed. */
+  let finish = (): void => undefined
+  const act = <Result>(verb: string, result: Result, change?: typeof role): Act<Result> => {
+    verbs.push(verb)
+    let cancel = (): void => undefined
+    const outcome = new Promise<Outcome<Result>>((resolve) => {
+      cancel = () => resolve({ kind: "failed", reason: "cancelled" })
+      finish = () => {
+        role = change ?? role
+        resolve({ kind: "done", result })
+      }
+      if (!hanging.has(verb)) finish()
+    })
+    return { outcome, cancel: () => cancel() }
+  }
+  const quiet = <Result>(result: () => Result): Act<Result> => ({
+    outcome: Promise.resolve({ kind: "done", result: result() }),
+    cancel: () => undefined,
+  })
+  const replica: ReplicaResource = {
+    ...more,
+    start: () => act("start", undefined, "replica"),
+    stop: () => act("stop", undefined, "stopped"),
+    monitor: () => quiet(() => ({ kind: role })),
+    follow: (primary) => {
+      const name = primary === undefined ? "nobody" : `${primary.name} ${primary.address} ${primary.epoch}`
+      return act(`follow ${name}`, diverged.delete(name) ? "diverged" : "following")
+    },
+    rejoin: ({ name }) => act(`rejoin ${name}`, undefined),
+    position: () => quiet(() => ({ epoch: "0.0.1.2", offset: 7 })),
+    progress: () => quiet(() => ({ offset: 9, replicas: [{ name: "n2", offset: 8 }] })),
+    waitFor: (nodes) => act(`wait-for ${nodes.map(({ name }) => name)}`, undefined),
+    promote: (epoch, right) => {
+      rights.push(right())
+      return act(`promote ${epoch}`, undefined, "primary")
+    },
+    demote: () => act("demote", undefined),
+    obstacle: () => Promise.resolve(undefined),
+    close: () => undefined,
+  }
+  if (resource === undefined) throw new Error("the service has a resource")
+  const keeper = new ReplicaKeeper(
+    {
+      service: config.services[0] ?? ({ ...service("db") } as never),
+      runtimeDirectory,
+      site: siteId("north"),
+      nodes: () => config.nodes,
+      replicationPasswords: () => [],
+      emit: (event) => event.kind === "replica-told" && told.push(event.told),
+    },
+    resource,
+    replica,
+    () => undefined,
+  )
+  const crash = (): void => {
+    role = "stopped"
+  }
+  return { keeper, verbs, rights, runtimeDirectory, told, hanging, diverged, crash, finish: () => finish() }
+}
+
+const deadline = after(monotonicNow(), millis(60_000))
+const primary = { node: nodeId(1), epoch: "0.0.1.2" }
+const follow = (mayReplace = false): ReplicaOrder => ({ kind: "follow", primary, mayReplace })
+const waitFor = (set: string, ...nodes: readonly number[]): ReplicaOrder => {
+  return { kind: "wait-for", epoch: "0.0.1.2", set, nodes: nodes.map(nodeId) }
+}
+const address = config.nodes[0]?.links[0]?.host
+
+test("[RS2] [RS15] an instance starts as a replica, and follows the node that the order names", async () => {
+  const { keeper, verbs } = keeperOf()
+  keeper.follow(follow())
+  keeper.beReplica()
+  await eventually(() => verbs.length === 2 || undefined)
+  expect(verbs).toEqual(["start", `follow n1 ${address} 0.0.1.2`])
+  keeper.end()
+})
+
+test.each(["follow", "promote"] as const)(
+  "the order to %s lets a start go on that is under way",
+  async (verb) => {
+    const { keeper, verbs, hanging, finish } = keeperOf()
+    hanging.add("start")
+    keeper.follow({ kind: "follow", primary: undefined, mayReplace: false })
+    keeper.beReplica()
+    await eventually(() => verbs.length === 1 || undefined)
+    keeper.follow(verb === "follow" ? follow() : waitFor("0.1.1"))
+    if (verb === "promote") keeper.primary.start("0.0.1.2", deadline)
+    // After the keeper's own timer.
+    await sleep(0)
+    finish()
+    await eventually(() => verbs.at(-1)?.startsWith(verb) || undefined)
+    expect(verbs.filter((each) => each === "start")).toHaveLength(1)
+    keeper.end()
+  },
+)
+
+test("[RS14] an instance that has nothing to prepare is prepared to end", async () => {
+  const { keeper, told } = keeperOf()
+  keeper.follow({ kind: "prepare" })
+  await eventually(() => told.length === 1 || undefined)
+  expect(told).toEqual([{ kind: "prepared" }])
+  keeper.end()
+})
+
+test("[RS16] diverged data are replaced only if the order allows it", async () => {
+  const { keeper, verbs, diverged } = keeperOf()
+  const name = `n1 ${address} 0.0.1.2`
+  diverged.add(name)
+  keeper.follow(follow(false))
+  keeper.beReplica()
+  await eventually(() => verbs.length === 2 || undefined)
+  diverged.add(name)
+  keeper.follow(follow(true))
+  await eventually(() => verbs.length === 5 || undefined)
+  expect(verbs.slice(2)).toEqual([`follow ${name}`, "rejoin n1", `follow ${name}`])
+  keeper.end()
+})
+
+test("[H6] a promotion may begin after the deadline of its start, if the lease was renewed", async () => {
+  const { keeper, rights, runtimeDirectory } = keeperOf()
+  const renewed = after(deadline, millis(60_000))
+  writeFileSync(join(runtimeDirectory, "db.lease"), `${nanosecondsOf(renewed)}\n0.0.1.2\n`)
+  keeper.follow(waitFor("0.1.1"))
+  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBeUndefined()
+  expect(Number(rights[0])).toBeCloseTo(Number(renewed), 3)
+  keeper.end()
+})
+
+test("[RS7] an instance that was started again tells its position again, because its data may be others", async () => {
+  const { keeper, told, crash } = keeperOf()
+  keeper.follow(follow())
+  keeper.beReplica()
+  keeper.follow({ kind: "tell-position", set: "0.1.1" })
+  await eventually(() => told.some(({ kind }) => kind === "position") || undefined)
+  const before = told.length
+  crash()
+  keeper.follow(follow(true))
+  await eventually(() => told.length > before || undefined)
+  expect(told.at(-1)).toMatchObject({ kind: "position", set: "0.1.1" })
+  keeper.end()
+})
+
+test("[RS8] a replica knows whom it waits for before it is promoted", async () => {
+  const { keeper, verbs, told } = keeperOf()
+  keeper.follow(waitFor("0.1.1", 2, 3))
+  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBeUndefined()
+  expect(verbs).toEqual(["start", "wait-for n2,n3", "promote 0.0.1.2"])
+  expect(told[0]).toEqual({ kind: "in-force", set: "0.1.1" })
+  await eventually(() => told.find(({ kind }) => kind === "progress"))
+  expect(told).toContainEqual({ kind: "progress", offset: 9, replicas: [{ node: 2, offset: 8 }] })
+  keeper.end()
+})
+
+test("[RS4] a primary that has ended tells of no replica that it has everything", async () => {
+  const { keeper, verbs, told, crash } = keeperOf()
+  keeper.follow(waitFor("0.1.1", 2))
+  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBeUndefined()
+  crash()
+  keeper.follow(waitFor("0.1.2", 2, 3))
+  // The second time shows that the first one did not count.
+  await eventually(() => verbs.filter((verb) => verb === "wait-for n2,n3").length === 2 || undefined)
+  expect(told).not.toContainEqual({ kind: "in-force", set: "0.1.2" })
+  keeper.end()
+})
+
+test("nothing is promoted without an order whom to wait for", async () => {
+  const { keeper, verbs } = keeperOf()
+  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBe("not told whom to wait for")
+  expect(verbs).toEqual(["start"])
+  keeper.end()
+})
+
+test("[RS6] [RS9] a promotion that waits for a lost node goes on when a newer order leaves that node out", async () => {
+  const { keeper, verbs, told, hanging } = keeperOf()
+  hanging.add("promote 0.0.1.2").add("wait-for n3")
+  keeper.follow(waitFor("0.1.1", 2, 3))
+  const start = keeper.primary.start("0.0.1.2", deadline)
+  await eventually(() => verbs.includes("promote 0.0.1.2") || undefined)
+  // The first of these hangs, and is ended by the second.
+  keeper.follow(waitFor("0.1.2", 3))
+  await eventually(() => verbs.includes("wait-for n3") || undefined)
+  keeper.follow(waitFor("0.1.3"))
+  await eventually(() => told.some((each) => each.kind === "in-force" && each.set === "0.1.3") || undefined)
+  expect(told).not.toContainEqual({ kind: "in-force", set: "0.1.2" })
+  start.cancel()
+  expect(await start.failure).toBe("promote: cancelled")
+  keeper.end()
+})
+
+test("[RS14] a primary that is asked to end in order sends the rest before it is stopped", async () => {
+  const { keeper, verbs } = keeperOf()
+  keeper.follow(waitFor("0.1.1"))
+  await keeper.primary.start("0.0.1.2", deadline).failure
+  await keeper.demote()
+  expect(await keeper.primary.stop("0.0.1.2").failure).toBeUndefined()
+  expect(verbs.slice(-2)).toEqual(["demote", "stop"])
+  keeper.end()
+})
+
+test("[RS4] an order that names an unknown node is not carried out for the others alone", async () => {
+  const { keeper, verbs } = keeperOf()
+  keeper.follow(waitFor("0.1.1", 2, 9))
+  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBe(
+    "wait-for: a node is not known here yet",
+  )
+  expect(verbs).toEqual(["start"])
+  keeper.end()
+})
+
+test("[DR2] while a service without a right stops, a disk holds no write back", async () => {
+  const { keeper, verbs, runtimeDirectory } = keeperOf({ isDisk: true })
+  const stopping = Promise.withResolvers<string>()
+  const ended = keeper.whileStopping("0.0.1.2", stopping.promise)
+  await eventually(() => verbs.includes("wait-for ") || undefined)
+  stopping.resolve("stopped")
+  expect(await ended).toBe("stopped")
+
+  verbs.length = 0
+  const lease = `${nanosecondsOf(after(monotonicNow(), millis(60_000)))}\n0.0.1.2\n`
+  writeFileSync(join(runtimeDirectory, "db.lease"), lease)
+  expect(await keeper.whileStopping("0.0.1.2", Promise.resolve("stopped"))).toBe("stopped")
+  expect(verbs).toEqual([])
+})

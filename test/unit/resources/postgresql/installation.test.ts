@@ -1,0 +1,72 @@
+// Stand-ins for Debian's folders. The end-to-end tests use the real ones.
+
+import { mkdirSync, writeFileSync } from "node:fs"
+import { dirname, join } from "node:path"
+import { expect, it } from "vitest"
+import { checkPostgresql } from "../../../../node-agent/resources/postgresql/check.ts"
+import { installationOf } from "../../../../node-agent/resources/postgresql/installation.ts"
+import { temporaryDirectory } from "../../host/fixtures.ts"
+
+/** A machine with these files. The path of the data is returned with the places. */
+function machine(files: Readonly<Record<string, string>>) {
+  const root = temporaryDirectory()
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, name)), { recursive: true })
+    writeFileSync(join(root, name), text.replaceAll("ROOT", root))
+  }
+  const places = {
+    programs: join(root, "lib"),
+    configurations: join(root, "etc"),
+    logs: "/var/log/postgresql",
+  }
+  return { root, places }
+}
+
+const programs = { "lib/15/bin/postgres": "", "lib/17/bin/postgres": "" }
+const cluster = {
+  ...programs,
+  "data/15/main/PG_VERSION": "15\n",
+  "etc/15/other/postgresql.conf": "data_directory = '/elsewhere'\n",
+  "etc/15/main/postgresql.conf":
+    "# mine\ndata_directory = 'ROOT/data/15/main'\t# use data in another directory\n",
+}
+
+it.each([
+  ["the version of the data", { ...programs, "data/PG_VERSION": "15\n" }, "data", "15"],
+  ["the version in the path of data to come", programs, "data/15/main", "15"],
+  ["the newest version for other data to come", programs, "data", "17"],
+  ["none if its programs are missing", { ...programs, "data/PG_VERSION": "16\n" }, "data", undefined],
+])("%s", (_, files, data, version) => {
+  const { root, places } = machine(files)
+  expect(installationOf(join(root, data), places)?.version).toBe(version)
+})
+
+it("finds the configuration and the log of a Debian cluster by its data", () => {
+  const { root, places } = machine(cluster)
+  const installation = installationOf(join(root, "data/15/main"), places)
+  expect(installation).toMatchObject({
+    configuration: join(root, "etc/15/main/postgresql.conf"),
+    log: "/var/log/postgresql/postgresql-15-main.log",
+  })
+  expect(installation?.program("psql")).toBe(join(root, "lib/15/bin/psql"))
+})
+
+it.each([
+  ["systemd starts it as well", {}, "write manual to"],
+  [
+    "systemd leaves it alone",
+    { "etc/15/main/start.conf": "# auto, manual or disabled\nmanual\n" },
+    undefined,
+  ],
+  ["its programs are missing", { "data/15/main/PG_VERSION": "16\n" }, "are not installed"],
+])("a machine on which %s", (_, more, problem) => {
+  const { root, places } = machine({ ...cluster, ...more })
+  const { problems } = checkPostgresql({ data: join(root, "data/15/main") }, places)
+  expect(problems).toEqual(problem === undefined ? [] : [expect.stringContaining(problem)])
+})
+
+it("a mistyped path is noticed, because no server has its data there", () => {
+  const { root, places } = machine(cluster)
+  const { warnings } = checkPostgresql({ data: join(root, "data/15/mian") }, places)
+  expect(warnings).toEqual([expect.stringContaining(`this machine has ${join(root, "data/15/main")} and`)])
+})

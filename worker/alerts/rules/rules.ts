@@ -1,0 +1,287 @@
+/**
+ * Reads the alert rules of a cluster: one TOML document that defines which receivers get which notifications,
+ * and when. Every error is reported with its line. The document contains the receivers with their secrets,
+ * which are stored apart and encrypted.
+ *
+ *   [[receiver]]     name, kind and the settings of that kind
+ *   [[route]]        matchers, receivers, grouping and times; the first match counts, or more with `continue`
+ *   [[escalation]]   steps that add receivers until a person acknowledges
+ *   [[inhibit]]      incidents that are not sent while another one is open
+ *   [[time]]         named times of the week, for routes
+ *   [kind.<name>]    severity, and the times before an incident of this kind opens and is resolved
+ *   [heartbeat]      a URL that gets a sign of life from the witness as long as it works
+ *
+ * A document with one receiver is enough. All incidents of severity warning and above then go to all
+ * receivers.
+ */
+import * as v from "valibot"
+import type { ConfigPath } from "../../../protocol/configuration/errors.ts"
+import { dotted } from "../../../protocol/configuration/errors.ts"
+import { type Places, placeOf, readToml } from "../../../protocol/configuration/toml/toml.ts"
+import { listOf } from "../../../protocol/list.ts"
+import { err, ok, type Result } from "../../../protocol/result.ts"
+import { type Millis, millis } from "../../../protocol/units.ts"
+import { severitySchema } from "../../../protocol/witness/schemas.ts"
+import { catalogue } from "../catalogue.ts"
+import { nameSetting } from "../receivers/kind.ts"
+import { type Receiver, receiverSchema, receiverTargets } from "../receivers/receiver.ts"
+import { type TargetPolicy, webhookTarget } from "../target.ts"
+import { adviceOn, type KnownNames } from "./advice.ts"
+import { parseMatcher } from "./matchers.ts"
+import { messageOf, tableOf } from "./schema-messages.ts"
+
+/** Enough, because 32 receivers and 64 routes with their matchers have about 20 KB. */
+export const rulesBytesMax = 65_536
+/**
+ * Reading twice as many takes longer than the 10 ms of processor time that the free plan has for a request.
+ */
+const rulesPartsMax = 5_000
+const listMax = 64
+const dayMs = 86_400_000
+const units = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: dayMs } as const
+
+/** `30s`, `5m`, `4h`, `7d`, as in Alertmanager; at most 30 days. */
+const durationSchema = v.pipe(
+  v.string('expected a duration, for example "30s", "5m" or "4h"'),
+  v.regex(/^\d{1,7}(ms|s|m|h|d)$/, 'expected a duration, for example "30s", "5m" or "4h"'),
+  v.transform((text) => {
+    const unit = text.replace(/^\d+/, "") as keyof typeof units
+    return Number.parseInt(text, 10) * units[unit]
+  }),
+  v.maxValue(30 * dayMs, "longer than 30 days"),
+  v.transform(millis),
+)
+const matcherSchema = v.pipe(
+  v.string(),
+  v.rawTransform(({ dataset, addIssue, NEVER }) => {
+    const parsed = parseMatcher(dataset.value)
+    if (parsed.kind === "ok") return parsed.value
+    addIssue({ message: parsed.error })
+    return NEVER
+  }),
+)
+export const matchersSchema = listOf(matcherSchema, 16)
+const namesSchema = listOf(nameSetting, listMax)
+const groupSchema = v.array(v.picklist(["kind", "severity", "site", "node", "subject"]))
+const clockSchema = v.pipe(
+  v.string(),
+  v.regex(/^([01]\d|2[0-3]):[0-5]\d$|^24:00$/, "expected a time of day, for example 08:30"),
+  v.transform((text) => Number(text.slice(0, 2)) * 60 + Number(text.slice(3))),
+)
+const days = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"] as const
+
+const timingEntries = {
+  group_by: v.optional(groupSchema),
+  group_wait: v.optional(durationSchema),
+  group_interval: v.optional(durationSchema),
+  repeat_interval: v.optional(durationSchema),
+}
+const routeSchema = tableOf({
+  match: v.optional(matchersSchema, []),
+  receivers: namesSchema,
+  continue: v.optional(v.boolean(), false),
+  escalation: v.optional(nameSetting),
+  active: v.optional(namesSchema),
+  muted: v.optional(namesSchema),
+  ...timingEntries,
+})
+const escalationSchema = tableOf({
+  name: nameSetting,
+  step: v.pipe(
+    listOf(
+      tableOf({
+        after: durationSchema,
+        receivers: v.pipe(namesSchema, v.minLength(1, "expected at least one receiver")),
+      }),
+      8,
+    ),
+    v.minLength(1, "expected at least one step"),
+  ),
+})
+const inhibitSchema = tableOf({
+  source: matchersSchema,
+  target: matchersSchema,
+  equal: v.optional(v.array(v.picklist(["site", "node", "subject", "severity", "kind"])), []),
+})
+const timeSchema = tableOf({
+  name: nameSetting,
+  days: v.optional(v.array(v.picklist(days)), () => [...days]),
+  from: v.optional(clockSchema, "00:00"),
+  to: v.optional(clockSchema, "24:00"),
+  zone: v.optional(v.pipe(v.string(), v.check(isZone, "not a time zone; example: Europe/Berlin")), "UTC"),
+})
+const kindSchema = tableOf({
+  severity: v.optional(severitySchema),
+  for: v.optional(durationSchema),
+  clear: v.optional(durationSchema),
+})
+const urlSchema = v.pipe(v.string(), v.maxLength(2_048))
+
+const documentSchema = tableOf({
+  ...timingEntries,
+  receiver: v.optional(listOf(receiverSchema, 32), []),
+  route: v.optional(listOf(routeSchema, listMax), []),
+  escalation: v.optional(listOf(escalationSchema, listMax), []),
+  inhibit: v.optional(listOf(inhibitSchema, listMax), []),
+  time: v.optional(listOf(timeSchema, listMax), []),
+  kind: v.optional(v.record(v.string(), kindSchema), {}),
+  heartbeat: v.optional(tableOf({ url: urlSchema, every: v.optional(durationSchema, "60s") })),
+})
+
+/** The document without its secrets. The router needs only the names of the receivers. */
+export type AlertRules = Omit<v.InferOutput<typeof documentSchema>, "receiver" | "heartbeat"> & {
+  readonly receiver: readonly { readonly name: string }[]
+}
+
+/** The part of the document that contains secrets. */
+export interface AlertSecrets {
+  readonly receivers: readonly Receiver[]
+  readonly heartbeat: { readonly url: string; readonly every: Millis } | undefined
+}
+
+export interface RulesDocument {
+  readonly rules: AlertRules
+  readonly secrets: AlertSecrets
+  /** What is allowed but probably not meant (`advice.ts`), in the order of the text. */
+  readonly warnings: readonly RulesError[]
+}
+
+export type Route = AlertRules["route"][number]
+export type NamedTime = AlertRules["time"][number]
+
+export interface RulesError {
+  /** Both count from 1. */
+  readonly line: number
+  readonly column: number
+  /** For example `route[1].receivers[0]`; empty if the error is about the whole document. */
+  readonly key: string
+  readonly message: string
+}
+
+/** For routes without their own. The wait lets an incident about a site replace those about its nodes. */
+export const defaultTimings = {
+  group_by: ["kind", "site"],
+  group_wait: millis(10_000),
+  group_interval: millis(300_000),
+  repeat_interval: millis(14_400_000),
+} as const
+
+export const noRules: AlertRules = v.parse(documentSchema, {})
+export const noSecrets: AlertSecrets = { receivers: [], heartbeat: undefined }
+
+/**
+ * Returns all errors at once, in the order of the text. Never throws. With the cluster's names, there are
+ * warnings about others.
+ */
+export function parseRules(
+  text: string,
+  policy: TargetPolicy,
+  names?: KnownNames,
+  partsMax = rulesPartsMax,
+): Result<RulesDocument, readonly RulesError[]> {
+  if (text.length > rulesBytesMax)
+    return err([{ line: 1, column: 1, key: "", message: `longer than ${rulesBytesMax} characters` }])
+  const toml = readToml(text, partsMax)
+  if (toml.kind === "error") return err([{ ...toml.error, key: "" }])
+  const { places } = toml.value
+  // valibot accepts only objects with the usual prototype.
+  const parsed = v.safeParse(documentSchema, structuredClone(toml.value.plain), { message: messageOf })
+  const problems = parsed.success ? contradictions(parsed.output, policy) : parsed.issues.map(problemOf)
+  if (!parsed.success || problems.length > 0) return err(located(problems, places))
+  const { rules, secrets } = apart(parsed.output)
+  const advice = adviceOn(rules, secrets.receivers, { policy, names })
+  return ok({ rules, secrets, warnings: located(advice, places) })
+}
+
+function located(problems: readonly Problem[], places: Places): readonly RulesError[] {
+  const found = problems.map(({ path, message }) => {
+    return { ...placeOf(path, places), key: dotted(path), message }
+  })
+  return found.sort((a, b) => a.line - b.line || a.column - b.column)
+}
+
+export function formatRulesError({ line, column, key, message }: RulesError): string {
+  return `${line}:${column}: ${key === "" ? "" : `${key}: `}${message}`
+}
+
+type Document = v.InferOutput<typeof documentSchema>
+
+function apart({ receiver, heartbeat, ...rest }: Document): Pick<RulesDocument, "rules" | "secrets"> {
+  const rules = { ...rest, receiver: receiver.map(({ name }) => ({ name })) }
+  return { rules, secrets: { receivers: receiver, heartbeat } }
+}
+
+interface Problem {
+  readonly path: ConfigPath
+  readonly message: string
+}
+
+function problemOf(issue: v.BaseIssue<unknown>): Problem {
+  const path = (issue.path ?? []).map(({ key }) => (typeof key === "number" ? key : String(key)))
+  return { path, message: issue.message }
+}
+
+/** Errors that no single value shows: unknown names, duplicate names, and addresses that are not allowed. */
+function contradictions(rules: Document, policy: TargetPolicy): readonly Problem[] {
+  const receivers = rules.receiver.map(({ name }) => name)
+  const times = rules.time.map(({ name }) => name)
+  const escalations = rules.escalation.map(({ name }) => name)
+  return [
+    ...repeated("receiver", receivers),
+    ...repeated("time", times),
+    ...repeated("escalation", escalations),
+    ...rules.route.flatMap((route, index) => [
+      ...unknown(["route", index, "receivers"], "receiver", route.receivers, receivers),
+      ...unknown(["route", index, "active"], "time", route.active ?? [], times),
+      ...unknown(["route", index, "muted"], "time", route.muted ?? [], times),
+      ...(route.escalation === undefined || escalations.includes(route.escalation)
+        ? []
+        : [{ path: ["route", index, "escalation"], message: `there is no escalation ${route.escalation}` }]),
+    ]),
+    ...rules.escalation.flatMap(({ step }, index) =>
+      step.flatMap((each, at) =>
+        unknown(["escalation", index, "step", at, "receivers"], "receiver", each.receivers, receivers),
+      ),
+    ),
+    ...Object.keys(rules.kind)
+      .filter((kind) => catalogue[kind] === undefined)
+      .map((kind) => ({ path: ["kind", kind], message: `there is no kind of incident ${kind}` })),
+    ...rules.receiver.flatMap((receiver, index) =>
+      receiverTargets(receiver).flatMap((url) => refused(["receiver", index], url, policy)),
+    ),
+    ...(rules.heartbeat === undefined ? [] : refused(["heartbeat", "url"], rules.heartbeat.url, policy)),
+  ]
+}
+
+function repeated(what: string, names: readonly string[]): readonly Problem[] {
+  return names.flatMap((name, index) =>
+    names.indexOf(name) === index
+      ? []
+      : [{ path: [what, index, "name"], message: `there is another ${what} named ${name}` }],
+  )
+}
+
+function unknown(
+  path: ConfigPath,
+  what: string,
+  names: readonly string[],
+  known: readonly string[],
+): readonly Problem[] {
+  return names.flatMap((name, index) =>
+    known.includes(name) ? [] : [{ path: [...path, index], message: `there is no ${what} ${name}` }],
+  )
+}
+
+function refused(path: ConfigPath, url: string, policy: TargetPolicy): readonly Problem[] {
+  const target = webhookTarget(url, policy)
+  return target.kind === "ok" ? [] : [{ path, message: target.error }]
+}
+
+function isZone(zone: string): boolean {
+  try {
+    new Intl.DateTimeFormat("en", { timeZone: zone })
+    return true
+  } catch {
+    return false
+  }
+}
