@@ -41,20 +41,39 @@ export interface Value<Sound, Draft = Sound | undefined> {
   readonly tables?: TableGroups
   read(found: unknown, at: Place): Draft
   settle(draft: Draft): Sound
+  /** The value as the file spells it. Only needed where that is not the string, number or boolean itself. */
+  show?(value: Sound): string
+}
+
+/** Properties of a key besides its value, set with `.with({ ... })`. */
+export interface Traits {
+  /** The value may contain a password, so differences name the key and never show the value. */
+  readonly isSecret?: true
+  /** First protocol version whose agents can read the key (SPEC LC8.8). Left out for the keys of 0.1.0. */
+  readonly since?: number
+  /**
+   * First protocol version whose agents apply a new value while they run. Without it, a change restarts the
+   * service, clone or fence device that has the key, and is refused in any other table (SPEC LC2). A change
+   * of a resource always restarts its service.
+   */
+  readonly liveSince?: number
+  /** Whether a clone may have the key. The default is no for a service's key, and yes for a resource's. */
+  readonly inClones?: boolean
 }
 
 /** A key of a table. It has methods, not functions, so that keys of different types can be in one `Keys`. */
-export interface Key<Sound, Draft> {
+export interface Key<Sound, Draft> extends Traits {
   /** As the file spells it. */
   readonly name: string
   /** One line for people. */
   readonly about: string
-  readonly value: Pick<Value<Sound, Draft>, "expected" | "type" | "tables">
+  readonly value: Pick<Value<Sound, Draft>, "expected" | "type" | "tables" | "show">
   readonly isRequired: boolean
   /** What counts if the key is left out, for people. */
   readonly default: string | undefined
   read(table: Table): Draft
   settle(draft: Draft): Sound
+  with(traits: Traits): Key<Sound, Draft>
 }
 
 /** By the name that the code uses for the value. */
@@ -101,6 +120,23 @@ export function withDefault<Sound, Draft>(
   return key({ name, value, about, isRequired: false, default: text }, () => fallback)
 }
 
+/**
+ * A key that is `undefined` in the configuration while it has its default. The default stays out of the
+ * checksum, so files that were written before the key existed keep theirs (SPEC C10).
+ */
+export function withOmittedDefault<Sound extends string | number | boolean, const Default extends Sound>(
+  name: string,
+  value: Value<Sound>,
+  fallback: Default,
+  about: string,
+): Key<Except<Sound, Default> | undefined, Sound | undefined> {
+  const settle = (draft: Sound | undefined) => (draft === fallback ? undefined : sure(draft))
+  const omitting = { ...value, settle } as Value<Except<Sound, Default> | undefined, Sound | undefined>
+  return withDefault(name, omitting, fallback, about)
+}
+
+type Except<Sound, Default> = Sound extends number ? Sound : Exclude<Sound, Default>
+
 /** A default that depends on the other keys of the table, unread; `text` says how. */
 export function withDerivedDefault<Sound, Draft>(
   name: string,
@@ -113,7 +149,7 @@ export function withDerivedDefault<Sound, Draft>(
   )
 }
 
-interface KeyParts<Sound, Draft> {
+interface KeyParts<Sound, Draft> extends Traits {
   readonly name: string
   readonly value: Value<Sound, Draft>
   readonly about: string
@@ -134,6 +170,7 @@ function key<Sound, Draft>(
         ? value.read(table.fields[name], { path: [...table.path, name], errors: table.errors })
         : whenLeftOut(table),
     settle: (draft) => value.settle(draft),
+    with: (traits) => key({ ...parts, ...traits }, whenLeftOut),
   }
 }
 
