@@ -1,6 +1,10 @@
 /** What the parts of a world use: its time, its random numbers, and the way to its nodes. */
+
+import type { ServiceName } from "../../protocol/units.ts"
+import type { Reply } from "../../protocol/witness/summaries.ts"
 import type { NodeEvent } from "../core/step/events.ts"
-import type { Host } from "./machine.ts"
+import type { Host, LeaseFile } from "./machine.ts"
+import type { Data, Write } from "./replicas/writes.ts"
 
 export interface Environment {
   /** True time in ms. */
@@ -12,4 +16,25 @@ export interface Environment {
   tell(host: Host, event: NodeEvent): void
   /** A delay with random jitter. */
   varied(delay: number): number
+  readonly hooks: Hooks | undefined
+}
+
+type Grant = Reply["answers"][number] & { readonly kind: "granted" | "renewed" | "repeated" }
+
+/** Lets tests watch what happens between the steps of the nodes. */
+export interface Hooks {
+  posted(host: Host, counter: number): void
+  granted(host: Host, answer: Grant): void
+  serviceStarted(host: Host, service: ServiceName): void
+  /** Called before a lease file is written. Returns false if the disk refuses it. */
+  acceptsLease(host: Host, service: ServiceName, lease: Pick<LeaseFile, "epoch" | "right">): boolean
+  leaseWritten(host: Host, service: ServiceName): void
+  /** The same right was written again. The node may have left the view in which it got the right. */
+  leaseRewritten(host: Host, service: ServiceName): void
+  promoted(host: Host, service: ServiceName): void
+  /** Clients can read `data` from the new primary. */
+  opened(host: Host, service: ServiceName, data: Data): void
+  acknowledged(host: Host, service: ServiceName, write: Write): void
+  /** All instances have written, sent and confirmed once more. */
+  replicated(): void
 }

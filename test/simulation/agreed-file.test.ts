@@ -1,8 +1,6 @@
 /** Files that are edited on some nodes of a cluster that never changed live: which one counts (SPEC LC12). */
 import { describe, expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
-import type * as worlds from "../../node-agent/simulation/world.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { calmRing } from "../support/calm.ts"
 import { type Plain, service, sitesOf, witness } from "../support/config-builder.ts"
@@ -10,6 +8,8 @@ import { calmCluster } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import { documentOfFile, fileOf, readDocument } from "./faults/documents.ts"
+import type * as worlds from "./world/world.ts"
+import { World } from "./world/world.ts"
 
 const first = (count: number) => fileOf(calmCluster(count, 1))
 const edited = (count: number, version = 1) =>
@@ -145,7 +145,7 @@ describe("[LC12] a file that the site has not agreed on", () => {
 
   test("would keep every node from taking over if no node took the file of the others", async () => {
     expect(failsOver()).toBe(true)
-    expect(failsOver((await importPatched("node-agent/simulation/world.ts", [taken])) as Worlds)).toBe(false)
+    expect(failsOver((await importPatched("test/simulation/world/world.ts", [taken])) as Worlds)).toBe(false)
   })
 })
 
@@ -226,7 +226,7 @@ describe("[LC12] where sites have different files, that of one site counts", () 
   }
 
   test("or no site would get the ticket", async () => {
-    const world = forgotten((await importPatched("node-agent/simulation/world.ts", [never])) as Worlds)
+    const world = forgotten((await importPatched("test/simulation/world/world.ts", [never])) as Worlds)
     expect(world.active("ledger")).toEqual([])
   })
 })

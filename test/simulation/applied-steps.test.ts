@@ -4,7 +4,6 @@ import { stepsAt, stepsTo } from "../../node-agent/cli/config/steps.ts"
 import { withVersion } from "../../node-agent/cli/config/text/cluster-text.ts"
 import { documentOf, readDocument } from "../../node-agent/host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../node-agent/host/files/toml-file.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { siteId } from "../../protocol/units.ts"
 import {
   accepted,
@@ -18,6 +17,7 @@ import {
 } from "../support/config-builder.ts"
 import { tomlOf } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const ledger = service("ledger", selfLease)
 

@@ -1,7 +1,7 @@
 /** What clocks show is nobody's business but their owner's. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { calmConfigOf } from "../support/calm.ts"
+import { World } from "./world/world.ts"
 
 /** A cluster in which a site is lost and comes back, and what its nodes said of it, with clocks that were touched before. */
 function story(touch: (world: World) => void) {

@@ -1,9 +1,9 @@
 /** A service that runs on all nodes, and one that goes only where it runs, with the real core (SPEC S29, S30). */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { service } from "../support/config-builder.ts"
 import { configOf, floating } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const [proxy, web] = ["proxy", "web"]
 

@@ -3,11 +3,11 @@
  * stops no service.
  */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { ticketName } from "../../protocol/units.ts"
 import { mandateLease } from "../../protocol/witness/lease.ts"
 import { entryOf } from "../../worker/arbiter/arbiter.ts"
 import { calmConfigOf } from "../support/calm.ts"
+import { World } from "./world/world.ts"
 
 const main = ticketName("main")
 

@@ -3,13 +3,13 @@
  * real router makes an incident of it that ends when it is over.
  */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { Summary } from "../../protocol/witness/summaries.ts"
 import { ofNode, placed } from "../../worker/alerts/places.ts"
 import { calmVotes } from "../support/calm.ts"
 import { configOf } from "../support/layouts.ts"
 import { Router } from "../unit/worker/alerts/alert-builder.ts"
+import { World } from "./world/world.ts"
 
 /**
  * Two sites with a witness whose object takes alerts, each event once, as the real one does. The profile with the fewest datagrams

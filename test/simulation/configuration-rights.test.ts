@@ -1,12 +1,12 @@
 /** What rights and proofs a live change must not outlast (SPEC LC2, LC5, W9). */
 import { describe, expect, test } from "vitest"
-import type { World } from "../../node-agent/simulation/world.ts"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { calmRing } from "../support/calm.ts"
 import { oneSite, type Plain, service, sitesOf, threePairs, witness } from "../support/config-builder.ts"
 import { apply, changeableWorld, versions } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
 import { documentOf } from "./faults/documents.ts"
+import type { World } from "./world/world.ts"
 
 const worldOf = (plain: Plain, seed = 1): World => changeableWorld(plain, seed)
 

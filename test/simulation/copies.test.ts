@@ -1,12 +1,12 @@
 /** Copies of machines. The schedules that the mutations need are in `copy-schedules.ts`. */
 import { describe, expect, test } from "vitest"
-import type { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { calmRing } from "../support/calm.ts"
 import { configOf } from "../support/layouts.ts"
 import { watchedPair, witnessStatus } from "./copy-schedules.ts"
 import { runChaos } from "./faults/chaos.ts"
 import { copyFaults } from "./faults/tables.ts"
+import type { World } from "./world/world.ts"
 
 const pair = () => watchedPair(configOf("1x2", { timings: calmRing }))
 const runsOn = (world: World, id: number, limit: number): boolean =>

@@ -1,10 +1,10 @@
 /** Courses of events with a copy of a machine (SPEC CP). Each says what broke, as in `schedules.ts`. */
 import { statusOf } from "../../node-agent/core/status.ts"
-import type { Likeness } from "../../node-agent/simulation/copies.ts"
 import { localTime } from "../../node-agent/simulation/machine.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { calmRing } from "../support/calm.ts"
+import type { Likeness } from "./world/copies.ts"
+import { World } from "./world/world.ts"
 
 /** A pair whose witness looks for copies. Node 1 runs the service. */
 export function watchedPair(config: ClusterConfig): World {

@@ -4,12 +4,12 @@
  */
 import { describe, expect, test } from "vitest"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"
-import type { World } from "../../node-agent/simulation/world.ts"
 import { type SiteId, siteId } from "../../protocol/units.ts"
 import { accepted, type Plain, parse, service, sitesOf, witness } from "../support/config-builder.ts"
 import { selfLease } from "../support/layouts.ts"
 import { runChaos } from "./faults/chaos.ts"
 import { documentOf, readDocument } from "./faults/documents.ts"
+import type { World } from "./world/world.ts"
 
 const count = Number(process.env.SEEDS ?? 1)
 const first = Number(process.env.FIRST ?? 123)

@@ -1,7 +1,8 @@
 /** Courses of events with files that an operator has edited on some nodes only, each made for a rule. */
-import type { World } from "../../node-agent/simulation/world.ts"
+
 import type { ClusterConfig, ServiceConfig } from "../../protocol/configuration/cluster.ts"
 import { millis } from "../../protocol/units.ts"
+import type { World } from "./world/world.ts"
 
 /** The file as an operator edited it. */
 export function edited(config: ClusterConfig, change: Partial<ClusterConfig>): ClusterConfig {

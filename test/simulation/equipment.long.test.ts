@@ -1,9 +1,9 @@
 /** Random faults in all layouts with what the drawn clusters lack: spare links, fence devices and services that stay apart. */
 import { describe, expect, test } from "vitest"
-import type { World } from "../../node-agent/simulation/world.ts"
 import { node, type Plain, service } from "../support/config-builder.ts"
 import { configOf, type LayoutName, layoutNames, selfLease } from "../support/layouts.ts"
 import { runChaos } from "./faults/chaos.ts"
+import type { World } from "./world/world.ts"
 
 const seeds = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, index) => index + 1)
 const faults = 20

@@ -1,12 +1,12 @@
 /** Files that are edited on one node after another, in a cluster that never changed live (SPEC LC6, S11). */
 import { describe, expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { siteId } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { accepted, oneSite, type Plain, parse, service, sitesOf, witness } from "../support/config-builder.ts"
 import { apply, calmCluster, change, changeableWorld } from "../support/configurations.ts"
 import { configOf, selfLease } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const sizeAt = (world: World, id: number) => world.core(id).view?.members.length
 const isOperational = (world: World, id: number) => world.core(id).membership.kind === "operational"

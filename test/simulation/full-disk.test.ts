@@ -1,9 +1,9 @@
 /** A node whose disk is full can be in no further ring, for it stores nothing. The others must not give theirs up for it. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { siteId, ticketName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { configOf } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 test.each([
   { full: 1, restarted: 2, seed: 1 },

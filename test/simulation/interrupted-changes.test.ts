@@ -9,7 +9,6 @@ import { stepsTo } from "../../node-agent/cli/config/steps.ts"
 import { statusOf } from "../../node-agent/core/status.ts"
 import { documentOf, readDocument } from "../../node-agent/host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../node-agent/host/files/toml-file.ts"
-import * as worlds from "../../node-agent/simulation/world.ts"
 import { serviceName, siteId } from "../../protocol/units.ts"
 import { calmRing } from "../support/calm.ts"
 import {
@@ -24,6 +23,7 @@ import {
 import { calmCluster, tomlOf } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
+import * as worlds from "./world/world.ts"
 
 type Worlds = Pick<typeof worlds, "World">
 type World = InstanceType<Worlds["World"]>
@@ -104,7 +104,7 @@ function outcome(world: World, limit = 60_000): string {
 
 async function without(file: string, find: string, replace: string): Promise<Worlds> {
   const patch: Patch = { file: `node-agent/core/${file}`, find, replace }
-  return (await importPatched("node-agent/simulation/world.ts", [patch])) as Worlds
+  return (await importPatched("test/simulation/world/world.ts", [patch])) as Worlds
 }
 
 describe("[LC24] a service that has to stop for a change", () => {

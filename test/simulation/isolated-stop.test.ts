@@ -1,7 +1,7 @@
 /** [R13] A node that nobody hears has nobody to tell that it leaves. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { calmConfigOf } from "../support/calm.ts"
+import { World } from "./world/world.ts"
 
 test.each(["1x3", "2x2"] as const)(
   "an isolated owner that is stopped ends within a second (%s)",

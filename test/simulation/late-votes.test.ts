@@ -3,8 +3,8 @@
  * hands its role to the other member, which might reach the witness (SPEC M2).
  */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { configOf } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const ttl = 4_000
 

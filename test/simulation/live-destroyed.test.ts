@@ -1,8 +1,6 @@
 /** [LC21] A site is destroyed, and the cluster goes on without it, while the agents of the others run. */
 import { expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
-import type * as worlds from "../../node-agent/simulation/world.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { type SiteId, siteId, ticketName } from "../../protocol/units.ts"
 import { calmRing } from "../support/calm.ts"
 import {
@@ -17,6 +15,8 @@ import {
 import { selfLease } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import { documentOf, readDocument } from "./faults/documents.ts"
+import type * as worlds from "./world/world.ts"
+import { World } from "./world/world.ts"
 
 type Worlds = Pick<typeof worlds, "World">
 
@@ -166,7 +166,7 @@ test.each([
 ])("[LC21] a site for which somebody still votes is not destroyed: $sites", async ({ sites, voter }) => {
   expect(calledDestroyed(sites)).toEqual([expect.stringContaining("still renews ticket main")])
   const withoutVoter = { file: "node-agent/core/configuration/destroyed.ts", find: voter, replace: "false" }
-  const broken = (await importPatched("node-agent/simulation/world.ts", [withoutVoter])) as Worlds
+  const broken = (await importPatched("test/simulation/world/world.ts", [withoutVoter])) as Worlds
   expect(calledDestroyed(sites, broken).join()).toContain("I1")
 })
 
@@ -216,6 +216,6 @@ const atOnce: Patch = {
 
 test("[LC21] the votes of a destroyed site end before the others count without it, or two sites would act", async () => {
   expect(heldByDestroyed()).toEqual([expect.stringContaining("no majority of site north")])
-  const broken = (await importPatched("node-agent/simulation/world.ts", [atOnce])) as Worlds
+  const broken = (await importPatched("test/simulation/world/world.ts", [atOnce])) as Worlds
   expect(heldByDestroyed(broken).join()).toContain("I1")
 })

@@ -1,8 +1,8 @@
 /** [LC9] Links are added, removed and renumbered while agents run. */
 import { describe, expect, test } from "vitest"
-import type { World } from "../../node-agent/simulation/world.ts"
 import { type Plain, twoSites } from "../support/config-builder.ts"
 import { apply, changeableWorld, cluster, versions } from "../support/configurations.ts"
+import type { World } from "./world/world.ts"
 
 /** Networks by the third number of their addresses, in the order of the links. */
 function on(networks: readonly number[], version: number, plain: Plain = cluster(3, version)): Plain {

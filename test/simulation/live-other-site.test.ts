@@ -1,10 +1,10 @@
 /** [LC22] A change that one site makes leaves the ring of another site whole, and its services running. */
 import { describe, expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { accepted, type Plain, parse, service, sitesOf, witness } from "../support/config-builder.ts"
 import { change, versions } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
 import { readDocument } from "./faults/documents.ts"
+import { World } from "./world/world.ts"
 
 const tickets = ["north", "south"].map((name) => ({ name, sites: [name] }))
 

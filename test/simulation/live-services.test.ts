@@ -2,7 +2,6 @@
 import { describe, expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
 import { unprovedStops } from "../../node-agent/host/unproved-stops.ts"
-import * as worlds from "../../node-agent/simulation/world.ts"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { calmRing } from "../support/calm.ts"
 import {
@@ -19,6 +18,7 @@ import { apply, calmCluster, change, versions } from "../support/configurations.
 import { selfLease } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import { readDocument } from "./faults/documents.ts"
+import * as worlds from "./world/world.ts"
 
 type Worlds = Pick<typeof worlds, "World">
 type World = InstanceType<Worlds["World"]>
@@ -304,7 +304,7 @@ test("[LC8] a service does not come back with a shorter margin while a node is a
     find: "refusalOfFormerOwners(node, next, destroyed) ??",
     replace: "",
   }
-  const broken = (await importPatched("node-agent/simulation/world.ts", [anyNode])) as Worlds
+  const broken = (await importPatched("test/simulation/world/world.ts", [anyNode])) as Worlds
   expect(shortenedAway(broken).join()).toContain("I1")
 })
 

@@ -4,8 +4,6 @@
  */
 import { describe, expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
-import type * as worlds from "../../node-agent/simulation/world.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { serviceName, siteId, ticketName } from "../../protocol/units.ts"
 import { calmRing } from "../support/calm.ts"
 import {
@@ -21,6 +19,8 @@ import { apply, change, install, versions } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import { documentOf, readDocument } from "./faults/documents.ts"
+import type * as worlds from "./world/world.ts"
+import { World } from "./world/world.ts"
 
 type Worlds = Pick<typeof worlds, "World">
 
@@ -125,7 +125,7 @@ const anyTime: Patch = {
 
 test("[LC18] a ticket is added only when no site knows a former one, or two sites would act", async () => {
   expect(partedTicket()).toEqual([])
-  const broken = (await importPatched("node-agent/simulation/world.ts", [anyTime])) as Worlds
+  const broken = (await importPatched("test/simulation/world/world.ts", [anyTime])) as Worlds
   expect(partedTicket(broken)).not.toEqual([])
 })
 
@@ -156,7 +156,7 @@ test("[LC8] a service comes back with another proof only when no site takes it o
   const operated = { proof: "operator" }
   expect(cameBack(operated)).toEqual([expect.stringContaining("no majority of site")])
   expect(cameBack(selfLease)).toEqual(["done: configuration version 3 is active"])
-  const broken = (await importPatched("node-agent/simulation/world.ts", [byAnyTerms])) as Worlds
+  const broken = (await importPatched("test/simulation/world/world.ts", [byAnyTerms])) as Worlds
   expect(cameBack(operated, broken).join()).toContain("I1")
 })
 
@@ -183,7 +183,7 @@ const fromZero: Patch = {
 
 test("[LC18] a ticket that comes back continues above its former epochs", async () => {
   expect(keptByOneSite()).toEqual([])
-  const broken = (await importPatched("node-agent/simulation/world.ts", [fromZero])) as Worlds
+  const broken = (await importPatched("test/simulation/world/world.ts", [fromZero])) as Worlds
   expect(keptByOneSite(broken).join()).toContain("I3")
 })
 
@@ -366,7 +366,7 @@ describe("[LC14] the witness of several sites", () => {
   test("would leave two nodes of a site acting at once if it left while it has a vote there", async () => {
     expect(partedBy()).toBe(false)
     const patches = [atAnyTime, oneSiteAtATime]
-    const broken = (await importPatched("node-agent/simulation/world.ts", patches)) as Worlds
+    const broken = (await importPatched("test/simulation/world/world.ts", patches)) as Worlds
     expect(partedBy(broken)).toBe(true)
   })
 })

@@ -1,7 +1,6 @@
 /** [LC16] Watchdogs change while agents run. */
 import { expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
-import * as worlds from "../../node-agent/simulation/world.ts"
 import { serviceName } from "../../protocol/units.ts"
 import {
   accepted,
@@ -15,6 +14,7 @@ import {
 } from "../support/config-builder.ts"
 import { importPatched } from "../support/patched.ts"
 import { documentOf, readDocument } from "./faults/documents.ts"
+import * as worlds from "./world/world.ts"
 
 type Worlds = Pick<typeof worlds, "World">
 type World = InstanceType<Worlds["World"]>
@@ -32,7 +32,7 @@ const cluster = (version: number, seconds: number, more: Plain = {}): Plain => (
 })
 
 async function worldsWith(patch: Patch): Promise<Worlds> {
-  return (await importPatched("node-agent/simulation/world.ts", [patch])) as typeof worlds
+  return (await importPatched("test/simulation/world/world.ts", [patch])) as typeof worlds
 }
 
 function running({ World }: Worlds, plain: Plain): World {

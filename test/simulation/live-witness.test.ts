@@ -1,9 +1,9 @@
 /** [LC14] A cluster of one site gets a witness, or loses it, while agents run. */
 import { describe, expect, test } from "vitest"
-import type { World } from "../../node-agent/simulation/world.ts"
 import { accepted, key, type Plain, parse, twoSites, witness } from "../support/config-builder.ts"
 import { apply, calmCluster, changeableWorld, versions } from "../support/configurations.ts"
 import { documentOf } from "./faults/documents.ts"
+import type { World } from "./world/world.ts"
 
 const breaking = { site: [{ name: "north", tie_breaker: "n1" }] }
 const withWitness = (version: number): Plain => calmCluster(2, version)

@@ -1,11 +1,11 @@
 /** [LC1] Files that are too long for the witness are applied while agents run. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { calmRing } from "../support/calm.ts"
 import { accepted, type Plain, parse, service, twoSites, witness } from "../support/config-builder.ts"
 import { calmCluster, changeableWorld, versions } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
 import { documentOf, readDocument } from "./faults/documents.ts"
+import { World } from "./world/world.ts"
 
 /** As with comments that cannot be compressed. */
 function longDocument(plain: Plain): string {

@@ -2,12 +2,12 @@
 import { describe, expect, test } from "vitest"
 import { hasVoice } from "../../node-agent/core/quorum/rights.ts"
 import { localTime } from "../../node-agent/simulation/machine.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { siteId, ticketName } from "../../protocol/units.ts"
 import { calmConfigOf, calmRing } from "../support/calm.ts"
 import { oneSite, type Plain, service, sitesOf, threePairs, witness } from "../support/config-builder.ts"
 import { apply, calmCluster, changeableWorld, install } from "../support/configurations.ts"
 import { selfLease } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const worldOf = (plain: Plain): World => changeableWorld(plain, 4)
 

@@ -1,10 +1,10 @@
 /** SPEC VL6, I5: a view knows what the memo says before anything that it orders counts. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { serviceName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
 import { selfLease } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const ledger = serviceName("ledger")
 /** So many that their memo takes two messages. */

@@ -5,7 +5,6 @@
  * ring begins are tried once, and most of five nodes once for each shape.
  */
 import { describe, expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { node } from "../support/config-builder.ts"
 import { configOf } from "../support/layouts.ts"
@@ -25,6 +24,7 @@ import {
   sets,
   shapes,
 } from "../support/meshes.ts"
+import { World } from "./world/world.ts"
 
 const isAll = isLongRun
 /** From the cuts on. A ring forms in half a second; a worse one may come first, and evidence of outsiders takes some probes. */

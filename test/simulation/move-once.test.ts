@@ -1,8 +1,8 @@
 /** A move that counts once leaves no preference behind. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
+import { World } from "./world/world.ts"
 
 test.each([true, false])(
   "[O6] after a move with once: %s, the rebooted node gets the service back only without it",

@@ -1,10 +1,10 @@
 /** Services that start after others and stop before them, in virtual time, with the real core (SPEC S28). */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
 import { selfLease } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const [app, database, web] = ["app", "database", "web"]
 

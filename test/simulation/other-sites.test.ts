@@ -1,13 +1,13 @@
 /** Sites that have different configurations while no witness orders changes: how the cluster agrees again (SPEC LC6). */
 import { expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
-import type * as worlds from "../../node-agent/simulation/world.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { accepted, type Plain, parse, service, siteNode, sitesOf } from "../support/config-builder.ts"
 import { selfLease } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import { documentOf, readDocument } from "./faults/documents.ts"
+import type * as worlds from "./world/world.ts"
+import { World } from "./world/world.ts"
 
 type Worlds = Pick<typeof worlds, "World">
 
@@ -78,6 +78,6 @@ const takenAtOnce: Patch = {
 
 test("[LC6] without that rule, two parts of a site act by different votes", async () => {
   expect(parted()).toEqual([])
-  const broken = (await importPatched("node-agent/simulation/world.ts", [takenAtOnce])) as Worlds
+  const broken = (await importPatched("test/simulation/world/world.ts", [takenAtOnce])) as Worlds
   expect(parted(broken)).not.toEqual([])
 })

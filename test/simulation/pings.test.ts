@@ -1,10 +1,10 @@
 /** SPEC LN12: an operator measures the links to a node through the frames that the ring uses. */
 import { describe, expect, test } from "vitest"
 import type { Echo, PingResult } from "../../node-agent/core/step/effects.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { node } from "../support/config-builder.ts"
 import { configOf, type LayoutName } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 function formed(layout: LayoutName = "1x3"): World {
   const nodes = [1, 2, 3].map((id) => node(id, "north", { links: [`10.0.0.${id}`, `10.1.0.${id}`] }))

@@ -1,10 +1,10 @@
 /** SPEC LN13: an operator's command asks the agent of another node. The simulated host echoes the question. */
 import { describe, expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { frameLimits } from "../../protocol/frames/frame.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import type { LayoutName } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 function formed(layout: LayoutName = "1x3"): World {
   const world = new World(calmConfigOf(layout), { seed: 7 })

@@ -1,10 +1,10 @@
 /** A view that lost the witness's voice to another one and got it back, its ring unbroken all the time (SPEC VL8). */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { serviceName, siteId, ticketName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { accepted, node, parse, service, twoSites } from "../support/config-builder.ts"
 import { selfLease } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const margin = 3000
 const slow = service("ledger", { proof: "self-lease", self_lease_margin_ms: margin })

@@ -1,13 +1,13 @@
 /** The nodes register a configuration that came as a file with the witness by themselves (SPEC W19). */
 import { describe, expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
-import type * as worlds from "../../node-agent/simulation/world.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { accepted, parse } from "../support/config-builder.ts"
 import { calmCluster } from "../support/configurations.ts"
 import type { LayoutName } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
+import type * as worlds from "./world/world.ts"
+import { World } from "./world/world.ts"
 
 type Worlds = Pick<typeof worlds, "World">
 
@@ -67,7 +67,7 @@ describe("[W19] a file with a new version", () => {
 
   test("is not registered by one node that has it", async () => {
     expect(survives({ World })).toBe(true)
-    expect(survives((await importPatched("node-agent/simulation/world.ts", [agreed])) as Worlds)).toBe(false)
+    expect(survives((await importPatched("test/simulation/world/world.ts", [agreed])) as Worlds)).toBe(false)
   })
 
   test("is not registered once the other nodes have gone back to the former file", () => {

@@ -1,10 +1,10 @@
 /** What a coordinator knows of the voice when the role has gone from one member to another (SPEC S3, W11, VL8). */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { voiceLease } from "../../protocol/witness/lease.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
+import { World } from "./world/world.ts"
 
 /** Longer than a role takes to be handed over. */
 const margin = 30_000

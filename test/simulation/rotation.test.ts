@@ -1,6 +1,5 @@
 /** SPEC KR: the ring key is replaced while the cluster runs, and neither a membership nor a lease notices. */
 import { describe, expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { configOf, layoutsOr } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import { patch } from "../support/taken-out.ts"
@@ -8,6 +7,7 @@ import { runChaos } from "./faults/chaos.ts"
 import { type FaultTable, harshFaults } from "./faults/tables.ts"
 import type * as schedulesModule from "./rotations.ts"
 import { formed, keysOf, nodesOf, rotate, type ScheduleName, schedules, settledOn } from "./rotations.ts"
+import { World } from "./world/world.ts"
 
 describe("[KR1] the ring key is replaced", () => {
   test.each(["1x2", "1x3", "2x2"] as const)("in a cluster of %s, and nothing else happens", (layout) => {

@@ -1,6 +1,7 @@
 /** Rotations of the ring key that chance would seldom draw. Each returns what broke, or undefined. */
-import { World } from "../../node-agent/simulation/world.ts"
+
 import { configOf, type LayoutName } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 export function formed(layout: LayoutName): World {
   const world = new World(configOf(layout), { seed: 7 })

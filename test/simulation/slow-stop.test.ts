@@ -1,9 +1,9 @@
 /** [R13] A node that leaves waits for stops that are within their timeouts. */
 import { expect, test } from "vitest"
-import type { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { type Plain, resource, service } from "../support/config-builder.ts"
 import { apply, calmCluster, changeableWorld } from "../support/configurations.ts"
+import type { World } from "./world/world.ts"
 
 const limited = (name: string, timeout: number, more: Plain = {}): Plain =>
   service(name, { proof: "watchdog", resource: [{ ...resource(name), stop_timeout_ms: timeout }], ...more })

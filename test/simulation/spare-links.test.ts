@@ -2,10 +2,10 @@
 import { describe, expect, test } from "vitest"
 import { spareLines } from "../../node-agent/cli/config/spare-lines.ts"
 import { createRandom, draw, type Random } from "../../node-agent/core/step/random.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { siteId } from "../../protocol/units.ts"
 import { node, type Plain } from "../support/config-builder.ts"
 import { configOf } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const line = "serial:/dev/ttyS0"
 const disk = "disk:/dev/sdx"

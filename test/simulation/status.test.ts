@@ -7,10 +7,10 @@ import { judge, reasonsOf } from "../../node-agent/cli/status/verdict.ts"
 import { type NodeStatus, statusOf } from "../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../node-agent/simulation/machine.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { calmConfigOf, calmVotes } from "../support/calm.ts"
 import { type LayoutName, layoutNames } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const ledger = "ledger"
 

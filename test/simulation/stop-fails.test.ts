@@ -1,8 +1,8 @@
 /** A stop that fails (SPEC S12): tried again in time, whatever is ordered meanwhile. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { configOf } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 test("[S12] a revoked service whose stop fails is not stopped again by every message", () => {
   const world = new World(configOf("1x3"), { seed: 1, netJitter: 0, rateError: 0 })

@@ -1,11 +1,11 @@
 /** [O7] What an operator is told when the target of a command cannot take the work. */
 import { expect, test } from "vitest"
 import type { OperatorCommand } from "../../node-agent/core/step/events.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
 import { selfLease } from "../support/layouts.ts"
+import { World } from "./world/world.ts"
 
 const ledger = serviceName("ledger")
 

@@ -1,9 +1,9 @@
 /** SPEC M10, M12: which of three sites claim, and whose votes they get. */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { ticketName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
+import { World } from "./world/world.ts"
 
 test("[M10] [M12] what cannot be won is not claimed: the holder has the vote again when it is heard again", () => {
   const world = new World(calmConfigOf("3x1"), { seed: 1 })

@@ -4,11 +4,11 @@
  */
 import { expect, test } from "vitest"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"
-import { World } from "../../node-agent/simulation/world.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { layoutsOr } from "../support/layouts.ts"
 import { pictureOf } from "./faults/chaos.ts"
 import { Faults } from "./faults/faults.ts"
+import { World } from "./world/world.ts"
 
 const faults = [
   [12, "obstacle"],

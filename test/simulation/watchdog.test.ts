@@ -3,13 +3,13 @@
  * rights must be stopped, or the node reset, before anybody else starts it.
  */
 import { describe, expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { service } from "../support/config-builder.ts"
 import { configOf, type LayoutName, layoutsOr } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import type * as chaos from "./faults/chaos.ts"
 import { runChaos } from "./faults/chaos.ts"
+import { World } from "./world/world.ts"
 
 const timeout = 2_000
 

@@ -1,9 +1,9 @@
 /** What an accepted witness object grants, while the one before it had granted the voice to others (SPEC W6, S3). */
 import { expect, test } from "vitest"
-import { World } from "../../node-agent/simulation/world.ts"
 import { voiceLease } from "../../protocol/witness/lease.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
+import { World } from "./world/world.ts"
 
 const margin = 30_000
 const slow = service("ledger", { proof: "self-lease", self_lease_margin_ms: margin })

@@ -1,8 +1,8 @@
 /** Successive configurations of one world: how a node is asked to change to one, and who has which. */
 
-import { World } from "../../node-agent/simulation/world.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { documentOf, readDocument } from "../simulation/faults/documents.ts"
+import { World } from "../simulation/world/world.ts"
 import { calmRing } from "./calm.ts"
 import { accepted, oneSite, type Plain, parse, service, witness } from "./config-builder.ts"
 import { selfLease } from "./layouts.ts"

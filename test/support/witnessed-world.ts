@@ -2,8 +2,7 @@
  * A simulated cluster whose posts reach the real alert router, in the way of the witness's object: each event
  * counts once, and the latest reports are the evidence about incidents.
  */
-import type { WorldOptions } from "../../node-agent/simulation/options.ts"
-import { World } from "../../node-agent/simulation/world.ts"
+
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { registrationOf } from "../../protocol/configuration/registration.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
@@ -13,6 +12,8 @@ import { type AlertState, advance, nextAdvance, noAlerts } from "../../worker/al
 import { parseConfiguration, type WitnessConfiguration } from "../../worker/arbiter/configuration.ts"
 import { expire, newRecord, type Receipt, receive, type WitnessRecord } from "../../worker/cluster/record.ts"
 import { standingOf } from "../../worker/cluster/watch/evidence.ts"
+import type { WorldOptions } from "../simulation/world/world.ts"
+import { World } from "../simulation/world/world.ts"
 import { circumstances } from "../unit/worker/alerts/alert-builder.ts"
 
 export class WitnessedWorld {

@@ -6,19 +6,13 @@
  * true.
  */
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
-import type { NodeState } from "../../core/state.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
-import type { OperatorCommand } from "../../core/step/events.ts"
 import type { Primary, ReplicaOrder, ToldInstance } from "../../core/step/replica.ts"
-import { newestSet } from "../../core/ticket/in-sync-sites.ts"
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
-import { Books } from "./books.ts"
 import { Instance } from "./instance.ts"
-import type { Stores } from "./voters.ts"
-import { common, cutTo, type Data, lengthOf } from "./writes.ts"
+import { common, type Data, lengthOf } from "./writes.ts"
 
-type AcceptLoss = OperatorCommand & { readonly kind: "service-accept-loss" }
 type Follow = ReplicaOrder & { readonly kind: "follow" }
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 
@@ -32,7 +26,8 @@ const rejoinTime = 400
 const handoverTime = 500
 const preparationTime = 100
 
-interface Surroundings extends Stores {
+interface Surroundings {
+  readonly hosts: ReadonlyMap<NodeId, Host>
   /** Whether the agents' network is cut on the way that replication takes. */
   isCut(from: Host, to: Host): boolean
 }
@@ -50,7 +45,6 @@ export class WorldReplicas {
   readonly unopened = new Set<string>()
   /** How late in ms a program ends that has outlived its control process. */
   lateBy = 1_000
-  readonly books: Books
   readonly #instances = new Map<string, Instance>()
   readonly #followed = new Map<Instance, Follow>()
   readonly #around: Environment
@@ -58,11 +52,10 @@ export class WorldReplicas {
   readonly #world: Surroundings
   #isTicking = false
 
-  constructor(around: Environment, world: Surroundings, violated: (rule: string, what: string) => void) {
+  constructor(around: Environment, world: Surroundings) {
     this.#around = around
     this.#hosts = world.hosts
     this.#world = world
-    this.books = new Books(world, (node, service) => this.#dataOf(node, service), violated)
   }
 
   instance(node: NodeId, service: ServiceName): Instance {
@@ -70,10 +63,6 @@ export class WorldReplicas {
     const instance = this.#instances.get(key) ?? new Instance()
     this.#instances.set(key, instance)
     return instance
-  }
-
-  #dataOf(node: NodeId, service: ServiceName): Data {
-    return this.instance(node, service).data
   }
 
   carryOut(host: Host, { service, order }: NodeEffect & { readonly kind: "replicate" }): void {
@@ -179,7 +168,7 @@ export class WorldReplicas {
 
   #promote(host: Host, service: ServiceName, epoch: string, answer: (failure?: string) => void): void {
     const instance = this.instance(host.id, service)
-    this.books.promoted(host.id, service)
+    this.#around.hooks?.promoted(host, service)
     instance.promote(epoch)
     const { life } = instance
     this.#report(host, service, instance, life)
@@ -203,7 +192,7 @@ export class WorldReplicas {
     const look = (): void => {
       if (instance.life !== life) answer("ended")
       else if (instance.isWith(lengthOf(first))) {
-        this.books.read(host.id, service, first)
+        this.#around.hooks?.opened(host, service, first)
         answer()
       } else this.#byControl(host, look, period)
     }
@@ -219,13 +208,6 @@ export class WorldReplicas {
     )
     this.#tell(host, service, { kind: "progress", offset: lengthOf(instance.data), replicas })
     this.#byControl(host, () => this.#report(host, service, instance, life), progressEvery)
-  }
-
-  /** An operator accepts the loss of writes that only others have than the named node. */
-  accept(core: NodeState, { service, node }: AcceptLoss): void {
-    const config = core.config.services.find(({ name }) => name === service)
-    const set = config && newestSet(core, config)
-    this.books.accept(service, set?.number ?? "0", node)
   }
 
   /** A new control process finds a primary. */
@@ -262,20 +244,12 @@ export class WorldReplicas {
       if (replicas === true) this.instance(host.id, name).powerOff()
   }
 
-  /** The last writes never reached the disk, or a person restored an old backup. */
-  loseWrites(host: Host, service: ServiceName, count: number): void {
-    const instance = this.instance(host.id, service)
-    this.books.broke(host.id, service)
-    instance.end()
-    instance.data = cutTo(instance.data, Math.max(0, lengthOf(instance.data) - count))
-  }
-
   #begin(): void {
     if (this.#isTicking) return
     this.#isTicking = true
     const tick = (): void => {
       for (const host of this.#hosts.values()) if (host.suspendedAt === undefined) this.#work(host)
-      this.books.check()
+      this.#around.hooks?.replicated()
       this.#around.at(period, tick)
     }
     tick()
@@ -294,10 +268,7 @@ export class WorldReplicas {
 
   #acknowledge(host: Host, service: ServiceName, instance: Instance): void {
     const write = instance.acknowledge()
-    if (write === undefined) return
-    this.books.acknowledge(host.id, service, write)
-    const config = host.config.services.find(({ name }) => name === service)
-    if (config !== undefined) this.books.checkCopies(config, write)
+    if (write !== undefined) this.#around.hooks?.acknowledged(host, service, write)
   }
 
   /** The instance that a replica can reach now, if it is a primary at that epoch. */

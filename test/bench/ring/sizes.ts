@@ -1,7 +1,8 @@
 /** `sizes`, `corosync` and `virtual`: how a ring fares as it grows. One line a size. */
-import { World } from "../../../node-agent/simulation/world.ts"
+
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { profiles } from "../../../protocol/configuration/profiles.ts"
+import { World } from "../../simulation/world/world.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
 import { accepted, oneSite, parse, service } from "../../support/config-builder.ts"
 import { selfLease } from "../../support/layouts.ts"

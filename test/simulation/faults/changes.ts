@@ -5,10 +5,10 @@
 
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { Host } from "../../../node-agent/simulation/machine.ts"
-import type { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
+import type { World } from "../world/world.ts"
 import { documentOf, readTables, type Tables } from "./documents.ts"
 import { spare, withOtherSite, withOtherTicket, withOtherWitness } from "./sites.ts"
 import { nodeTable, witnessTable } from "./topology.ts"

@@ -4,9 +4,9 @@
  */
 
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
-import { World, type WorldOptions } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
+import { World, type WorldOptions } from "../world/world.ts"
 import { Faults } from "./faults.ts"
 import { basicFaults, type FaultTable } from "./tables.ts"
 

@@ -6,8 +6,8 @@
 
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { Host } from "../../../node-agent/simulation/machine.ts"
-import type { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { World } from "../world/world.ts"
 import { readDocument, readTables, type Tables } from "./documents.ts"
 
 /** Edits that the checks of the configuration refuse are drawn again. */

@@ -2,8 +2,8 @@
 
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { Host } from "../../../node-agent/simulation/machine.ts"
-import type { World } from "../../../node-agent/simulation/world.ts"
 import { type NodeId, type ServiceName, serviceName, siteId } from "../../../protocol/units.ts"
+import type { World } from "../world/world.ts"
 import { type Changes, register } from "./changes.ts"
 import type { Edits } from "./edits.ts"
 import { flapWitness } from "./flapping.ts"

@@ -3,7 +3,7 @@
  * take its vote from each other again and again (SPEC VL8).
  */
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
-import type { World } from "../../../node-agent/simulation/world.ts"
+import type { World } from "../world/world.ts"
 
 /** Which of the two has it changes this many times. */
 const turns = 6

@@ -1,10 +1,10 @@
 /** Losses of stored state, of nodes or of the witness. A run has only such losses as SPEC promises to survive together. */
 import type { Host } from "../../../node-agent/simulation/machine.ts"
-import type { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { viewStanding } from "../../../protocol/configuration/votes.ts"
 import { siteId } from "../../../protocol/units.ts"
 import type { ArbiterState } from "../../../worker/arbiter/arbiter.ts"
+import type { World } from "../world/world.ts"
 
 export class LostState {
   readonly #world: World

@@ -5,8 +5,8 @@
  * acknowledges it, and its next visit ends the waiting.
  */
 import { createHash } from "node:crypto"
-import { World } from "../../../node-agent/simulation/world.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
+import { World } from "../world/world.ts"
 
 export interface QuietOptions {
   readonly days: number

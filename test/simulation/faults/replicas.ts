@@ -1,8 +1,8 @@
 /** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who gives writes up. */
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { type Host, localTime } from "../../../node-agent/simulation/machine.ts"
-import type { World } from "../../../node-agent/simulation/world.ts"
 import { serviceName, siteId } from "../../../protocol/units.ts"
+import type { World } from "../world/world.ts"
 import type { ReplicaFaultKind } from "./tables.ts"
 
 const ledger = serviceName("ledger")
@@ -52,7 +52,7 @@ export function doReplicaFault(world: World, kind: ReplicaFaultKind, pick: Pick)
 /** The operator has seen that no primary runs and that the agents of all in-sync nodes are down. */
 function acceptLoss(world: World, pick: Pick): void {
   const hosts = [...world.hosts.values()]
-  const inSync = world.replicas.books.newest(ledger)?.nodes ?? []
+  const inSync = world.books.newest(ledger)?.nodes ?? []
   const mayWrite = ({ id, node }: Host) =>
     world.replicas.instance(id, ledger).role === "primary" || (node !== undefined && inSync.includes(id))
   const up = hosts.filter(({ node, frozen }) => node !== undefined && !frozen)
@@ -65,7 +65,7 @@ function acceptLoss(world: World, pick: Pick): void {
 export function moveSharedTicket(world: World): void {
   const { services } = world.newest
   const { ticket } = services.find(({ name }) => name === ledger) ?? {}
-  const [primary] = world.replicas.books.newest(ledger)?.nodes ?? []
+  const [primary] = world.books.newest(ledger)?.nodes ?? []
   const isShared = services.some((each) => each.name !== ledger && each.ticket === ticket)
   if (ticket === undefined || primary === undefined || !isShared) return
   const to = siteId(world.host(primary).site)
@@ -76,7 +76,7 @@ export function moveSharedTicket(world: World): void {
 
 /** A majority of the voters has lost its state (SPEC RS26). Where the status asks for it, an operator names the last primary. */
 export function decideIfAsked(world: World): void {
-  const [primary] = world.replicas.books.newest(ledger)?.nodes ?? []
+  const [primary] = world.books.newest(ledger)?.nodes ?? []
   const host = primary === undefined ? undefined : world.hosts.get(primary)
   if (host?.node === undefined) return
   const { services } = statusOf(host.node, localTime(host, world.now))
@@ -86,7 +86,7 @@ export function decideIfAsked(world: World): void {
 
 /** Whether the primary acknowledges a write within `limit` ms. */
 export function takesWrites(world: World, limit: number): boolean {
-  const { books } = world.replicas
+  const { books } = world
   const before = books.last(ledger)
   return world.runUntil(() => books.last(ledger) !== before && world.active(ledger).length === 1, limit)
 }

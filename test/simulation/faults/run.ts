@@ -4,9 +4,9 @@
  */
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
-import { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId, type ServiceName, stretched } from "../../../protocol/units.ts"
+import { World } from "../world/world.ts"
 import { Changes } from "./changes.ts"
 import { pictureOf } from "./chaos.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"

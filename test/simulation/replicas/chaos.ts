@@ -1,10 +1,10 @@
 /** Faults of services with replicas, drawn beside all others: of the instances, and of the network between them. */
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
-import type { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { serviceName } from "../../../protocol/units.ts"
 import { type ChaosResult, runChaos } from "../faults/chaos.ts"
+import type { World } from "../world/world.ts"
 
 const ledger = serviceName("ledger")
 

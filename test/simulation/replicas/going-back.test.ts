@@ -3,11 +3,11 @@
  * that names the voters, so the witness must not confirm that set any more.
  */
 import { expect, test } from "vitest"
-import { World } from "../../../node-agent/simulation/world.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { protocolVersions } from "../../../protocol/version.ts"
 import { calmRing } from "../../support/calm.ts"
 import { configOf } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
 import { replicated } from "./chaos.ts"
 
 const ledger = serviceName("ledger")
@@ -28,9 +28,9 @@ function acceptLoss(world: World, at: number): void {
   world.run(30_000)
   world.command(at, { kind: "service-accept-loss", service: ledger, node: nodeId(at) })
   expect(world.runUntil(() => world.active(ledger)[0] === at, 30_000)).toBe(true)
-  const before = world.replicas.books.count(ledger)
+  const before = world.books.count(ledger)
   world.run(3_000)
-  expect(world.replicas.books.count(ledger)).toBeGreaterThan(before)
+  expect(world.books.count(ledger)).toBeGreaterThan(before)
 }
 
 function expectNoPromotion(world: World, ...north: readonly number[]): void {

@@ -3,12 +3,12 @@ import { describe, expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { World } from "../../../node-agent/simulation/world.ts"
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import type { Plain } from "../../support/config-builder.ts"
 import type { LayoutName } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
 import { replicated } from "./chaos.ts"
 import { setAt } from "./site-schedules.ts"
 
@@ -38,8 +38,8 @@ function writesOn(world: World, ids: readonly number[], within: number): void {
   let count = Number.POSITIVE_INFINITY
   const isWriting = (): boolean => {
     if (!ids.includes(world.active(ledger)[0] ?? 0)) count = Number.POSITIVE_INFINITY
-    else count = Math.min(count, world.replicas.books.count(ledger))
-    return world.replicas.books.count(ledger) > count + 3
+    else count = Math.min(count, world.books.count(ledger))
+    return world.books.count(ledger) > count + 3
   }
   const isMet = world.runUntil(isWriting, within)
   expect(world.violations).toEqual([])
@@ -90,7 +90,7 @@ const troubles: readonly (readonly [string, number, (world: World, id: number) =
     "lost data",
     3_000,
     (world, id) => {
-      world.replicas.loseWrites(world.host(id), ledger, 10_000)
+      world.loseWrites(world.host(id), ledger, 10_000)
       world.die(id, ledger)
     },
   ],
@@ -123,7 +123,7 @@ test("[RS21] a database that dies once is restarted, and moves when it dies agai
 
 test("[RS7] a primary that was alone and lost its data is not promoted again", () => {
   const world = inSync("2x1", { keys: { otherSites: undefined }, size: 1 })
-  world.replicas.loseWrites(world.host(1), ledger, 10_000)
+  world.loseWrites(world.host(1), ledger, 10_000)
   world.die(1, ledger)
   world.run(3_000)
   expect([world.active(ledger), world.violations]).toEqual([[], []])
@@ -213,7 +213,7 @@ test("[RS21] the ticket does not go to a site whose data are below the floor", (
   standby(world, 2)
   standby(world, 1)
   world.run(2_000)
-  world.replicas.loseWrites(world.host(2), ledger, 10_000)
+  world.loseWrites(world.host(2), ledger, 10_000)
   world.powerOff(2)
   world.start(2)
   world.run(15_000)
@@ -316,9 +316,9 @@ test("[RS11] [RS27] with `alone = wait`, each write is at both sites", () => {
   writesOn(world, [2], 1_000)
   cutSites(world)
   world.run(100)
-  const before = world.replicas.books.count(ledger)
+  const before = world.books.count(ledger)
   world.run(6_000)
-  expect([world.active(ledger), world.replicas.books.count(ledger)]).toEqual([[2], before])
+  expect([world.active(ledger), world.books.count(ledger)]).toEqual([[2], before])
   world.heal()
   world.replicas.cuts.clear()
   writesOn(world, [2], 10_000)

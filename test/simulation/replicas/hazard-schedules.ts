@@ -4,12 +4,12 @@
  */
 import { awaitedIn } from "../../../node-agent/core/replicated/in-sync.ts"
 import type { InSyncSet } from "../../../node-agent/core/step/replica.ts"
-import { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { takesWrites } from "../faults/replicas.ts"
 import type { Schedule } from "../schedules.ts"
+import { World } from "../world/world.ts"
 import { everywhere, replicated } from "./chaos.ts"
 
 const ledger = serviceName("ledger")

@@ -2,7 +2,6 @@
 import { expect, test } from "vitest"
 import { refusalOfSites } from "../../../node-agent/core/configuration/other-sites.ts"
 import { highestEpoch } from "../../../node-agent/core/ticket/open-terms.ts"
-import { World } from "../../../node-agent/simulation/world.ts"
 import { epoch, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import {
@@ -17,6 +16,7 @@ import {
 import { apply, change, changeableWorld } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { readDocument } from "../faults/documents.ts"
+import { World } from "../world/world.ts"
 import { setAt } from "./site-schedules.ts"
 
 const [ledger, main] = [serviceName("ledger"), ticketName("main")]
@@ -180,7 +180,7 @@ test("[RS24] [RS27] a node of another site that is taken out of the service leav
   world.command(1, { kind: "service-start", service: ledger })
   const isRunning = () => world.active(ledger).length === 1 && setAt(world, 1).toSorted().join() === "1,2,3"
   expect(world.runUntil(isRunning, 20_000)).toBe(true)
-  const before = world.replicas.books.count(ledger)
-  expect(world.runUntil(() => world.replicas.books.count(ledger) > before + 3, 5_000)).toBe(true)
+  const before = world.books.count(ledger)
+  expect(world.runUntil(() => world.books.count(ledger) > before + 3, 5_000)).toBe(true)
   expect(world.violations).toEqual([])
 })

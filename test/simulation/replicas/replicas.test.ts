@@ -6,12 +6,12 @@ import { describe, expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { ToldInstance } from "../../../node-agent/core/step/replica.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { World } from "../../../node-agent/simulation/world.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { accepted, parse, service, sitesOf, witness } from "../../support/config-builder.ts"
 import { configOf } from "../../support/layouts.ts"
 import type { Schedule } from "../schedules.ts"
+import { World } from "../world/world.ts"
 import { missed } from "./catch.ts"
 import { everywhere, replicated, waiting } from "./chaos.ts"
 import { replicaMutations } from "./mutations.ts"
@@ -66,7 +66,7 @@ test.each(replicaMutations)("without `$rule` something breaks", async (mutation)
   expect(await missed(mutation), `${mutation.name} survived`).toBeDefined()
 })
 
-const written = (world: World): number => world.replicas.books.count(ledger)
+const written = (world: World): number => world.books.count(ledger)
 
 test.each([false, true])(
   "[RS10] [RS12] writes go on without a lost replica, in maintenance: %s",

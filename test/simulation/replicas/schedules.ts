@@ -2,10 +2,11 @@
  * Courses of events for services with replicas, each made for a rule. They return what broke; with all rules in force
  * nothing does. Bundled with the engine, so that a rule can be taken out of both.
  */
-import { World } from "../../../node-agent/simulation/world.ts"
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import type { Schedule } from "../schedules.ts"
+import { World } from "../world/world.ts"
 import { replicated, waiting } from "./chaos.ts"
 import { hazardSchedules } from "./hazard-schedules.ts"
 import { siteSchedules } from "./site-schedules.ts"
@@ -125,7 +126,7 @@ function lateOrder(config: ClusterConfig): string | undefined {
 function lyingDisk(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
   world.run(2_000)
-  world.replicas.loseWrites(world.host(2), ledger, 10_000)
+  world.loseWrites(world.host(2), ledger, 10_000)
   world.powerOff(1)
   world.run(20_000)
   return world.violations[0]
@@ -212,11 +213,11 @@ function onlySuccessor(config: ClusterConfig): string | undefined {
   world.powerOff(1)
   if (!world.runUntil(() => world.active(ledger)[0] === 2, 20_000)) return "the replica did not take over"
   world.run(2_000)
-  const before = world.replicas.books.count(ledger)
+  const before = world.books.count(ledger)
   world.start(1)
   if (!world.runUntil(() => setIn(world).length === 2, 60_000))
     return "the former primary is not in sync again"
-  const isEarly = world.replicas.books.count(ledger) > before
+  const isEarly = world.books.count(ledger) > before
   return world.violations[0] ?? (isEarly ? "writes did not wait until a replica was in sync" : undefined)
 }
 

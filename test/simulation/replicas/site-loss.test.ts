@@ -5,12 +5,12 @@ import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { whatIf } from "../../../node-agent/simulation/what-if.ts"
-import { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import type { LayoutName } from "../../support/layouts.ts"
+import { checkedWhatIf } from "../world/what-if.ts"
+import { World } from "../world/world.ts"
 import { replicated } from "./chaos.ts"
 
 const ledger = serviceName("ledger")
@@ -91,10 +91,10 @@ test.each([
     if (wait > 0) expect(time).toBeLessThan(7_000)
     const lost = world.config.nodes.filter(({ site }) => site === claims[0]?.site).map(({ id }) => id)
     world.powerOff(...lost)
-    const before = world.replicas.books.count(ledger)
+    const before = world.books.count(ledger)
     const heir = () =>
       world.config.nodes.find(({ id }) => world.active(ledger).includes(id) && !lost.includes(id))
-    const isWritten = () => heir() !== undefined && world.replicas.books.count(ledger) > before
+    const isWritten = () => heir() !== undefined && world.books.count(ledger) > before
     expect(world.runUntil(isWritten, time)).toBe(true)
     for (const { next_nodes } of claims) expect(next_nodes).toContain(heir()?.name)
     expect(world.violations).toEqual([])
@@ -193,11 +193,11 @@ test("[RS24] writes that wait for a leaving node are shown and reported, until i
   until(world, () => stall() === "service-stalled")
   expect(textAt(world, 1)).toContain("wait: neither south nor the witness has stored that n2 left")
   expect(answerAt(world, 1).status.services[0]?.replicas?.[1]).toMatchObject({ transition: "leaving" })
-  const before = world.replicas.books.count(ledger)
+  const before = world.books.count(ledger)
   world.run(200)
-  expect(world.replicas.books.count(ledger)).toBe(before)
+  expect(world.books.count(ledger)).toBe(before)
   world.witness.up = true
-  until(world, () => stall() === "service-unstalled" && world.replicas.books.count(ledger) > before)
+  until(world, () => stall() === "service-unstalled" && world.books.count(ledger) > before)
   expect(textAt(world, 1)).not.toContain("writes to service")
 })
 
@@ -223,7 +223,7 @@ test("`quorumbeat simulate` shows a takeover by the other site only with the key
   const after = (keys: Partial<ServiceConfig>) => {
     const parts = [{ kind: "node", node: nodeId(1) }] as const
     const options = { tries: 1, seed: 1, wanDelay: 10, witnessDelay: 30 }
-    return whatIf(configWith("2x1", keys), parts, options).services[0]?.after
+    return checkedWhatIf(configWith("2x1", keys), parts, options).services[0]?.after
   }
   expect([after(inSync), after({})]).toEqual([[2], []])
 })

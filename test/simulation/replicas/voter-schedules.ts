@@ -1,12 +1,12 @@
 /** Courses of events in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { World } from "../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { protocolVersions } from "../../../protocol/version.ts"
 import { calmRing } from "../../support/calm.ts"
 import type { Schedule } from "../schedules.ts"
+import { World } from "../world/world.ts"
 import { everywhere, replicated } from "./chaos.ts"
 import { setAt } from "./site-schedules.ts"
 
@@ -26,8 +26,8 @@ function nodesAt(world: World, site: string): number[] {
 /** Whether a node of the site acknowledges writes before `limit`. */
 function writesAt(world: World, site: string, limit = 60_000): boolean {
   if (!world.runUntil(() => nodesAt(world, site).includes(world.active(ledger)[0] ?? 0), limit)) return false
-  const before = world.replicas.books.count(ledger)
-  return world.runUntil(() => world.replicas.books.count(ledger) > before, 10_000)
+  const before = world.books.count(ledger)
+  return world.runUntil(() => world.books.count(ledger) > before, 10_000)
 }
 
 function untilAllInSync(world: World, at: number): void {

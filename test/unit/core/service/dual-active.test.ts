@@ -9,7 +9,6 @@ import { reconcileActivations } from "../../../../node-agent/core/service/activa
 import { placementOf } from "../../../../node-agent/core/service/coordinator/placement.ts"
 import { noteActiveElsewhere } from "../../../../node-agent/core/service/dual-active.ts"
 import { setActivation } from "../../../../node-agent/core/service/transitions.ts"
-import { World } from "../../../../node-agent/simulation/world.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { frameLimits } from "../../../../protocol/frames/frame.ts"
 import {
@@ -21,6 +20,7 @@ import {
   siteId,
   ticketName,
 } from "../../../../protocol/units.ts"
+import { World } from "../../../simulation/world/world.ts"
 import { service } from "../../../support/config-builder.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { at, main, nodeInView, stepAt, type TestNode, ticketOf } from "../node-builder.ts"

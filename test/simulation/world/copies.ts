@@ -2,15 +2,15 @@
  * Copies of machines (SPEC CP): a second agent starts from the disk of a node, in a network where it reaches
  * the witness and no peer. A copy must never act, and one that is held must not even speak.
  */
-import { nextDeadline, step } from "../core/node.ts"
-import { hasVoice } from "../core/quorum/rights.ts"
-import type { NodeEffect } from "../core/step/effects.ts"
-import type { NodeEvent } from "../core/step/events.ts"
-import type { StartHold } from "../core/step/start-hold.ts"
-import type { Environment } from "./environment.ts"
-import { foundServices, type Host, localTime, trueTime } from "./machine.ts"
-import type { startProcess } from "./process.ts"
-import type { WorldWitness } from "./witness.ts"
+import { nextDeadline, step } from "../../../node-agent/core/node.ts"
+import { hasVoice } from "../../../node-agent/core/quorum/rights.ts"
+import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
+import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
+import type { StartHold } from "../../../node-agent/core/step/start-hold.ts"
+import type { Environment } from "../../../node-agent/simulation/environment.ts"
+import { foundServices, type Host, localTime, trueTime } from "../../../node-agent/simulation/machine.ts"
+import type { startProcess } from "../../../node-agent/simulation/process.ts"
+import type { WorldWitness } from "../../../node-agent/simulation/witness.ts"
 
 /** How its own agent can tell the copy. `identical`: it cannot, because address and firmware id are kept. */
 export type Likeness = StartHold["kind"] | "identical"

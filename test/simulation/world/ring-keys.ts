@@ -4,13 +4,14 @@
  * After each change an independent check asks what the rules are for: whatever a node seals, each other node
  * can open. It looks at the files too, because an agent that starts now goes by them.
  */
-import { elapsed, type NodeId } from "../../protocol/units.ts"
-import type { NodeState } from "../core/state.ts"
-import type { NodeEffect } from "../core/step/effects.ts"
-import type { RingKeyChange, RingKeyName, RingKeys } from "../core/step/ring-keys.ts"
-import { ringKeyId } from "../core/step/ring-keys.ts"
-import type { Environment } from "./environment.ts"
-import type { Host } from "./machine.ts"
+
+import type { NodeState } from "../../../node-agent/core/state.ts"
+import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
+import type { RingKeyChange, RingKeyName, RingKeys } from "../../../node-agent/core/step/ring-keys.ts"
+import { ringKeyId } from "../../../node-agent/core/step/ring-keys.ts"
+import type { Environment } from "../../../node-agent/simulation/environment.ts"
+import type { Host } from "../../../node-agent/simulation/machine.ts"
+import { elapsed, type NodeId } from "../../../protocol/units.ts"
 
 export type RingKeyEffect = Extract<NodeEffect, { kind: "change-ring-keys" | "seal-ring-key" }>
 

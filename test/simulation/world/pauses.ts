@@ -2,11 +2,13 @@
  * Pauses: a process that is stopped, between two steps or in the middle of one, and a whole machine
  * with its clock, suspended or stopped by its hypervisor.
  */
-import { millis } from "../../protocol/units.ts"
-import { type LongestTimings, longestOf } from "../core/step/durable.ts"
-import type { NodeEvent } from "../core/step/events.ts"
-import type { Environment } from "./environment.ts"
-import type { Host } from "./machine.ts"
+
+import { type LongestTimings, longestOf } from "../../../node-agent/core/step/durable.ts"
+import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
+import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
+import type { Environment } from "../../../node-agent/simulation/environment.ts"
+import type { Host } from "../../../node-agent/simulation/machine.ts"
+import { millis } from "../../../protocol/units.ts"
 import type { Oracle } from "./oracle/oracle.ts"
 
 export class Pauses {
@@ -131,4 +133,13 @@ function exposeSite(host: Host, hosts: readonly Host[], now: number): void {
   const until = now + exposure(host, hosts)
   for (const other of hosts)
     if (other.site === host.site) other.exposedUntil = Math.max(until, other.exposedUntil)
+}
+
+/**
+ * What a process that is stopped within a step has done, and what not: nothing, or everything except
+ * the orders for the gate.
+ */
+export function parted(effects: readonly NodeEffect[], isNothingDone: boolean) {
+  const isLate = ({ kind }: NodeEffect) => isNothingDone || kind === "write-lease" || kind === "exit"
+  return [effects.filter((effect) => !isLate(effect)), effects.filter(isLate)] as const
 }

@@ -1,19 +1,14 @@
 /** The trace of a world, one line for each step. The same seed gives the same bytes. */
-import type { NodeEffect } from "../core/step/effects.ts"
-import type { NodeEvent } from "../core/step/events.ts"
+import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
+import type { Cause } from "../../../node-agent/simulation/simulator.ts"
 
-export function traceLine(
-  now: number,
-  node: number,
-  event: NodeEvent | { readonly kind: "started" },
-  effects: readonly NodeEffect[],
-): string {
+export function traceLine(now: number, node: number, event: Cause, effects: readonly NodeEffect[]): string {
   const told = effects.map((effect) => `\n             ${textOf(effect)}`)
   return `${now.toFixed(3).padStart(12)} n${node} ${textOf(event)}${told.join("")}`
 }
 
 /** The kind, then the fields as JSON. Byte strings appear as their length and a checksum. */
-function textOf(record: NodeEffect | NodeEvent | { readonly kind: "started" }): string {
+function textOf(record: NodeEffect | Cause): string {
   const { kind, ...fields } = record
   return `${kind} ${JSON.stringify(fields, (_, value: unknown) => (value instanceof Uint8Array ? bytesText(value) : value))}`
 }

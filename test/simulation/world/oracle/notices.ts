@@ -1,6 +1,7 @@
 /** Changes at a node that people must be told of. Only replaced parts of the state are compared. */
-import type { NodeId } from "../../../protocol/units.ts"
-import type { NodeState } from "../../core/state.ts"
+
+import type { NodeState } from "../../../../node-agent/core/state.ts"
+import type { NodeId } from "../../../../protocol/units.ts"
 
 export interface Notices {
   readonly events: number

@@ -2,9 +2,10 @@
  * Disks that take no lease file for a while, and how the agents notice it (SPEC H20): when a service has lost
  * the right in its file, or at the next write that tries the file of a stopped service.
  */
-import type { ServiceName } from "../../protocol/units.ts"
-import type { Environment } from "./environment.ts"
-import type { Host } from "./machine.ts"
+
+import type { Environment } from "../../../node-agent/simulation/environment.ts"
+import type { Host } from "../../../node-agent/simulation/machine.ts"
+import type { ServiceName } from "../../../protocol/units.ts"
 
 /** As in the agent: time between two checks, between two trials, and without a failure before all is well. */
 const checkInterval = 1_000

@@ -2,14 +2,15 @@
  * The in-sync sets that the voters of a ticket have stored, and which nodes a majority of them could promote
  * (SPEC RS19). Rests on the disks and on the witness's state alone.
  */
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { mandateMajority, mandateVoters } from "../../../protocol/configuration/votes.ts"
-import type { NodeId, ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
-import { mandateLease } from "../../../protocol/witness/lease.ts"
-import type { ArbiterState } from "../../../worker/arbiter/arbiter.ts"
-import { compareSetNumbers, noSet, withSets } from "../../core/replicated/in-sync.ts"
-import type { InSyncSet } from "../../core/step/replica.ts"
-import type { Host } from "../machine.ts"
+
+import { compareSetNumbers, noSet, withSets } from "../../../../node-agent/core/replicated/in-sync.ts"
+import type { InSyncSet } from "../../../../node-agent/core/step/replica.ts"
+import type { Host } from "../../../../node-agent/simulation/machine.ts"
+import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import { mandateMajority, mandateVoters } from "../../../../protocol/configuration/votes.ts"
+import type { NodeId, ServiceName, SiteId, Ticket } from "../../../../protocol/units.ts"
+import { mandateLease } from "../../../../protocol/witness/lease.ts"
+import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
 
 export interface Stores {
   readonly hosts: ReadonlyMap<NodeId, Host>

@@ -10,16 +10,16 @@
  * again.
  */
 
-import { siteLayout } from "../../../protocol/configuration/votes.ts"
-import { type Epoch, type RingId, type SiteId, sameRing, siteId } from "../../../protocol/units.ts"
-import { voiceLease } from "../../../protocol/witness/lease.ts"
-import type { ArbiterState } from "../../../worker/arbiter/arbiter.ts"
-import { hasVoice } from "../../core/quorum/rights.ts"
-import { isDriving } from "../../core/quorum/view.ts"
-import type { OrderedState } from "../../core/replicated/state.ts"
-import type { NodeState } from "../../core/state.ts"
-import type { Host } from "../machine.ts"
-import type { Answer } from "../output.ts"
+import { hasVoice } from "../../../../node-agent/core/quorum/rights.ts"
+import { isDriving } from "../../../../node-agent/core/quorum/view.ts"
+import type { OrderedState } from "../../../../node-agent/core/replicated/state.ts"
+import type { NodeState } from "../../../../node-agent/core/state.ts"
+import type { Host } from "../../../../node-agent/simulation/machine.ts"
+import { siteLayout } from "../../../../protocol/configuration/votes.ts"
+import { type Epoch, type RingId, type SiteId, sameRing, siteId } from "../../../../protocol/units.ts"
+import { voiceLease } from "../../../../protocol/witness/lease.ts"
+import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
+import type { Answer } from "../world.ts"
 
 type Entry = OrderedState["commands"][number]
 type Requests = NodeState["operator"]["requests"]

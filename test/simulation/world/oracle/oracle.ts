@@ -22,13 +22,13 @@
  * out of scope). Such a machine is not checked until that time has passed.
  */
 
-import type { ConfigurationMark } from "../../../protocol/frames/frame.ts"
-import { type Instant, type NodeId, type RingId, ringKey, sameRing } from "../../../protocol/units.ts"
-import type { ArbiterState } from "../../../worker/arbiter/arbiter.ts"
-import type { OrderedState } from "../../core/replicated/state.ts"
-import { compatible, markOf } from "../../core/ring/marks.ts"
-import type { NodeState } from "../../core/state.ts"
-import { type Host, trueTime } from "../machine.ts"
+import type { OrderedState } from "../../../../node-agent/core/replicated/state.ts"
+import { compatible, markOf } from "../../../../node-agent/core/ring/marks.ts"
+import type { NodeState } from "../../../../node-agent/core/state.ts"
+import { type Host, trueTime } from "../../../../node-agent/simulation/machine.ts"
+import type { ConfigurationMark } from "../../../../protocol/frames/frame.ts"
+import { type Instant, type NodeId, type RingId, ringKey, sameRing } from "../../../../protocol/units.ts"
+import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
 import { AcknowledgedCommands } from "./commands.ts"
 import { Grants } from "./grants.ts"
 import { LeaseFiles } from "./lease-files.ts"

@@ -3,10 +3,11 @@
  * claim (W2), and a site's vote is bound at one of its nodes at least as long as another site counts on
  * it (M3). All instants are true time.
  */
-import type { Instant } from "../../../protocol/units.ts"
-import type { LeaseAnswer } from "../../../protocol/witness/lease.ts"
-import type { NodeState } from "../../core/state.ts"
-import { type Host, trueTime } from "../machine.ts"
+
+import type { NodeState } from "../../../../node-agent/core/state.ts"
+import { type Host, trueTime } from "../../../../node-agent/simulation/machine.ts"
+import type { Instant } from "../../../../protocol/units.ts"
+import type { LeaseAnswer } from "../../../../protocol/witness/lease.ts"
 import type { Violated } from "./oracle.ts"
 
 /** Documents that an answer may still name. */

@@ -2,11 +2,12 @@
  * The rights that a node uses, as intervals in true time. An overlap means that two nodes would use the
  * same right.
  */
-import { type RingId, ringKey, sameRing } from "../../../protocol/units.ts"
-import { voiceUntil } from "../../core/quorum/rights.ts"
-import type { NodeState } from "../../core/state.ts"
-import { mandateUntil, needsMandate } from "../../core/ticket/votes.ts"
-import { type Host, trueTime } from "../machine.ts"
+
+import { voiceUntil } from "../../../../node-agent/core/quorum/rights.ts"
+import type { NodeState } from "../../../../node-agent/core/state.ts"
+import { mandateUntil, needsMandate } from "../../../../node-agent/core/ticket/votes.ts"
+import { type Host, trueTime } from "../../../../node-agent/simulation/machine.ts"
+import { type RingId, ringKey, sameRing } from "../../../../protocol/units.ts"
 
 export interface Right {
   /** `voice:<site>` or `ticket:<name>`. */

@@ -11,13 +11,20 @@
  *   each node that some majority of the voters could promote by an older set. An error shows by this long
  *   before two faults make a loss of it.
  */
-import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import type { NodeId, ServiceName } from "../../../protocol/units.ts"
-import { compareActivations } from "../../core/replicated/activation-epoch.ts"
-import { compareSetNumbers, withSets } from "../../core/replicated/in-sync.ts"
-import type { InSyncSet } from "../../core/step/replica.ts"
+
+import { compareActivations } from "../../../../node-agent/core/replicated/activation-epoch.ts"
+import { compareSetNumbers, withSets } from "../../../../node-agent/core/replicated/in-sync.ts"
+import type { InSyncSet } from "../../../../node-agent/core/step/replica.ts"
+import {
+  common,
+  contains,
+  type Data,
+  lengthOf,
+  type Write,
+} from "../../../../node-agent/simulation/replicas/writes.ts"
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { type Stores, Voters } from "./voters.ts"
-import { common, contains, type Data, lengthOf, type Write } from "./writes.ts"
 
 /** A loss that an operator accepted: the set that is given up, and the node that counts. */
 interface AcceptedLoss {

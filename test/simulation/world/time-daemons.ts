@@ -3,9 +3,15 @@
  * (SPEC Q6). Mostly they slow it, because a service with a slow clock may act beyond its right. They
  * draw from random numbers of their own, so that a world without them stays as it is.
  */
-import { createRandom, draw, type Random } from "../core/step/random.ts"
-import type { Environment } from "./environment.ts"
-import { adjustClock, type Host, trueTimeOfAdjusted, wakeTime } from "./machine.ts"
+import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
+import type { Environment } from "../../../node-agent/simulation/environment.ts"
+import {
+  adjustedTime,
+  type Host,
+  localTime,
+  trueTimeOfAdjusted,
+  wakeTime,
+} from "../../../node-agent/simulation/machine.ts"
 import type { Oracle } from "./oracle/oracle.ts"
 
 /**
@@ -65,4 +71,9 @@ export class TimeDaemons {
     if (found === undefined) throw new Error("nothing to pick from")
     return found
   }
+}
+
+/** From now on the adjusted clock runs at `rate`, relative to the raw clock. */
+function adjustClock(host: Host, now: number, rate: number): void {
+  host.adjustment = { rate, adjusted: adjustedTime(host, now), raw: localTime(host, now) }
 }

@@ -3,12 +3,18 @@
  * falls. No lease file reaches beyond the rights of its node (S1), or beyond the last visit of the
  * token at any member (L3), whatever time daemons do to clocks (Q6).
  */
-import type { TakeoverProof } from "../../../protocol/configuration/cluster.ts"
-import { after, type Instant, millis, ringKey, type ServiceName } from "../../../protocol/units.ts"
-import { compareActivations } from "../../core/replicated/activation-epoch.ts"
-import type { Ring } from "../../core/ring/state.ts"
-import { serviceUntil } from "../../core/ticket/votes.ts"
-import { type Host, type LeaseFile, trueTime, trueTimeOfAdjusted } from "../machine.ts"
+
+import { compareActivations } from "../../../../node-agent/core/replicated/activation-epoch.ts"
+import type { Ring } from "../../../../node-agent/core/ring/state.ts"
+import { serviceUntil } from "../../../../node-agent/core/ticket/votes.ts"
+import {
+  type Host,
+  type LeaseFile,
+  trueTime,
+  trueTimeOfAdjusted,
+} from "../../../../node-agent/simulation/machine.ts"
+import type { TakeoverProof } from "../../../../protocol/configuration/cluster.ts"
+import { after, type Instant, millis, ringKey, type ServiceName } from "../../../../protocol/units.ts"
 import type { Violated } from "./oracle.ts"
 
 export class LeaseFiles {

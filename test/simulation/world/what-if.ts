@@ -1,0 +1,26 @@
+/** `quorumbeat simulate` with the oracle watching. */
+import {
+  type Outcome,
+  type Part,
+  type WhatIfOptions,
+  whatIf,
+} from "../../../node-agent/simulation/what-if.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { World } from "./world.ts"
+
+export function checkedWhatIf(
+  config: ClusterConfig,
+  parts: readonly Part[],
+  options: WhatIfOptions,
+): Outcome {
+  const worlds: World[] = []
+  const { services, violations } = whatIf(config, parts, {
+    ...options,
+    simulator: (...given) => {
+      const world = new World(...given)
+      worlds.push(world)
+      return world
+    },
+  })
+  return { services, violations: [...violations, ...worlds.flatMap((world) => world.violations)] }
+}
