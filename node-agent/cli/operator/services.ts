@@ -35,7 +35,21 @@ export async function removeService(
   const { text, active } = await currentFile(runtimeDirectory)
   refuseUnfinished(active)
   if (!hasService(active, name)) throw usageFailure(`there is no service ${name}`)
+  refuseReferenced(active, name)
   return applyFile(withoutService(text, name, active.version + 1), runtimeDirectory)
+}
+
+/** The check of the edited file would fail too, but its errors give positions in a text that nobody sees. */
+export function refuseReferenced({ services }: ClusterConfig, name: string): void {
+  const references = services.flatMap(({ name: other, after, onlyWith, antiAffinity }) =>
+    Object.entries({ after, only_with: onlyWith, anti_affinity: antiAffinity })
+      .filter(([, names]) => names?.some((each) => each === name))
+      .map(([key]) => `${other} names it in ${key}`),
+  )
+  if (references.length > 0)
+    throw usageFailure(
+      `cannot remove service ${name}: ${references.join(", ")}. Remove it from there in ${defaultPaths.config}, and run quorumbeat config apply`,
+    )
 }
 
 function hasService({ services, clones = [] }: ClusterConfig, name: string): boolean {

@@ -1,0 +1,21 @@
+import { expect, it } from "vitest"
+import { refuseReferenced } from "../../../../node-agent/cli/operator/services.ts"
+import { accepted, oneSite, parse, service } from "../../../support/config-builder.ts"
+
+const config = accepted(
+  parse({
+    ...oneSite(),
+    service: [
+      service("db"),
+      service("app", { after: ["db"], only_with: ["db"] }),
+      service("backup", { anti_affinity: ["db"] }),
+    ],
+  }),
+)
+
+it("service remove names the services that refer to the service, and their keys", () => {
+  expect(() => refuseReferenced(config, "db")).toThrow(
+    "cannot remove service db: app names it in after, app names it in only_with, backup names it in anti_affinity.",
+  )
+  expect(() => refuseReferenced(config, "app")).not.toThrow()
+})
