@@ -5,6 +5,7 @@
 
 import { virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { kinds } from "../resources/kinds.ts"
 import { writeLogLine } from "./control/log-writer.ts"
 import { gatedServices } from "./gated-services.ts"
 import { wallNow } from "./kernel/clock.ts"
@@ -38,7 +39,7 @@ export class OwnAddresses {
   gated(config: ClusterConfig): GatedServices {
     this.#config = config
     attempt(() => this.#watch?.update())
-    const ips = config.services.flatMap(virtualIpsOf)
+    const ips = config.services.flatMap((service) => virtualIpsOf(service, kinds))
     this.#own = ips.filter((ip) => this.#watch?.isOwn(ip) === true).map(({ address }) => address)
     return gatedServices(config, this.#self, this.#own)
   }

@@ -9,6 +9,7 @@
 import { isAddressOf, virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../protocol/units.ts"
+import { kinds } from "../resources/kinds.ts"
 import { isUnmarkedActivation } from "./control/services/activation-file.ts"
 import { findTables } from "./kernel/gate/tables.ts"
 import { dropWaiting, holdersOf, removeAddress } from "./kernel/interface.ts"
@@ -27,9 +28,12 @@ export function removeUnmarkedAddresses(native: Native, options: UnmarkedOptions
   if (typeof tables !== "string" && tables.isOwned) return
   const gate = typeof tables === "string" ? [] : tables.unmarked
   const started = config.services.filter(({ name }) => isUnmarkedActivation(runtimeDirectory, name))
-  const named = new Set([...gate, ...started.flatMap(virtualIpsOf).map(({ address }) => address)])
+  const named = new Set([
+    ...gate,
+    ...started.flatMap((service) => virtualIpsOf(service, kinds)).map(({ address }) => address),
+  ])
   const node = config.nodes.filter(({ id }) => id === self)
-  const ips = config.services.flatMap(virtualIpsOf)
+  const ips = config.services.flatMap((service) => virtualIpsOf(service, kinds))
   for (const address of named) {
     if (isAddressOf(node, address)) continue
     for (const { on, prefix, origin } of holdersOf(native, address)) {

@@ -2,12 +2,14 @@
  * The manual pages. Those of commands have the text of `--help`, and quorumbeat(5) has the keys of
  * cluster.toml from the description that also reads the file.
  */
-import { file } from "../../protocol/configuration/keys.ts"
+
+import { fileOf } from "../../protocol/configuration/keys.ts"
 import { profiles } from "../../protocol/configuration/profiles.ts"
 import { type DescribedTable, describeTables, type Keys } from "../../protocol/configuration/schema.ts"
 import type { Command } from "../cli/command.ts"
 import { commands } from "../cli/commands.ts"
 import { defaultPaths } from "../cli/paths.ts"
+import { kinds } from "../resources/kinds.ts"
 
 /** By the name of the file, for example `quorumbeat-agent.1`. */
 export async function manualPages(version: string): Promise<ReadonlyMap<string, string>> {
@@ -75,7 +77,7 @@ function tableLines(lines: readonly string[]): readonly string[] {
 }
 
 function configurationPage(version: string): string {
-  const tables = describeTables({ heading: "cluster.toml", groups: file.groups })
+  const tables = describeTables({ heading: "cluster.toml", groups: fileOf(kinds).groups })
   return page(version, "quorumbeat", 5, "configuration of a cluster", [
     ...section("DESCRIPTION", [
       plain(

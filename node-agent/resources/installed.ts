@@ -3,21 +3,20 @@
  * agents with other parameters or longer recommended time limits, and units that cannot be started, or that
  * systemd would start by itself.
  */
+
 import { execFile } from "node:child_process"
 import { never } from "../../protocol/assert.ts"
-import type {
-  CloneConfig,
-  CommandResource,
-  IpResource,
-  ResourceConfig,
-  SystemdResource,
-} from "../../protocol/configuration/cluster.ts"
+import type { CloneConfig, ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { findInterface, interfaceOfNetwork } from "../host/kernel/interface.ts"
 import { loadNative } from "../host/kernel/native.ts"
+import type { CommandResource } from "./command/description.ts"
 import { canRun, interpreterProblem } from "./interpreter.ts"
+import type { IpResource } from "./ip/description.ts"
+import type { KnownResource } from "./kinds.ts"
 import { checkOcf } from "./ocf/check.ts"
 import { checkPostgresql } from "./postgresql/check.ts"
 import type { MachineCheck } from "./resource.ts"
+import type { SystemdResource } from "./systemd/description.ts"
 import { systemctl } from "./systemd/driver.ts"
 import {
   checkedOfStarters,
@@ -27,8 +26,9 @@ import {
   startersOf,
 } from "./systemd/unit-properties.ts"
 
-/** `config` is one of the resources of `service`. */
-export async function checkHere(config: ResourceConfig, service: CloneConfig): Promise<MachineCheck> {
+/** `resource` is one of the resources of `service`. */
+export async function checkHere(resource: ResourceConfig, service: CloneConfig): Promise<MachineCheck> {
+  const config = resource as KnownResource
   switch (config.kind) {
     case "command":
       return { problems: commandProblems(config), warnings: [] }

@@ -8,9 +8,11 @@
  *
  * `profiles.ts` has the defaults and `bounds.ts` the bounds that have a reason.
  */
+
 import { lossMax } from "../frames/frame.ts"
 import { millis, nodeId, siteId, ticketName } from "../units.ts"
 import { bounds } from "./bounds.ts"
+import type { Kinds } from "./kind.ts"
 import { clockLimit, defaults, linkThresholds } from "./profiles.ts"
 import {
   entries,
@@ -291,66 +293,71 @@ const fenceKeys = {
 }
 
 /** The whole file. */
-export const file = shape({
-  name: required("cluster", clusterName, "Name of the cluster, which cannot be changed later."),
-  version: required(
-    "version",
-    integer(1, bounds.version),
-    "Version of the file. Raise it by one with each change.",
-  ),
-  profile: withDefault(
-    "profile",
-    oneOf("industrial", "energy", "relaxed"),
-    defaults.profile,
-    "Set of timings that fit each other, as the table below says.",
-  ),
-  timings: optional(
-    "timings",
-    table("[timings]", shape(timingKeys)),
-    "Single timings that differ from those of the profile.",
-  ),
-  links: optional(
-    "links",
-    table("[links]", shape(linkKeys)),
-    "When a link between two nodes is reported as suspect.",
-  ),
-  clock: optional("clock", table("[clock]", shape(clockKeys)), "When the wall clock of a node is reported."),
-  witness: optional(
-    "witness",
-    table("[witness]", shape(witnessKeys)),
-    "The witness that votes with the nodes.",
-  ),
-  sites: required(
-    "site",
-    tables("[[site]]", { min: 1, max: bounds.sites }, shape(siteKeys)),
-    "Sites of the cluster, each with 1 to 30 nodes.",
-  ),
-  nodes: required(
-    "node",
-    tables("[[node]]", { min: 1, max: bounds.nodes }, shape(nodeKeys)),
-    "Nodes of the cluster.",
-  ),
-  tickets: withDefault(
-    "ticket",
-    tables("[[ticket]]", { min: 0, max: bounds.tickets }, shape(ticketKeys)),
-    [],
-    "Rights to run services, each held by one site at a time.",
-  ),
-  services: withDefault(
-    "service",
-    tables("[[service]]", { min: 0, max: bounds.services }, service),
-    [],
-    "Services that the cluster runs.",
-  ),
-  fences: withDefault(
-    "fence",
-    tables("[[fence]]", { min: 0, max: bounds.fences }, shape(fenceKeys)),
-    [],
-    "Devices that turn nodes off.",
-  ),
-})
+export const fileOf = (kinds: Kinds) =>
+  shape({
+    name: required("cluster", clusterName, "Name of the cluster, which cannot be changed later."),
+    version: required(
+      "version",
+      integer(1, bounds.version),
+      "Version of the file. Raise it by one with each change.",
+    ),
+    profile: withDefault(
+      "profile",
+      oneOf("industrial", "energy", "relaxed"),
+      defaults.profile,
+      "Set of timings that fit each other, as the table below says.",
+    ),
+    timings: optional(
+      "timings",
+      table("[timings]", shape(timingKeys)),
+      "Single timings that differ from those of the profile.",
+    ),
+    links: optional(
+      "links",
+      table("[links]", shape(linkKeys)),
+      "When a link between two nodes is reported as suspect.",
+    ),
+    clock: optional(
+      "clock",
+      table("[clock]", shape(clockKeys)),
+      "When the wall clock of a node is reported.",
+    ),
+    witness: optional(
+      "witness",
+      table("[witness]", shape(witnessKeys)),
+      "The witness that votes with the nodes.",
+    ),
+    sites: required(
+      "site",
+      tables("[[site]]", { min: 1, max: bounds.sites }, shape(siteKeys)),
+      "Sites of the cluster, each with 1 to 30 nodes.",
+    ),
+    nodes: required(
+      "node",
+      tables("[[node]]", { min: 1, max: bounds.nodes }, shape(nodeKeys)),
+      "Nodes of the cluster.",
+    ),
+    tickets: withDefault(
+      "ticket",
+      tables("[[ticket]]", { min: 0, max: bounds.tickets }, shape(ticketKeys)),
+      [],
+      "Rights to run services, each held by one site at a time.",
+    ),
+    services: withDefault(
+      "service",
+      tables("[[service]]", { min: 0, max: bounds.services }, service(kinds)),
+      [],
+      "Services that the cluster runs.",
+    ),
+    fences: withDefault(
+      "fence",
+      tables("[[fence]]", { min: 0, max: bounds.fences }, shape(fenceKeys)),
+      [],
+      "Devices that turn nodes off.",
+    ),
+  })
 
 /** What could be read of a file, with the errors noted. */
-export type Draft = typeof file extends Shape<unknown, infer Read> ? Read : never
+export type Draft = ReturnType<typeof fileOf> extends Shape<unknown, infer Read> ? Read : never
 /** A file without errors in a single value. */
-export type ConfigFile = typeof file extends Shape<infer Sound, unknown> ? Sound : never
+export type ConfigFile = ReturnType<typeof fileOf> extends Shape<infer Sound, unknown> ? Sound : never

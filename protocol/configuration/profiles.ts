@@ -148,7 +148,6 @@ export const clockLimit = millis(50)
 export const defaults = {
   /** Time that writes wait for a replica that does not confirm them (SPEC RS10). */
   patience: millis(1_000),
-  postgresqlPort: 5432,
   profile: "industrial",
   /** Half a site does nothing without the witness's vote, which is what operators expect. */
   policy: "split",
@@ -171,8 +170,6 @@ export const defaults = {
   /** 5 s, because a check should not have to wait for anything. */
   monitorTimeout: millis(5_000),
   monitorInterval: millis(10_000),
-  /** 1 s, because a check of an address starts no program, and a lost carrier should be noticed soon. */
-  monitorIntervalIp: millis(1_000),
   /** One failure may be chance, but a third failure on the same node is hardly chance. */
   migrationThreshold: 3,
   /**

@@ -82,8 +82,19 @@ export type Keys = Readonly<Record<string, Key<unknown, unknown>>>
 export type DraftOf<K extends Keys> = { readonly table: Table } & {
   readonly [Name in keyof K]: K[Name] extends Key<infer _, infer Draft> ? Draft : never
 }
-export type SoundOf<K extends Keys> = {
+export type SoundOf<K extends Keys> = [SpreadNames<K>] extends [never]
+  ? ValuesOf<K>
+  : Omit<ValuesOf<K>, SpreadNames<K>> & ValuesOf<K>[SpreadNames<K>]
+type ValuesOf<K extends Keys> = {
   readonly [Name in keyof K]: K[Name] extends Key<infer Sound, infer _> ? Sound : never
+}
+type SpreadNames<K extends Keys> = {
+  [Name in keyof K]: K[Name] extends { readonly isSpread: true } ? Name : never
+}[keyof K]
+
+/** Marks the one key of a table whose value has several fields, which become fields of the table. */
+export function spread<Sound extends object, Draft>(key: Key<Sound, Draft>) {
+  return { ...key, isSpread: true } as const
 }
 
 /** A key that each such table must have. */
@@ -298,32 +309,27 @@ export function shape<K extends Keys>(keys: K): Shape<SoundOf<K>, DraftOf<K>> {
   }
 }
 
-type Kinds = Readonly<Record<string, Keys>>
-type DraftOfKind<Common extends Keys, K extends Kinds> =
-  | { readonly [Kind in keyof K]: { readonly kind: Kind } & DraftOf<Common & K[Kind]> }[keyof K]
-  | ({ readonly kind: undefined } & DraftOf<Common>)
-type SoundOfKind<Common extends Keys, K extends Kinds> = {
-  readonly [Kind in keyof K]: { readonly kind: Kind } & SoundOf<Common & K[Kind]>
-}[keyof K]
+type DraftOfKind<Common extends Keys> = { readonly kind: string | undefined } & DraftOf<Common>
+type SoundOfKind<Common extends Keys> = { readonly kind: string } & SoundOf<Common>
 
 /** Tables with a key `kind`, which decides which other keys they have beside the common ones. */
-export function shapeByKind<Common extends Keys, K extends Kinds>(
+export function shapeByKind<Common extends Keys>(
   about: string,
   common: Common,
-  kinds: K,
-): Shape<SoundOfKind<Common, K>, DraftOfKind<Common, K>> {
+  kinds: Readonly<Record<string, { readonly keys: Keys }>>,
+): Shape<SoundOfKind<Common>, DraftOfKind<Common>> {
   const shared: Keys = { kind: required("kind", oneOf(...Object.keys(kinds)), about), ...common }
   const own = ({ kind }: Fields): Keys | undefined =>
-    typeof kind === "string" && Object.hasOwn(kinds, kind) ? kinds[kind] : undefined
+    typeof kind === "string" && Object.hasOwn(kinds, kind) ? kinds[kind]?.keys : undefined
   return {
-    groups: [{ keys: shared }, ...Object.entries(kinds).map(([kind, keys]) => ({ kind, keys }))],
+    groups: [{ keys: shared }, ...Object.entries(kinds).map(([kind, { keys }]) => ({ kind, keys }))],
     // A table without a known kind may have the keys of any kind: the missing kind is its only error.
     allowed(fields) {
       const keys = own(fields)
-      return namesOf(shared, ...(keys === undefined ? Object.values(kinds) : [keys]))
+      return namesOf(shared, ...(keys === undefined ? Object.values(kinds).map((each) => each.keys) : [keys]))
     },
-    read: (table) => readKeys({ ...shared, ...own(table.fields) }, table) as DraftOfKind<Common, K>,
-    settle: (draft) => settleKeys({ ...shared, ...own(draft) }, draft) as SoundOfKind<Common, K>,
+    read: (table) => readKeys({ ...shared, ...own(table.fields) }, table) as DraftOfKind<Common>,
+    settle: (draft) => settleKeys({ ...shared, ...own(draft) }, draft) as SoundOfKind<Common>,
   }
 }
 
@@ -418,7 +424,10 @@ function readKeys<K extends Keys>(keys: K, table: Table): DraftOf<K> {
 function settleKeys<K extends Keys>(keys: K, draft: DraftOf<K>): SoundOf<K> {
   const read: Readonly<Record<string, unknown>> = draft
   return Object.fromEntries(
-    Object.entries(keys).map(([field, key]) => [field, key.settle(read[field])]),
+    Object.entries(keys).flatMap(([field, key]) => {
+      const value = key.settle(read[field])
+      return "isSpread" in key ? Object.entries(value as object) : [[field, value]]
+    }),
   ) as SoundOf<K>
 }
 

@@ -73,21 +73,9 @@ function absolutePath(expected: string): Value<string> {
   return single(expected, (found) => (isArgument(found) && found.startsWith("/") ? found : undefined))
 }
 
-/** Parts of a path: no slash, and nothing that begins with a dot. */
-export const ocfAgent = pattern(
-  /^ocf:[A-Za-z0-9][A-Za-z0-9._-]{0,62}:[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
-  "an OCF agent, for example ocf:heartbeat:pgsql",
-)
-
 export const fenceAgent = pattern(
   /^fence_[a-z0-9_]{1,40}$/,
   "an agent of fence-agents, for example fence_ipmilan",
-)
-
-/** The names of systemd.unit(5), with instances of templates, without aliases and paths. */
-export const systemdUnit = pattern(
-  /^[A-Za-z0-9:_.\\@-]{1,200}\.(service|target|mount|socket|timer|path|slice|scope|swap|automount)$/,
-  "a unit with its suffix, for example postgresql@15-main.service",
 )
 
 export const watchdogDevice = pattern(
@@ -216,7 +204,7 @@ export function whole<T>(min: number, max: number, become: (count: number) => T)
   )
 }
 
-function pattern(shape: RegExp, expected: string, type?: string): Value<string> {
+export function pattern(shape: RegExp, expected: string, type?: string): Value<string> {
   return single(
     expected,
     (found) => (typeof found === "string" && shape.test(found) ? found : undefined),

@@ -5,8 +5,8 @@ import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, onTestFinished, test } from "vitest"
 import { Clones } from "../../node-agent/host/control/services/clones.ts"
+import type { OcfResource } from "../../node-agent/resources/ocf/description.ts"
 import { ocfRoot, readOcfMetadata } from "../../node-agent/resources/ocf/metadata.ts"
-import type { OcfResource } from "../../protocol/configuration/cluster.ts"
 import { millis, serviceName } from "../../protocol/units.ts"
 import {
   clusterConfig,

@@ -1,5 +1,7 @@
 /** Plain configuration objects, as the TOML reader hands them over, for the tests of `protocol/configuration/read.ts`. */
+
 import { createHash } from "node:crypto"
+import { kinds } from "../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { type ConfigError, parseConfig } from "../../protocol/configuration/read.ts"
 import type { Result } from "../../protocol/result.ts"
@@ -7,7 +9,7 @@ import type { Result } from "../../protocol/result.ts"
 export type Plain = Record<string, unknown>
 
 export function parse(value: unknown): Result<ClusterConfig, readonly ConfigError[]> {
-  return parseConfig(value, digest)
+  return parseConfig(value, kinds, digest)
 }
 
 export function digest(text: string): string {

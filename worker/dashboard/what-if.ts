@@ -1,4 +1,6 @@
 /** What the simulator in the browser needs of a configuration. */
+import { kinds } from "../../node-agent/resources/kinds.ts"
+import { virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { Page } from "./pages/index.ts"
 import type { WhatIfPart } from "./pages/what-if.ts"
@@ -29,9 +31,11 @@ function forSimulation(config: ClusterConfig): object {
     fences: fences.map(({ name, nodes, level }) => ({ name, nodes, level })),
     services: services.map(({ resources, ...service }) => ({
       ...service,
-      resources: resources.map((resource) =>
-        resource.kind === "ip" ? resource : { kind: resource.kind, name: resource.name },
-      ),
+      resources: resources.map((resource) => ({
+        ...virtualIpsOf({ resources: [resource] }, kinds)[0],
+        kind: resource.kind,
+        name: resource.name,
+      })),
     })),
   }
 }

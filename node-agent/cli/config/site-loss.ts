@@ -1,4 +1,5 @@
 /** What `config check` says about services with replicas at several sites. */
+
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter } from "../../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
@@ -9,6 +10,7 @@ import {
   siteLossLimit,
   sitesWithNodes,
 } from "../../../protocol/proof-sheet/site-loss.ts"
+import { kindOf } from "../../resources/kinds.ts"
 import { limitAdvice, roundTrip } from "../status/site-loss.ts"
 import { duration } from "../status/words.ts"
 
@@ -49,8 +51,8 @@ export function siteLossWarnings(config: ClusterConfig, service: ServiceConfig):
   const others = othersOnTicket(config, service)
   const [first] = service.resources
   const unkept = 'other_sites = "in-sync" gives no automatic takeover by another site'
-  if (first?.kind === "ocf")
-    return [`${unkept}: ${first.agent} replicates within one site only. Remove the key`]
+  const support = first && kindOf(first).replicas?.otherSites(first)
+  if (support?.kind === "unsupported") return [`${unkept}: ${support.reason}. Remove the key`]
   return [
     ...(limit === undefined ? [] : [`${unkept}: ${limitTexts[limit]}. ${limitAdvice[limit]}`]),
     ...(service.mode === "manual" ? [`${unkept}: its mode is manual`] : []),
@@ -59,10 +61,8 @@ export function siteLossWarnings(config: ClusterConfig, service: ServiceConfig):
       : [
           `ticket ${service.ticket} is also that of ${others.join(", ")}, for which a site keeps it even if ${service.name} cannot run there. Give ${service.name} a ticket of its own`,
         ]),
-    ...(first?.kind === "command"
-      ? [
-          `a takeover by another site keeps all writes only if the action wait-for of ${first.name} makes the primary wait for the nodes there as well`,
-        ]
+    ...(support?.kind === "conditional"
+      ? [`a takeover by another site keeps all writes only if ${support.condition}`]
       : []),
   ]
 }

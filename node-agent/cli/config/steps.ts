@@ -5,6 +5,7 @@
  * one removes what the second one adds again in another form. A witness that several sites need takes a step
  * for each of them (`witness-steps.ts`).
  */
+
 import {
   type ConfigChange,
   configChange,
@@ -19,6 +20,7 @@ import { linksOf } from "../../../protocol/configuration/spare-links.ts"
 import type { ServiceName, SiteId } from "../../../protocol/units.ts"
 import { readDocument } from "../../host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { filesOneByOne } from "./one-by-one.ts"
 import {
   withLinks,
@@ -169,7 +171,7 @@ function besideFormerLinks(
 }
 
 function stepTo(from: ClusterConfig, to: ClusterConfig, text: string, destroyed: readonly SiteId[]): Step {
-  return { text, from, to, change: configChange(from, to, destroyed) }
+  return { text, from, to, change: configChange(from, to, kinds, destroyed) }
 }
 
 function read(text: string): { readonly text: string; readonly config: ClusterConfig } | undefined {

@@ -1,8 +1,10 @@
 /** Reads the cluster configuration for a command, and finds this node in it. */
+
 import { hostname } from "node:os"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { loadConfigFile } from "../../host/files/toml-file.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 
 export function readConfiguration(path: string): ClusterConfig {
@@ -13,7 +15,7 @@ export function readConfiguration(path: string): ClusterConfig {
 
 /** A new cluster may have none of the hazards that an existing one is only warned of (SPEC C20). */
 export function refuseHazards(config: ClusterConfig): void {
-  const refusals = hazardRefusals(undefined, config)
+  const refusals = hazardRefusals(undefined, config, kinds)
   if (refusals.length > 0) throw new CommandFailure(exitStatus.usage, refusals.join("\n"))
 }
 

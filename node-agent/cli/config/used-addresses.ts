@@ -7,6 +7,7 @@ import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-ad
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { ok, type Result } from "../../../protocol/result.ts"
 import { conflictsHere, type VirtualIp } from "../../host/kernel/machine-addresses.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { askNode } from "../questions.ts"
@@ -21,8 +22,8 @@ export async function refuseUsedAddresses(
   runtimeDirectory: string,
 ): Promise<void> {
   const newAt = (site: string): readonly VirtualIp[] => {
-    const known = new Set(virtualIpsAt(active, site).map(({ address }) => address))
-    const added = virtualIpsAt(next, site).filter(({ address }) => !known.has(address))
+    const known = new Set(virtualIpsAt(active, site, kinds).map(({ address }) => address))
+    const added = virtualIpsAt(next, site, kinds).filter(({ address }) => !known.has(address))
     return added.map(({ address, device }) => ({ address, device }))
   }
   if (active.sites.every(({ name }) => newAt(name).length === 0)) return

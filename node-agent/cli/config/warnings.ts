@@ -2,25 +2,26 @@
  * Warnings about a usable configuration that probably does not do what was intended. They do not change the
  * exit status of `config check`.
  */
-import { basename } from "node:path"
+
 import { canonicalJson } from "../../../protocol/canonical.ts"
 import { hazardWarnings } from "../../../protocol/configuration/checks/hazards.ts"
-import {
-  type CloneConfig,
-  type ClusterConfig,
-  type FenceDevice,
-  type ResourceConfig,
-  replicatedDisk,
-  type ServiceConfig,
+import type {
+  CloneConfig,
+  ClusterConfig,
+  FenceDevice,
+  ResourceConfig,
+  ServiceConfig,
 } from "../../../protocol/configuration/cluster.ts"
+import type { Storage } from "../../../protocol/configuration/storage.ts"
+import { kindOf, kinds } from "../../resources/kinds.ts"
 import { siteLossWarnings } from "./site-loss.ts"
 
 export function warningsOf(config: ClusterConfig): readonly string[] {
   const { services, clones = [], fences = [] } = config
   return [
-    ...hazardWarnings(config),
+    ...hazardWarnings(config, kinds),
     ...services.flatMap((service) =>
-      [...unfencedData(service), ...siteLossWarnings(config, service), ...overwrittenVariables(service)].map(
+      [...unfencedData(service), ...siteLossWarnings(config, service), ...ownWarnings(service)].map(
         (text) => `service ${service.name}: ${text}`,
       ),
     ),
@@ -34,19 +35,13 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
 }
 
 function clonedDisks({ resources }: CloneConfig): readonly string[] {
-  const names = resources.filter(usesDiskAlone).map(({ name }) => name)
+  const names = resources
+    .filter((resource) => storageOf(resource) === "exclusive-disk")
+    .map(({ name }) => name)
   if (names.length === 0) return []
   return [
     `clone = true starts ${names.join(", ")} on all nodes at once, without fencing. This destroys the data of a disk that they share, unless it has a cluster file system`,
   ]
-}
-
-/** File systems that several nodes may mount at once. */
-const sharedFileSystems = /^(nfs4?|efs|cifs|smbfs|gfs2|ocfs2|glusterfs|ceph|lustre|tmpfs|overlay(fs)?|none)$/
-
-function usesDiskAlone(resource: ResourceConfig): boolean {
-  if (resource.kind === "ocf" && sharedFileSystems.test(resource.parameters.fstype ?? "")) return false
-  return isNamed(resource, diskNames)
 }
 
 function falseConfirmations({ agent, parameters }: FenceDevice): readonly string[] {
@@ -103,69 +98,19 @@ function targetsOf(
 function unfencedData({ proof, replicas, resources }: ServiceConfig): readonly string[] {
   // Each node has replicated data of its own. On a replicated disk, those of the other resources are too.
   const [first] = resources
-  const isDisk = first?.kind === "ocf" && first.agent === replicatedDisk
+  const isDisk = first !== undefined && kindOf(first).replicas?.isDisk(first)
   const shared = replicas !== true ? resources : isDisk ? [] : resources.slice(1)
-  const names = shared.filter((resource) => isNamed(resource, dataNames)).map(({ name }) => name)
+  const names = shared.filter((resource) => storageOf(resource) !== "none").map(({ name }) => name)
   if (proof.kind !== "gate" || names.length === 0) return []
   return [
     `proof = "gate" only blocks the floating address of a lost node. That node may still write the data of ${names.join(", ")} while another node uses them. If nodes share these data, set proof = "watchdog", or "operator" with a fence device`,
   ]
 }
 
-/** Beginnings of OCF agents, units and programs that take a disk for themselves. */
-const diskNames = [
-  ...["filesystem", "mount", "lvm", "zfs", "zpool", "raid1", "mdraid", "drbd", "crypt", "vdo-vol"],
-  "virtualdomain",
-]
-
-/** The same, and those that export a disk or run a database. */
-const dataNames = [
-  ...diskNames,
-  ...["exportfs", "nfs-server", "nfs-kernel-server", "nfsserver", "iscsi", "nvmet", "smb-share"],
-  ...["postgres", "pgsql", "pg_", "mysql", "mariadb", "galera", "mongo", "redis", "valkey", "influx"],
-  ...["oracle", "db2", "sybase", "sapdatabase", "slapd", "etcd", "minio"],
-]
-
-function isNamed(resource: ResourceConfig, names: readonly string[]): boolean {
-  const started = startedName(resource).toLowerCase()
-  return started.endsWith(".mount") || names.some((name) => started.startsWith(name))
+function ownWarnings({ resources }: ServiceConfig): readonly string[] {
+  return resources.flatMap((resource) => kindOf(resource).warnings(resource))
 }
 
-/** Name of the agent, unit or program that starts the resource. */
-function startedName(resource: ResourceConfig): string {
-  switch (resource.kind) {
-    case "ocf":
-      return resource.agent.split(":").at(-1) ?? ""
-    case "systemd":
-      return resource.unit
-    case "command":
-      return basename(resource.start[0] ?? "")
-    case "ip":
-    case "postgresql":
-      return ""
-  }
-}
-
-/** Variables that the agent sets for each program of a resource. */
-const agentVariables = [
-  "CLUSTER",
-  "SITE",
-  "NODE",
-  "SERVICE",
-  "LEASE_FILE",
-  "RESOURCE",
-  "EPOCH",
-  "ACTION",
-].map((name) => `QUORUMBEAT_${name}`)
-
-function overwrittenVariables({ resources }: ServiceConfig): readonly string[] {
-  return resources.flatMap((resource) => {
-    if (resource.kind !== "command") return []
-    const names = agentVariables.filter((name) => name in resource.environment)
-    return names.length === 0
-      ? []
-      : [
-          `environment of ${resource.name}: the agent sets ${names.join(", ")} itself and ignores the value given here`,
-        ]
-  })
+function storageOf(resource: ResourceConfig): Storage {
+  return kindOf(resource).storage(resource)
 }

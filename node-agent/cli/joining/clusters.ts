@@ -1,4 +1,5 @@
 /** How a node is added to a cluster that runs, and to one that is only being made. */
+
 import { existsSync } from "node:fs"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
@@ -10,6 +11,7 @@ import type { Admission } from "../../host/joining/door.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
 import { Listener } from "../../host/joining/reach.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { makeSteps } from "../config/making.ts"
@@ -141,7 +143,7 @@ export class NewCluster {
     const next = withNode(readInput(configFile), config, node, config.version + 1)
     const read = readEditedText(next)
     if (read.kind === "error") return read
-    const refusals = hazardRefusals(config, read.value)
+    const refusals = hazardRefusals(config, read.value, kinds)
     if (refusals.length > 0) return err(refusals.join("\n"))
     await changed(read.value)
     replaceFileNow(configFile, next, { mode: 0o644, survives: "replacement" })

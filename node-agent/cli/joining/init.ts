@@ -9,6 +9,7 @@ import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-ad
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { createFileNow } from "../../host/files/replace.ts"
 import { conflictsHere, hasAddress } from "../../host/kernel/machine-addresses.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { type Command, exitStatus, type Options, parseOptions, print, usageFailure } from "../command.ts"
 import { exampleConfig } from "../config/example.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
@@ -84,7 +85,7 @@ export const init: Command = {
       throw usageFailure(`${values.config}: node ${self.name} must have public_key = "${publicKey}"`)
     }
     // No refusal, because the file may be that of a running cluster, whose node is being set up again.
-    for (const warning of [...hazardWarnings(config), ...(await addressWarnings(config, self))])
+    for (const warning of [...hazardWarnings(config, kinds), ...(await addressWarnings(config, self))])
       print(`warning: ${warning}`)
     await prepareState(values["state-dir"], config, self)
     if (!hasRingKey) return exitStatus.failed
@@ -100,7 +101,7 @@ export const init: Command = {
 async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise<readonly string[]> {
   const { name, site, links, wan, wanBind = wan } = self
   const bound = wanBind === undefined || isWildcard(wanBind) ? links : [...links, wanBind]
-  const conflicts = await conflictsHere(virtualIpsAt(config, site))
+  const conflicts = await conflictsHere(virtualIpsAt(config, site, kinds))
   return [
     ...bound
       .filter(({ host }) => !hasAddress(host))

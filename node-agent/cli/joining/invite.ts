@@ -1,4 +1,5 @@
 /** `quorumbeat invite`: lets one more node join this cluster, with a token that works once. */
+
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../package.json" with { type: "json" }
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
@@ -8,6 +9,7 @@ import { Door, tokenIdentity } from "../../host/joining/door.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
 import { writeToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import {
   type Command,
@@ -158,7 +160,10 @@ export async function admitOne(invite: Invite): Promise<number> {
         site: self.site,
         ring: link,
         links: self.links,
-        virtualIps: virtualIpsAt(config, self.site).map(({ address, device }) => ({ address, device })),
+        virtualIps: virtualIpsAt(config, self.site, kinds).map(({ address, device }) => ({
+          address,
+          device,
+        })),
         isReplacement: replaced !== undefined,
       }),
       arrived: () => cluster.arrived(),

@@ -9,6 +9,7 @@ import { createFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { newClusterText } from "../config/text/cluster-text.ts"
 import { refuseHazards } from "../config/this-node.ts"
@@ -44,7 +45,7 @@ export async function createCluster(
   })
   const config = needed(readEditedText(text))
   refuseHazards(config)
-  await refuseOwnAddresses(name, virtualIpsAt(config, site))
+  await refuseOwnAddresses(name, virtualIpsAt(config, site, kinds))
   await register(config)
   mkdirSync(dirname(configFile), { recursive: true })
   createFileNow(configFile, text, 0o644)

@@ -49,7 +49,7 @@ export function onConfigure(
   const notBefore = votesEnded(node, destroyed, now)
   const deadline = after(notBefore, patienceFor(node, document))
   const asked = { request, version, checksum, document, destroyed, notBefore, deadline, ring: "" }
-  const services = replacedHere(node, configChange(node.config, read, destroyed))
+  const services = replacedHere(node, configChange(node.config, read, node.kinds, destroyed))
   if (services.every((name) => isStoppedForGood(node, name))) setRequest(node, asked)
   else {
     const stops = { services, by: after(notBefore, stopTimeout(node, services)), ring: "" }

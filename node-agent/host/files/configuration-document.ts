@@ -4,12 +4,14 @@
  * It holds the text of the file with its comments, and the parsed content, so that receivers do not parse
  * TOML.
  */
+
 import { readFileSync } from "node:fs"
 import { deflateRawSync, inflateRawSync } from "node:zlib"
 import { assert } from "../../../protocol/assert.ts"
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ClusterConfig, NextStep } from "../../../protocol/configuration/cluster.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { decodeText } from "./text.ts"
 import { plainOfText, sha256Hex } from "./toml-file.ts"
 
@@ -70,7 +72,7 @@ export function readDocument(document: string): ConfigurationDocument | undefine
     const bytes = inflateRawSync(Buffer.from(document, "base64"), { maxOutputLength: contentBytesMax })
     const content: Content = JSON.parse(bytes.toString("utf8"))
     if (typeof content?.text !== "string") return undefined
-    const config = parseConfig(content.plain, sha256Hex)
+    const config = parseConfig(content.plain, kinds, sha256Hex)
     if (config.kind === "error") return undefined
     const { text, nextStep } = content
     if (nextStep === undefined) return { config: config.value, text }

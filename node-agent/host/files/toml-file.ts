@@ -5,12 +5,14 @@
  * TOML 1.0. Only the first syntax error is reported, because the rest of the text cannot be read reliably
  * after it. All other errors are reported together.
  */
+
 import { createHash } from "node:crypto"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { dotted } from "../../../protocol/configuration/errors.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
 import { placeOf, readToml } from "../../../protocol/configuration/toml/toml.ts"
 import { codeOf, err, type Result, reasonOf } from "../../../protocol/result.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { readBounded } from "./bounded.ts"
 import { decodeText } from "./text.ts"
 
@@ -59,7 +61,7 @@ export function readConfigText(
   const toml = readToml(text)
   if (toml.kind === "error") return err([{ ...toml.error, key: "" }])
   const { plain, places } = toml.value
-  const config = parseConfig(plain, digest)
+  const config = parseConfig(plain, kinds, digest)
   if (config.kind === "ok") return config
   const errors = config.error.map(({ path, message }) => ({
     ...placeOf(path, places),

@@ -134,7 +134,12 @@ function emptySegment(bytes: number): Segment {
 
 /** The whole state except keys and functions. */
 function snapshotOf(node: NodeState): Buffer {
-  return serialize({ ...node, readConfiguration: undefined, sessions: withoutKeys(node.sessions) })
+  return serialize({
+    ...node,
+    kinds: undefined,
+    readConfiguration: undefined,
+    sessions: withoutKeys(node.sessions),
+  })
 }
 
 function lineOf(content: object): Buffer {

@@ -5,12 +5,14 @@
  * Cryptography is played back: opening returns the recorded result, and sealed bodies are compared in the
  * clear.
  */
+
 import { sealTagBytes } from "../../../protocol/frames/datagram.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { Cryptography, SealingKey } from "../../core/link/cryptography.ts"
 import { step } from "../../core/node.ts"
 import type { NodeState } from "../../core/state.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { readDocument } from "../files/configuration-document.ts"
 import type { FlightRecord, RecordSegment, RecordStep } from "./record.ts"
 import { keptHeaderBytes } from "./step-log.ts"
@@ -75,6 +77,7 @@ export function* playSteps(segment: RecordSegment): Generator<PlayedStep> {
   const state = segment.state()
   const node: NodeState = {
     ...state,
+    kinds,
     readConfiguration: (document) => readDocument(document)?.config,
     sessions: { ...state.sessions, cryptography: player.cryptography },
   }

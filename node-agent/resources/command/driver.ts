@@ -2,9 +2,10 @@
  * A resource that runs the operator's own programs. Exit status of `monitor` as in OCF: 0 running, 7 not
  * running.
  */
-import type { CommandResource } from "../../../protocol/configuration/cluster.ts"
+
 import { type ProgramAction, ProgramResource } from "../program.ts"
 import type { Finding, Resource, ResourceContext } from "../resource.ts"
+import type { CommandResource } from "./description.ts"
 
 const notRunningStatus = 7
 

@@ -4,7 +4,6 @@
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { join } from "node:path"
-import type { CommandResource } from "../../../protocol/configuration/cluster.ts"
 import { type AdjustedInstant, type Millis, millis } from "../../../protocol/units.ts"
 import { isActivationEpoch } from "../../core/replicated/activation-epoch.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
@@ -21,6 +20,7 @@ import { endGroup } from "../../host/programs/processes.ts"
 import { missingProgram } from "../program.ts"
 import type { Act, Outcome, Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
 import type { ResourceContext } from "../resource.ts"
+import type { CommandResource } from "./description.ts"
 
 /** Exit status of `follow`: the instance has what the primary does not have. */
 const divergedStatus = 3

@@ -3,7 +3,7 @@
  * repeatedly. It uses system calls and no programs, so a start takes some milliseconds. The gate decides
  * whether traffic passes. An address that no agent added is the machine's own, and is left alone (SPEC G8.4).
  */
-import type { IpResource as IpConfig } from "../../../protocol/configuration/cluster.ts"
+
 import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
@@ -22,6 +22,7 @@ import {
 } from "../../host/kernel/interface.ts"
 import { loadNative, type Native } from "../../host/kernel/native.ts"
 import type { Action, Check, Finding, Resource, ResourceContext } from "../resource.ts"
+import type { IpResource as IpConfig } from "./description.ts"
 import { Duplicates } from "./duplicates.ts"
 import { Neighbours } from "./neighbours.ts"
 

@@ -5,7 +5,7 @@
  * Parameters are checked against the agent's meta-data when the control process starts, which costs no time
  * during a takeover. If they are wrong, each start fails with that reason.
  */
-import type { OcfResource } from "../../../protocol/configuration/cluster.ts"
+
 import type { AdjustedInstant, Millis, ServiceName } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { type ProgramAction, ProgramResource } from "../program.ts"
@@ -18,6 +18,7 @@ import {
   type Resource,
   type ResourceContext,
 } from "../resource.ts"
+import type { OcfResource } from "./description.ts"
 import { checkOcfParameters, ocfProgram, ocfRoot } from "./metadata.ts"
 
 /** OCF resource agent API 1.1, section "Return codes". */

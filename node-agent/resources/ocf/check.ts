@@ -3,16 +3,13 @@
  * agent's own check is its action `validate-all`, which by the standard changes nothing.
  */
 import { execFile } from "node:child_process"
-import {
-  type CloneConfig,
-  type OcfResource,
-  replicatedDisk,
-  type ServiceConfig,
-} from "../../../protocol/configuration/cluster.ts"
+import type { CloneConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis } from "../../../protocol/units.ts"
 import { interpreterProblem } from "../interpreter.ts"
 import type { MachineCheck } from "../resource.ts"
 import { describeStatus, exitReason, ocfVariables } from "./agent.ts"
+import type { OcfResource } from "./description.ts"
+import { replicatedDisk } from "./description.ts"
 import { drbdVariables, wrongSettings } from "./drbd.ts"
 import { type OcfMetadata, ocfProgram, ocfRoot, problemsOf, readOcfMetadata } from "./metadata.ts"
 

@@ -7,12 +7,13 @@
  */
 import { execFile } from "node:child_process"
 import { readFileSync } from "node:fs"
-import type { NodeConfig, OcfResource, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import type { NodeConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
 import { CommandReplica } from "../command/replica.ts"
 import type { Act, Outcome, Progress, ReplicaResource } from "../replica.ts"
 import type { ResourceContext } from "../resource.ts"
 import { ocfVariables } from "./agent.ts"
+import type { OcfResource } from "./description.ts"
 import { promotableVariables, scriptedAgent } from "./scripted.ts"
 
 /**

@@ -5,8 +5,8 @@
 import { execFile } from "node:child_process"
 import { accessSync, constants } from "node:fs"
 import { SaxesParser, type SaxesTagPlain } from "saxes"
-import type { OcfResource } from "../../../protocol/configuration/cluster.ts"
 import { type Millis, millis } from "../../../protocol/units.ts"
+import type { OcfResource } from "./description.ts"
 
 export const ocfRoot = "/usr/lib/ocf"
 

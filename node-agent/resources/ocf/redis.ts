@@ -4,10 +4,11 @@
  * The agent starts, promotes, connects and stops the servers. The script asks the server how far the data are
  * and who receives them.
  */
-import type { NodeConfig, OcfResource } from "../../../protocol/configuration/cluster.ts"
+import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { CommandReplica } from "../command/replica.ts"
 import type { ReplicaResource } from "../replica.ts"
 import type { ResourceContext } from "../resource.ts"
+import type { OcfResource } from "./description.ts"
 import { scriptedAgent } from "./scripted.ts"
 
 /**

@@ -3,9 +3,11 @@
  * how far the data are and who receives them. A script in Bash does what is missing, and answers like the
  * program in the key `replica` of a `command`.
  */
-import type { CommandResource, OcfResource } from "../../../protocol/configuration/cluster.ts"
+
+import type { CommandResource } from "../command/description.ts"
 import type { ResourceContext } from "../resource.ts"
 import { ocfVariables } from "./agent.ts"
+import type { OcfResource } from "./description.ts"
 import { ocfProgram } from "./metadata.ts"
 import { createStandIns } from "./stand-ins.ts"
 

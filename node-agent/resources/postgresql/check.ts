@@ -1,8 +1,8 @@
 /** Finds what this machine lacks to run PostgreSQL for the cluster, before the cluster does. */
 import { existsSync } from "node:fs"
 import { join } from "node:path"
-import type { PostgresqlResource } from "../../../protocol/configuration/cluster.ts"
 import type { MachineCheck } from "../resource.ts"
+import type { PostgresqlResource } from "./description.ts"
 import { installationOf, knownData } from "./installation.ts"
 import { readOwned } from "./owner.ts"
 

@@ -6,7 +6,6 @@ import { execFile } from "node:child_process"
 import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs"
 import { join } from "node:path"
 import { promisify } from "node:util"
-import type { PostgresqlResource } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { epochQuery, role, verifierOf, withNodes } from "./admission.ts"
 import {
@@ -16,6 +15,7 @@ import {
   readAgentSettings,
   withAgentSettings,
 } from "./agent-settings.ts"
+import type { PostgresqlResource } from "./description.ts"
 import { type Installation, installationOf } from "./installation.ts"
 import { asOwner, editOwned, type Owner, ownerOf, readOwned, removeOwned } from "./owner.ts"
 import { killServer, runningServer, signalServer, spawnServer } from "./server.ts"

@@ -5,13 +5,14 @@
  * A node without data has nothing to run. It counts as a replica that has nothing, until it is copied from
  * the primary, or becomes the first primary of a new database.
  */
-import type { PostgresqlResource } from "../../../protocol/configuration/cluster.ts"
+
 import type { AdjustedInstant, Millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import type { InstanceDetails, Position } from "../../core/step/replica.ts"
 import type { Act, Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
 import type { ResourceContext } from "../resource.ts"
 import { missing } from "./agent-settings.ts"
+import type { PostgresqlResource } from "./description.ts"
 import { divergedData } from "./diverged.ts"
 import { follow, replicaName } from "./following.ts"
 import { installationOf } from "./installation.ts"

@@ -5,7 +5,7 @@
  * What must never change goes on the server's command line, because that wins over every file and over ALTER
  * SYSTEM. What changes while the server runs is in `postgresql.auto.conf` (`agent-settings.ts`).
  */
-import { requiredSettings, settingProblem } from "../../../protocol/configuration/postgresql.ts"
+import { requiredSettings, settingProblem } from "./description.ts"
 
 export type Settings = Readonly<Record<string, string>>
 

@@ -12,7 +12,6 @@ import { execFile } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { SystemdResource as SystemdConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, after } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
@@ -29,6 +28,7 @@ import {
   type Resource,
   type ResourceContext,
 } from "../resource.ts"
+import type { SystemdResource as SystemdConfig } from "./description.ts"
 import { countRestarts, noRestarts, type Restarts, restartsMax } from "./restarts.ts"
 import { readProperties, type UnitProperties } from "./unit-properties.ts"
 

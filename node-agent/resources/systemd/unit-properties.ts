@@ -1,7 +1,8 @@
 /** Reads the properties of a systemd unit and finds what prevents the cluster from running the unit. */
-import type { SystemdResource } from "../../../protocol/configuration/cluster.ts"
+
 import type { Millis } from "../../../protocol/units.ts"
 import type { MachineCheck } from "../resource.ts"
+import type { SystemdResource } from "./description.ts"
 
 export type UnitProperties = ReadonlyMap<string, string>
 

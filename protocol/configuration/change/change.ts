@@ -8,11 +8,13 @@
  * Names of nodes and sites change only with all agents stopped, because proofs and processes rest on them
  * from their start.
  */
+
 import { canonicalJson, isSameData } from "../../canonical.ts"
 import type { NodeId, ServiceName, SiteId } from "../../units.ts"
 import { formatUdpAddress } from "../address.ts"
 import { hazardRefusals } from "../checks/hazards.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "../cluster.ts"
+import type { Kinds } from "../kind.ts"
 import { formatLink, linksOf } from "../spare-links.ts"
 import { mandateVoters } from "../votes.ts"
 import { figuresOf } from "./differences.ts"
@@ -49,6 +51,7 @@ export interface ConfigChange {
 export function configChange(
   from: ClusterConfig,
   to: ClusterConfig,
+  kinds: Kinds,
   destroyed: readonly SiteId[] = [],
 ): ConfigChange {
   const goneAlive = sitesGone(from, to).filter((site) => !destroyed.includes(site))
@@ -84,7 +87,7 @@ export function configChange(
       ...versionRefusals(from, to),
       ...fixedRefusals(from, to, destroyed),
       ...nodeRefusals(from, to),
-      ...hazardRefusals(from, to),
+      ...hazardRefusals(from, to, kinds),
       ...(added.length + removed.length + goneAlive.length > 1
         ? [
             `${added.length} nodes are added, and ${removed.length} nodes and ${goneAlive.length} sites are removed: only one of these can change at a time [LC1]`,

@@ -155,27 +155,15 @@ function resourceParts(resources: readonly ResourceConfig[]): Part {
 }
 
 function resourcePart(resource: ResourceConfig): Part {
-  const { name: _, ...limits } = resource
-  switch (limits.kind) {
-    case "ip": {
-      const { address, prefix, ...rest } = limits
-      return { address: `${address}/${prefix}`, ...worded(rest) }
-    }
-    case "command": {
-      const { start, stop, monitor, environment, ...rest } = limits
-      const programs = { start: start.join(" "), stop: stop.join(" "), monitor: monitor.join(" ") }
-      return { ...secretly(programs, "command"), ...secretly(environment, "variable"), ...worded(rest) }
-    }
-    case "ocf": {
-      const { parameters, ...rest } = limits
-      return { ...secretly(parameters, "parameter"), ...worded(rest) }
-    }
-    case "postgresql": {
-      const { settings, ...rest } = limits
-      return { ...secretly(settings, "setting"), ...worded(rest) }
-    }
-    case "systemd":
-      return worded(limits)
+  const { name: _, address, prefix, ...fields }: Readonly<Record<string, unknown>> = { ...resource }
+  const { start, stop, monitor, environment, parameters, settings, ...rest } = fields
+  return {
+    address: address === undefined ? undefined : `${address}/${prefix}`,
+    ...secretly({ start, stop, monitor }, "command"),
+    ...secretly(environment ?? {}, "variable"),
+    ...secretly(parameters ?? {}, "parameter"),
+    ...secretly(settings ?? {}, "setting"),
+    ...worded(rest),
   }
 }
 
@@ -199,6 +187,11 @@ function shown(value: unknown, isDuration: boolean): Setting {
   return typeof value === "boolean" ? String(value) : { secret: canonicalJson(value) }
 }
 
-function secretly(values: Readonly<Record<string, string>>, kind: string): Part {
-  return Object.fromEntries(Object.entries(values).map(([name, secret]) => [`${kind} ${name}`, { secret }]))
+function secretly(values: object, kind: string): Part {
+  return Object.fromEntries(
+    Object.entries(values).map(([name, value]) => [
+      `${kind} ${name}`,
+      { secret: canonicalJson(value ?? null) },
+    ]),
+  )
 }

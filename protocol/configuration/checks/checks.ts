@@ -2,47 +2,38 @@
  * What must hold between the keys and tables of a cluster configuration (SPEC C, T, V, WD). Each check notes
  * its errors and looks only at fields that could be read, so that one mistake is reported once.
  */
+
 import { bounds } from "../bounds.ts"
-import { replicatedDisk } from "../cluster.ts"
 import { describe } from "../errors.ts"
 import { type Draft, timingKeys } from "../keys.ts"
-import { settingProblem } from "../postgresql.ts"
+import { endsWithGate, type Kinds, kindNamedBy, kindsWhere } from "../kind.ts"
 import { profiles } from "../profiles.ts"
 import { has, refuse } from "../schema.ts"
 import { leaseTooShort, spareTimings } from "../spare-links.ts"
 import { checkAddresses } from "./reachability.ts"
-import {
-  checkReferences,
-  checkUnique,
-  namesOf,
-  nodesOfTicket,
-  type Occurrence,
-  refuseRepeated,
-} from "./references.ts"
+import { checkReferences, checkUnique, namesOf, nodesOfTicket, refuseRepeated } from "./references.ts"
 import { sparesOf } from "./spare-checks.ts"
 import { brokenTimingRules, passTooShort, timingsFrom } from "./timings.ts"
 
 type SiteDraft = Draft["sites"][number]
 type NodeDraft = Draft["nodes"][number]
 type ServiceDraft = Draft["services"][number]
-type ResourceDraft = ServiceDraft["resources"][number]
 
-export function checkDraft(draft: Draft): void {
+export function checkDraft(draft: Draft, kinds: Kinds): void {
   checkUnique(draft)
   checkReferences(draft)
   checkSites(draft)
   checkAddresses(draft)
-  refuseRepeated(draft.services.flatMap(({ resources }) => resources.flatMap(floating)))
+  checkIdentities(draft, kinds)
   for (const service of draft.services) {
-    checkProof(service)
+    checkProof(service, kinds)
     checkWatchdogs(draft, service)
     checkRestarts(service)
-    checkReplicas(service)
-    checkReplicatedAgent(draft, service)
-    checkAlone(draft, service)
-    checkClone(service)
+    checkReplicas(service, kinds)
+    checkOwnRules(draft, service, kinds)
+    checkAlone(draft, service, kinds)
+    checkClone(service, kinds)
     checkCompanions(draft, service)
-    checkSettings(service)
   }
   checkLinkThresholds(draft)
   checkTimings(draft)
@@ -101,7 +92,7 @@ function checkVotes(draft: Draft, site: SiteDraft, nodes: readonly NodeDraft[]):
   }
 }
 
-function checkProof({ table, proof, resources }: ServiceDraft): void {
+function checkProof({ table, proof, resources }: ServiceDraft, kinds: Kinds): void {
   const declared = has(table, "self_lease_margin_ms")
   if (proof === "self-lease" && !declared) {
     refuse(
@@ -118,27 +109,33 @@ function checkProof({ table, proof, resources }: ServiceDraft): void {
     )
   }
   // A resource whose kind could not be read may have been the address.
-  const isGated = resources.some(({ kind }) => kind === undefined || kind === "ip" || kind === "postgresql")
+  const isGated = resources.some((each) => each.kind === undefined || endsWithGate(kindNamedBy(each, kinds)))
   if (proof === "gate" && !isGated && has(table, "proof")) {
+    const gated = quoted(kindsWhere(kinds, (kind) => endsWithGate(kind) && !kind.replicas?.isRequired))
     refuse(
       table,
       "proof",
-      'found "gate" without a resource of kind "ip", expected one, because the gate is for floating addresses',
+      `found "gate" without a resource of kind ${gated}, expected one, because the gate is for floating addresses`,
     )
   }
 }
 
-/** An address is gated for one service, so it is in the file once. */
-function floating(resource: ResourceDraft): readonly Occurrence[] {
-  if (resource.kind !== "ip") return []
-  return [
-    {
-      table: resource.table,
-      path: ["address"],
-      others: "no other resource",
-      value: resource.address?.address,
-    },
-  ]
+function quoted(names: readonly string[]): string {
+  return names.map((name) => `"${name}"`).join(" or ")
+}
+
+function checkIdentities({ services }: Draft, kinds: Kinds): void {
+  const resources = services.flatMap((service) => service.resources)
+  for (const [name, kind] of Object.entries(kinds)) {
+    const occurrences = resources.flatMap((resource) => {
+      const identity = resource.kind === name ? kind.identity(resource) : undefined
+      if (identity === undefined) return []
+      return [
+        { table: resource.table, path: [identity.key], others: "no other resource", value: identity.value },
+      ]
+    })
+    refuseRepeated(occurrences)
+  }
 }
 
 /** A node without a watchdog cannot prove by a reset that the service has ended there. */
@@ -168,53 +165,41 @@ function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
   }
 }
 
-/** Agents that promote do not say which replicas receive what. Redis and DRBD are asked themselves. */
-const replicatedAgents = ["ocf:heartbeat:redis", replicatedDisk]
-
 /** The first resource has the data. The others, for example an address, go with the primary. */
-function checkReplicas({ table, replicas, resources }: ServiceDraft): void {
+function checkReplicas({ table, replicas, resources }: ServiceDraft, kinds: Kinds): void {
   const [first, ...others] = resources
   for (const each of replicas === true ? others : resources) {
-    if (has(each.table, "replica"))
-      refuse(
-        each.table,
-        "replica",
-        "[C16] found here, expected only in the first resource with replicas = true",
-      )
-  }
-  for (const each of replicas === true ? others : resources) {
-    if (each.kind === "postgresql")
-      refuse(
-        each.table,
-        "kind",
-        '[C16] found "postgresql", expected only in the first resource with replicas = true',
-      )
+    const expected = "expected only in the first resource with replicas = true"
+    if (kindNamedBy(each, kinds)?.replicas?.isRequired)
+      refuse(each.table, "kind", `[C16] found "${each.kind}", ${expected}`)
   }
   if (replicas !== true) {
     for (const key of ["synchronous", "patience_ms", "alone", "other_sites"])
       if (has(table, key)) refuse(table, key, "[C16] found here, expected only with replicas = true")
     return
   }
-  const isReplicatedAgent =
-    first?.kind === "ocf" && (first.agent === undefined || replicatedAgents.includes(first.agent))
-  const hasReplicas =
-    isReplicatedAgent ||
-    first?.kind === "postgresql" ||
-    (first?.kind === "command" && has(first.table, "replica"))
-  if (first?.kind !== undefined && !hasReplicas) {
-    const kinds = `"postgresql", "ocf" with the agent ${replicatedAgents.join(" or ")}, or "command" with the key replica`
-    const expected = `expected a first resource of kind ${kinds}`
-    refuse(table, "replicas", `[C16] found true, ${expected}`)
-  }
+  if (first?.kind === undefined) return
+  const support = kindNamedBy(first, kinds)?.replicas
+  if (support !== undefined && (support.condition?.holds(first) ?? true)) return
+  refuse(table, "replicas", `[C16] found true, expected a first resource of kind ${replicatedKinds(kinds)}`)
+}
+
+/** The general kinds stand first in `kinds`, and are suggested last. */
+function replicatedKinds(kinds: Kinds): string {
+  const [last, ...others] = Object.entries(kinds).flatMap(([name, { replicas }]) =>
+    replicas === undefined ? [] : [`"${name}" ${replicas.condition?.text ?? ""}`.trimEnd()],
+  )
+  return [...others.reverse(), `or ${last}`].join(", ")
 }
 
 /** Other software gets no order to hold writes, and at a site with too few nodes they would wait for ever. */
-function checkAlone(draft: Draft, { table, replicas, alone, ...service }: ServiceDraft): void {
+function checkAlone(draft: Draft, { table, replicas, alone, ...service }: ServiceDraft, kinds: Kinds): void {
   if (replicas !== true || alone !== "wait") return
   const { nodes, ticket, synchronous: needed = 1, resources } = service
+  const blocking = kindsWhere(kinds, (kind) => kind.replicas?.canBlockWrites)
   const [first] = resources
-  if (first?.kind !== undefined && first.kind !== "postgresql")
-    refuse(table, "alone", '[C16] found "wait", expected a first resource of kind "postgresql"')
+  if (first?.kind !== undefined && !blocking.includes(first.kind))
+    refuse(table, "alone", `[C16] found "wait", expected a first resource of kind ${quoted(blocking)}`)
   const able = nodesOfTicket(draft, ticket).filter(({ name }) => nodes?.includes(name) ?? true)
   for (const site of new Set(able.map((node) => node.site))) {
     const { length: count } = able.filter((node) => node.site === site || service.otherSites === "in-sync")
@@ -223,21 +208,16 @@ function checkAlone(draft: Draft, { table, replicas, alone, ...service }: Servic
   }
 }
 
-/** Their replicas follow no primary of another site, which is reached in another way. */
-function checkReplicatedAgent(
-  draft: Draft,
-  { table, replicas, ticket, nodes, proof, resources }: ServiceDraft,
-): void {
-  const [first] = resources
-  if (replicas !== true || first?.kind !== "ocf") return
+function checkOwnRules(draft: Draft, service: ServiceDraft, kinds: Kinds): void {
+  const { table, replicas, ticket, nodes, proof, resources } = service
   const sites = draft.tickets.find(({ name }) => name === ticket)?.sites ?? namesOf(draft.sites)
-  if (sites.length > 1)
-    refuse(table, "replicas", `[C16] found true with ${sites.length} sites, expected a ticket of one site`)
-  if (first.agent !== replicatedDisk) return
-  const { length: count } = nodes ?? nodesOfTicket(draft, ticket)
-  if (count !== 2) refuse(table, "nodes", `[C16] found ${count}, expected 2, because DRBD 8.4 has two nodes`)
-  if (proof !== undefined && proof !== "gate")
-    refuse(table, "proof", `[C16] found "${proof}", expected "gate" with the agent ${replicatedDisk}`)
+  const { length: nodeCount } = nodes ?? nodesOfTicket(draft, ticket)
+  const context = { table, proof, siteCount: sites.length, nodeCount }
+  for (const [index, resource] of resources.entries())
+    kindNamedBy(resource, kinds)?.check(resource, {
+      ...context,
+      isReplicated: replicas === true && index === 0,
+    })
 }
 
 /** Keys of a service that runs on one node at a time. */
@@ -246,12 +226,12 @@ const singleKeys = [
   ...["anti_affinity", "after", "only_with", "failback_after_s", "replicas"],
 ]
 
-function checkClone({ table, clone, resources }: ServiceDraft): void {
+function checkClone({ table, clone, resources }: ServiceDraft, kinds: Kinds): void {
   if (clone !== true) return
   for (const key of singleKeys.filter((each) => has(table, each)))
     refuse(table, key, "[C19] found with clone = true, which is for services that run on all their nodes")
   for (const resource of resources) {
-    if (resource.kind === "ip" || resource.kind === "postgresql") {
+    if (kindNamedBy(resource, kinds)?.mayBeCloned === false) {
       const expected = "expected another service for it, with the key only_with"
       refuse(resource.table, "kind", `[C19] found "${resource.kind}" in a clone, ${expected}`)
     }
@@ -278,17 +258,6 @@ function checkCompanions(draft: Draft, service: ServiceDraft): void {
         "only_with",
         `[C19] found ${name}, which runs on none of the nodes of this service`,
       )
-  }
-}
-
-/** Settings with which a replica could lose writes, or could not take over. */
-function checkSettings({ resources }: ServiceDraft): void {
-  for (const resource of resources) {
-    if (resource.kind !== "postgresql") continue
-    for (const [name, value] of Object.entries(resource.settings ?? {})) {
-      const problem = settingProblem(name, value)
-      if (problem !== undefined) refuse(resource.table, "settings", `[C17] ${problem}`)
-    }
   }
 }
 

@@ -6,7 +6,9 @@
  * To add a rule, write a function from the configuration to its hazards and list it in `rules`. The rules run
  * in the real-time process, once for each configuration.
  */
+
 import type { ClusterConfig, FenceDevice } from "../cluster.ts"
+import type { Kinds } from "../kind.ts"
 import { reservedAddressHazards } from "./reserved-addresses.ts"
 import { gateTimingHazards } from "./timings.ts"
 import { unfencingHazards } from "./unfencing.ts"
@@ -29,39 +31,50 @@ export interface Disabled {
   readonly reason: string
 }
 
-const rules: readonly ((config: ClusterConfig) => readonly Hazard[])[] = [
+/** The rules that can disable a fence device. */
+const fenceRules = [unfencingHazards]
+
+const rules: readonly ((config: ClusterConfig, kinds: Kinds) => readonly Hazard[])[] = [
   reservedAddressHazards,
-  unfencingHazards,
+  ...fenceRules,
   gateTimingHazards,
 ]
 
 const known = new WeakMap<ClusterConfig, readonly Hazard[]>()
 
-function hazardsOf(config: ClusterConfig): readonly Hazard[] {
-  const hazards = known.get(config) ?? rules.flatMap((rule) => rule(config))
+function hazardsOf(config: ClusterConfig, kinds: Kinds): readonly Hazard[] {
+  const hazards = known.get(config) ?? rules.flatMap((rule) => rule(config, kinds))
   known.set(config, hazards)
   return hazards
 }
 
 /** One line for each hazard, for `config check` and the log of a starting agent. */
-export function hazardWarnings(config: ClusterConfig): readonly string[] {
-  return hazardsOf(config).map(({ message, disables }) =>
+export function hazardWarnings(config: ClusterConfig, kinds: Kinds): readonly string[] {
+  return hazardsOf(config, kinds).map(({ message, disables }) =>
     disables === undefined ? message : `${message}. Until then the ${disables.kind} is disabled`,
   )
 }
 
 /** One line for each hazard that `to` introduces. `from` is undefined for a new cluster. */
-export function hazardRefusals(from: ClusterConfig | undefined, to: ClusterConfig): readonly string[] {
-  const before = new Set((from === undefined ? [] : hazardsOf(from)).map(({ message }) => message))
-  return hazardsOf(to).flatMap(({ message }) => (before.has(message) ? [] : [`${message} [C20]`]))
+export function hazardRefusals(
+  from: ClusterConfig | undefined,
+  to: ClusterConfig,
+  kinds: Kinds,
+): readonly string[] {
+  const before = new Set((from === undefined ? [] : hazardsOf(from, kinds)).map(({ message }) => message))
+  return hazardsOf(to, kinds).flatMap(({ message }) => (before.has(message) ? [] : [`${message} [C20]`]))
 }
 
-/** Undefined if no hazard disables the service, clone or fence device. */
-export function whyDisabled(config: ClusterConfig, kind: Disabled["kind"], name: string): string | undefined {
-  const hazard = hazardsOf(config).find(({ disables }) => disables?.kind === kind && disables.name === name)
-  return hazard?.disables?.reason
+/** Undefined if no hazard disables the service or clone. */
+export function whyDisabled(config: ClusterConfig, kinds: Kinds, service: string): string | undefined {
+  return reasonIn(hazardsOf(config, kinds), "service", service)
 }
 
 export function enabledFences(config: ClusterConfig): readonly FenceDevice[] {
-  return (config.fences ?? []).filter(({ name }) => whyDisabled(config, "fence device", name) === undefined)
+  const hazards = fenceRules.flatMap((rule) => rule(config))
+  return (config.fences ?? []).filter(({ name }) => reasonIn(hazards, "fence device", name) === undefined)
+}
+
+function reasonIn(hazards: readonly Hazard[], kind: Disabled["kind"], name: string): string | undefined {
+  return hazards.find(({ disables }) => disables?.kind === kind && disables.name === name)?.disables?.reason
 }

@@ -2,15 +2,17 @@
  * Addresses that cannot be virtual IPs (SPEC C21): those of the nodes, and those that stand for a whole
  * network. Multicast, loopback, link-local and unspecified addresses are errors of `values.ts`.
  */
+
 import type { NodeId } from "../../units.ts"
 import { addressBytes } from "../address.ts"
-import type { ClusterConfig, IpResource, NodeConfig, ServiceConfig } from "../cluster.ts"
+import type { ClusterConfig, NodeConfig, ServiceConfig, VirtualIp } from "../cluster.ts"
+import { gatedOf, type Kinds } from "../kind.ts"
 import type { Hazard } from "./hazards.ts"
 
-export function reservedAddressHazards(config: ClusterConfig): readonly Hazard[] {
+export function reservedAddressHazards(config: ClusterConfig, kinds: Kinds): readonly Hazard[] {
   const owners = ownersOf(config.nodes)
   return config.services.flatMap((service) =>
-    virtualIpsOf(service).flatMap((ip): readonly Hazard[] => {
+    virtualIpsOf(service, kinds).flatMap((ip): readonly Hazard[] => {
       const use = useByNode(config, service, owners.get(ip.address)) ?? useInNetwork(ip.address, ip)
       if (use === undefined) return []
       const reason = `${ip.address} is ${use}`
@@ -20,14 +22,20 @@ export function reservedAddressHazards(config: ClusterConfig): readonly Hazard[]
   )
 }
 
-export function virtualIpsOf({ resources }: Pick<ServiceConfig, "resources">): readonly IpResource[] {
-  return resources.filter((resource) => resource.kind === "ip")
+export function virtualIpsOf(service: Pick<ServiceConfig, "resources">, kinds: Kinds): readonly VirtualIp[] {
+  return gatedOf(service, kinds).flatMap((gated) => ("virtualIp" in gated ? [gated.virtualIp] : []))
 }
 
 /** Those of the services that may run at the site. */
-export function virtualIpsAt({ nodes, services }: ClusterConfig, site: string): readonly IpResource[] {
+export function virtualIpsAt(
+  { nodes, services }: ClusterConfig,
+  site: string,
+  kinds: Kinds,
+): readonly VirtualIp[] {
   const isThere = (id: NodeId) => nodes.some((node) => node.id === id && node.site === site)
-  return services.filter((service) => service.nodes.some(isThere)).flatMap(virtualIpsOf)
+  return services
+    .filter((service) => service.nodes.some(isThere))
+    .flatMap((service) => virtualIpsOf(service, kinds))
 }
 
 /** Whether the configuration gives the address to one of these nodes, as a link or between sites. */

@@ -14,6 +14,7 @@
 import { restMax, slowdownMax } from "../../handover.ts"
 import { type Millis, millis, stretched } from "../../units.ts"
 import type { ClusterConfig, Timings } from "../cluster.ts"
+import { gatedOf, type Kinds } from "../kind.ts"
 import type { Hazard } from "./hazards.ts"
 
 type Written = { readonly [Name in keyof Timings]?: Timings[Name] | undefined }
@@ -193,10 +194,8 @@ export function brokenTimingRules(timings: Timings): readonly BrokenTimingRule[]
 }
 
 /** T19: whether a renewal comes before the gate closes. Only virtual IPs and databases have a gate. */
-export function gateTimingHazards({ timings, services }: ClusterConfig): readonly Hazard[] {
-  const isGated = services.some(({ resources }) =>
-    resources.some(({ kind }) => kind === "ip" || kind === "postgresql"),
-  )
+export function gateTimingHazards({ timings, services }: ClusterConfig, kinds: Kinds): readonly Hazard[] {
+  const isGated = services.some((service) => gatedOf(service, kinds).length > 0)
   const { lease, heartbeat, pass, lateness } = timings
   const share = 1 - slowdownMax
   const needed = Math.ceil((heartbeat + 2 * pass + lateness + restMax) / share)

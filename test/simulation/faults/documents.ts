@@ -1,5 +1,7 @@
 /** A world's configurations as documents (SPEC LC1): the tables that a file holds, printable. The core is handed a reader. */
+
 import { createHash } from "node:crypto"
+import { kinds } from "../../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
 
@@ -10,7 +12,7 @@ const digest = (text: string): string => createHash("sha256").update(text, "utf8
 
 /** Undefined: no valid configuration. */
 export function readTables(tables: unknown): ClusterConfig | undefined {
-  const parsed = parseConfig(tables, digest)
+  const parsed = parseConfig(tables, kinds, digest)
   return parsed.kind === "ok" ? parsed.value : undefined
 }
 

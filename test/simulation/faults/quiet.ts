@@ -4,7 +4,9 @@
  * token or of its acknowledgement on every link: an upper bound, since a token that came through goes on although nothing
  * acknowledges it, and its next visit ends the waiting.
  */
+
 import { createHash } from "node:crypto"
+import { kinds } from "../../../node-agent/resources/kinds.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
 import { World } from "../world/world.ts"
 
@@ -34,7 +36,7 @@ const nodes = 3
 const dayMs = 24 * 3_600_000
 
 export function runQuiet({ days, profile, links, seed }: QuietOptions): QuietResult {
-  const config = parseConfig(tables(profile, links), (text) =>
+  const config = parseConfig(tables(profile, links), kinds, (text) =>
     createHash("sha256").update(text).digest("hex"),
   )
   if (config.kind === "error") throw new Error(JSON.stringify(config.error))

@@ -86,6 +86,7 @@ const apart = [
 
 const asRecorded = (node: NodeState): unknown => ({
   ...node,
+  kinds: undefined,
   readConfiguration: undefined,
   sessions: withoutKeys(node.sessions),
 })

@@ -1,7 +1,9 @@
 /** What the real-time process computes from the configuration, for the largest valid ones. */
+
 import { failbacks, placementOf } from "../../../node-agent/core/service/coordinator/placement.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { documentOf, readDocument } from "../../../node-agent/host/files/configuration-document.ts"
+import { kinds } from "../../../node-agent/resources/kinds.ts"
 import { configChange } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { incarnation } from "../../../protocol/units.ts"
@@ -24,7 +26,7 @@ export function realTimeWork(relation: Relation, nodes?: number): Readonly<Recor
   return {
     "read the file": () => readDocument(document),
     "read the longest file": () => readDocument(longest),
-    "check a change": () => configChange(config, { ...next }),
+    "check a change": () => configChange(config, { ...next }, kinds),
     "place stopped services": () => place(idle),
     "place running services": () => place(busy),
     "status of stopped services": () => statusOf(idle, at(1100)),

@@ -2,7 +2,8 @@ import { describe, expect, it } from "vitest"
 import { commands } from "../../../node-agent/cli/commands.ts"
 import { completions } from "../../../node-agent/packaging/completions.ts"
 import { manualPages } from "../../../node-agent/packaging/manual.ts"
-import { file } from "../../../protocol/configuration/keys.ts"
+import { kinds } from "../../../node-agent/resources/kinds.ts"
+import { fileOf } from "../../../protocol/configuration/keys.ts"
 import { describeTables } from "../../../protocol/configuration/schema.ts"
 
 describe("the manual", async () => {
@@ -30,7 +31,10 @@ describe("the manual", async () => {
 
   it("quorumbeat(5) has every table and key of cluster.toml", () => {
     const page = textOf("quorumbeat.5")
-    for (const { heading, keys } of describeTables({ heading: "cluster.toml", groups: file.groups })) {
+    for (const { heading, keys } of describeTables({
+      heading: "cluster.toml",
+      groups: fileOf(kinds).groups,
+    })) {
       expect(page).toContain(`.SH "${heading}`)
       for (const { name, about } of Object.values(keys)) {
         expect(page).toContain(`\n${name}\n`)

@@ -1,7 +1,7 @@
 /** The operator's program of a resource with replicas: how it is called, and what its answers mean. */
 import { expect, test } from "vitest"
+import type { CommandResource } from "../../../node-agent/resources/command/description.ts"
 import { CommandReplica } from "../../../node-agent/resources/command/replica.ts"
-import type { CommandResource } from "../../../protocol/configuration/cluster.ts"
 import { millis, serviceName } from "../../../protocol/units.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 

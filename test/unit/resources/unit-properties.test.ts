@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest"
+import type { SystemdResource } from "../../../node-agent/resources/systemd/description.ts"
 import { checkUnit, readProperties } from "../../../node-agent/resources/systemd/unit-properties.ts"
-import type { SystemdResource } from "../../../protocol/configuration/cluster.ts"
 import { millis } from "../../../protocol/units.ts"
 
 const limit = millis(20_000)

@@ -2,6 +2,7 @@
  * Reads the whole configuration of a cluster, which its nodes have registered for nodes that missed a change
  * (`node-agent/host/files/configuration-document.ts` writes it). The witness itself does not use it.
  */
+import { kinds } from "../../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
 
@@ -12,7 +13,7 @@ export async function readRegistered(document: string): Promise<ClusterConfig | 
     const inflated = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("deflate-raw"))
     const { plain }: { readonly plain: unknown } = JSON.parse(await new Response(inflated).text())
     // The checksum tells configurations apart, and here is only one.
-    const config = parseConfig(plain, () => "")
+    const config = parseConfig(plain, kinds, () => "")
     return config.kind === "ok" ? config.value : undefined
   } catch {
     return undefined

@@ -1,4 +1,5 @@
 /** Memory, disks and logs: what makes a node late or keeps it from writing. */
+import { kindOf } from "../../../resources/kinds.ts"
 import { type Check, fail, pass, warn } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
@@ -14,7 +15,7 @@ const freeMin = 0.05
 function databasesOn(node: Machine["node"]): readonly string[] {
   const services = node?.config.services.filter(({ nodes }) => nodes.includes(node.self.id)) ?? []
   return services.flatMap(({ resources }) =>
-    resources.flatMap((resource) => (resource.kind === "postgresql" ? [resource.data] : [])),
+    resources.flatMap((resource) => kindOf(resource).dataDirectories(resource)),
   )
 }
 

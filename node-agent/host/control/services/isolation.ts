@@ -5,6 +5,7 @@
  * Silence alone does not say whose fault it is: in a pair, and behind a dead switch, all nodes hear nobody.
  * So the node asks the other members, and gives a service up only for one that does reach somebody there.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -14,6 +15,7 @@ import type { CommandResult } from "../../../core/step/effects.ts"
 import type { OperatorCommand } from "../../../core/step/events.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
 import { Neighbours } from "../../../resources/ip/neighbours.ts"
+import { kinds } from "../../../resources/kinds.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import { gatewayOf, holdersOf, type NetworkInterface } from "../../kernel/interface.ts"
 import { loadNative } from "../../kernel/native.ts"
@@ -103,7 +105,7 @@ export class Isolation {
   async #membersReaching(link: number): Promise<readonly number[]> {
     const { config, command } = this.#options
     const status = this.#status
-    const withIps = config().services.filter((service) => virtualIpsOf(service).length > 0)
+    const withIps = config().services.filter((service) => virtualIpsOf(service, kinds).length > 0)
     const nodes = new Set<number>(withIps.flatMap(({ nodes }) => nodes))
     if (status === undefined || !nodes.has(status.node.id)) return []
     const members = membersOf(status).filter(({ id }) => nodes.has(id))

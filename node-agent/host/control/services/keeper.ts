@@ -5,14 +5,10 @@
  * The core decides whom to follow, for whom to wait and who is promoted. This file repeats what failed, and
  * tells the core what came of its orders.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { assert, broken } from "../../../../protocol/assert.ts"
-import {
-  type NodeConfig,
-  type ResourceConfig,
-  replicatedDisk,
-  type ServiceConfig,
-} from "../../../../protocol/configuration/cluster.ts"
+import type { NodeConfig, ResourceConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { addressesOf } from "../../../../protocol/configuration/node-addresses.ts"
 import {
   type AdjustedInstant,
@@ -23,6 +19,8 @@ import {
 } from "../../../../protocol/units.ts"
 import type { ReplicaOrder, ToldInstance } from "../../../core/step/replica.ts"
 import { CommandReplica } from "../../../resources/command/replica.ts"
+import type { KnownResource } from "../../../resources/kinds.ts"
+import { replicatedDisk } from "../../../resources/ocf/description.ts"
 import { createDrbd } from "../../../resources/ocf/drbd.ts"
 import { createRedis } from "../../../resources/ocf/redis.ts"
 import type { ServerNetwork } from "../../../resources/postgresql/instance.ts"
@@ -59,15 +57,11 @@ interface KeeperOptions {
 export function createKeeper(options: KeeperOptions, context: ResourceContext): ReplicaKeeper {
   const [config] = options.service.resources
   assert(config !== undefined, "a service has a resource")
-  const replica = replicaOf(config, options, context)
+  const replica = replicaOf(config as KnownResource, options, context)
   return new ReplicaKeeper(options, config, replica, (text) => context.printed(config.name, text))
 }
 
-function replicaOf(
-  config: ResourceConfig,
-  options: KeeperOptions,
-  context: ResourceContext,
-): ReplicaResource {
+function replicaOf(config: KnownResource, options: KeeperOptions, context: ResourceContext): ReplicaResource {
   switch (config.kind) {
     case "command":
       return new CommandReplica(config, context)

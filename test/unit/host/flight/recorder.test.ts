@@ -12,6 +12,7 @@ import { type FlightRecord, parseFlightRecord } from "../../../../node-agent/hos
 import { FlightRecorder } from "../../../../node-agent/host/flight/recorder.ts"
 import { replay } from "../../../../node-agent/host/flight/replay.ts"
 import { lastTakeover } from "../../../../node-agent/host/flight/takeover.ts"
+import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { decodeFrame } from "../../../../protocol/frames/frames.ts"
 import { instant, type NodeId, nodeId, serviceName, wallTime } from "../../../../protocol/units.ts"
@@ -59,6 +60,7 @@ class Mesh {
     const plain = createCryptography([{ id: 1, bytes: new Uint8Array(32).fill(3) }])
     const { node, effects } = createNode(
       {
+        kinds,
         config: this.#config,
         self: id,
         durable: undefined,

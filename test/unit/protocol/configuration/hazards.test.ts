@@ -1,8 +1,10 @@
 /** SPEC C20, C21: virtual IPs that would damage a node or its network. */
+
 import { describe, expect, test } from "vitest"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { obstacleHere } from "../../../../node-agent/core/service/ability.ts"
 import { gatedServices } from "../../../../node-agent/host/gated-services.ts"
+import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import { configChange } from "../../../../protocol/configuration/change/change.ts"
 import { whyDisabled } from "../../../../protocol/configuration/checks/hazards.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
@@ -23,7 +25,7 @@ const ips = (...addresses: readonly string[]) =>
 const withIps = (cluster: Plain, ...addresses: readonly string[]) =>
   accepted(parse({ ...cluster, service: [service("web", { resource: ips(...addresses) })] }))
 const reasonFor = (address: string, cluster = oneSite()) =>
-  whyDisabled(withIps(cluster, address), "service", "web")
+  whyDisabled(withIps(cluster, address), kinds, "web")
 const withSecondLink = (first: string, others: (id: number) => string): Plain =>
   [0, 1, 2].reduce(
     (plain, index) => withValue(plain, ["node", index, "links", 1], index === 0 ? first : others(index + 1)),
@@ -52,7 +54,7 @@ describe("timings with which the gate of a healthy node closes", () => {
     expect(found(gated(33))).toEqual([
       "[T19] 0.899 * lease_ms - 40 >= heartbeat_ms + 2 * pass_ms + lateness_ms: 0.899 * 33 - 40 >= 10 + 2 + 1 is false, so the gate may close between two renewals and drop the traffic of a healthy service; set lease_ms = 59 or more",
     ])
-    expect(whyDisabled(gated(33), "service", "web")).toBeUndefined()
+    expect(whyDisabled(gated(33), kinds, "web")).toBeUndefined()
     expect(found(gated(58))).toHaveLength(1)
     expect(found(gated(59))).toEqual([])
   })
@@ -63,7 +65,7 @@ describe("timings with which the gate of a healthy node closes", () => {
 
   test("[T19] are refused if a change brings them or the first virtual IP, and block no other change", () => {
     const isRefused = (from: ReturnType<typeof gated>, to: ReturnType<typeof gated>) =>
-      JSON.stringify(configChange(from, to)).includes("[T19]")
+      JSON.stringify(configChange(from, to, kinds)).includes("[T19]")
     const withoutGate = accepted(parse(withLease(33)))
     expect(found(withoutGate)).toEqual([])
     expect(isRefused(gated(59), gated(33, 2))).toBe(true)
@@ -117,20 +119,24 @@ describe("a hazard", () => {
   const message = "service web: the virtual IP 10.0.0.3 is the link address of node n3"
 
   test("[C20] is refused in a change that adds the service", () => {
-    const { refusals } = configChange(accepted(parse(oneSite())), { ...hazardous, version: 2 })
+    const { refusals } = configChange(accepted(parse(oneSite())), { ...hazardous, version: 2 }, kinds)
     expect(refusals).toEqual([expect.stringContaining(message)])
   })
 
   test("[C20] is refused in a change that adds the link", () => {
     const next = { ...withSecondLink("10.1.0.50", (id) => `10.1.0.${id}`), version: 2 }
-    const { refusals } = configChange(withIps(oneSite(), "10.1.0.50/24"), withIps(next, "10.1.0.50/24"))
+    const { refusals } = configChange(
+      withIps(oneSite(), "10.1.0.50/24"),
+      withIps(next, "10.1.0.50/24"),
+      kinds,
+    )
     expect(refusals).toEqual([expect.stringContaining("10.1.0.50 is the link address of node n1")])
   })
 
   test("[C20] that the cluster already has is a warning, and blocks no other change", () => {
     expect(warningsOf(hazardous)).toEqual([expect.stringMatching(`^${message}.* the service is disabled$`)])
     const next = withIps({ ...oneSite(4, { tie_breaker: "n1" }), version: 2 }, "10.0.0.3/24", "10.0.0.51/24")
-    expect(configChange(hazardous, next).refusals.join()).not.toContain("C20")
+    expect(configChange(hazardous, next, kinds).refusals.join()).not.toContain("C20")
   })
 
   test("[C20] keeps every node from starting the service", () => {
@@ -156,5 +162,5 @@ test("[S15] a fence agent that needs unfencing is refused in a change, and promi
   expect(warningsOf(disk)).toContainEqual(
     expect.stringMatching(/^fence device of-n1: fence_scsi needs unfencing/),
   )
-  expect(JSON.stringify(configChange(power, disk))).toContain("fence_scsi needs unfencing")
+  expect(JSON.stringify(configChange(power, disk, kinds))).toContain("fence_scsi needs unfencing")
 })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest"
-import { settingProblem } from "../../../../protocol/configuration/postgresql.ts"
+import { settingProblem } from "../../../../node-agent/resources/postgresql/description.ts"
 
 describe("[C17] settings of PostgreSQL", () => {
   it.each([

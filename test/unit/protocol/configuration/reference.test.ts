@@ -2,11 +2,13 @@
  * docs/configuration.md has the tables that the description of the keys gives; `RECORD=1` writes them into
  * it.
  */
+
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, test } from "vitest"
 import { plainOfText } from "../../../../node-agent/host/files/toml-file.ts"
-import { file } from "../../../../protocol/configuration/keys.ts"
+import { kinds } from "../../../../node-agent/resources/kinds.ts"
+import { fileOf } from "../../../../protocol/configuration/keys.ts"
 import { profiles } from "../../../../protocol/configuration/profiles.ts"
 import { type DescribedTable, describeTables, type Keys } from "../../../../protocol/configuration/schema.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
@@ -15,7 +17,7 @@ import { accepted, oneSite, parse } from "../../../support/config-builder.ts"
 const path = join(import.meta.dirname, "../../../../docs/configuration.md")
 const profileNames = ["industrial", "energy", "relaxed"] as const
 const isRecording = process.env.RECORD === "1"
-const described = describeTables({ heading: "cluster.toml", groups: file.groups })
+const described = describeTables({ heading: "cluster.toml", groups: fileOf(kinds).groups })
 
 describe("docs/configuration.md", () => {
   if (isRecording) writeFileSync(path, recorded(readFileSync(path, "utf8")))

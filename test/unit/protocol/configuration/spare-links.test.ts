@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest"
+import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import { configChange } from "../../../../protocol/configuration/change/change.ts"
 import { timingProofs } from "../../../../protocol/configuration/checks/timings.ts"
 import { formatLink, linksOf, spareTimings } from "../../../../protocol/configuration/spare-links.ts"
@@ -120,7 +121,7 @@ describe("serial lines and disks", () => {
   it("[LC9] are added and removed while agents run", () => {
     const plain = accepted(parse(oneSite(2)))
     const next = accepted(parse(withSpares([[serial], [serial]], { version: 2 })))
-    expect(configChange(plain, next)).toMatchObject({
+    expect(configChange(plain, next, kinds)).toMatchObject({
       refusals: [],
       needsUpgrade: true,
       site: "north",
@@ -128,6 +129,10 @@ describe("serial lines and disks", () => {
       lines: [1, 2].map((id) => `~ node n${id}: links 10.0.0.${id}:5405 -> 10.0.0.${id}:5405 ${serial}`),
     })
     const back = accepted(parse({ ...oneSite(2), version: 3 }))
-    expect(configChange(next, back)).toMatchObject({ refusals: [], losesPaths: false, losesLinks: true })
+    expect(configChange(next, back, kinds)).toMatchObject({
+      refusals: [],
+      losesPaths: false,
+      losesLinks: true,
+    })
   })
 })

@@ -1,6 +1,8 @@
 /** SPEC T: the inequalities between timings, each broken once, and the profiles that satisfy them. */
+
 import { readFileSync } from "node:fs"
 import { describe, expect, test } from "vitest"
+import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import {
   brokenTimingRules,
   type TimingRule,
@@ -8,7 +10,7 @@ import {
   timingsFrom,
 } from "../../../../protocol/configuration/checks/timings.ts"
 import type { ProfileName, Timings } from "../../../../protocol/configuration/cluster.ts"
-import { file, timingKeys } from "../../../../protocol/configuration/keys.ts"
+import { fileOf, timingKeys } from "../../../../protocol/configuration/keys.ts"
 import { profiles } from "../../../../protocol/configuration/profiles.ts"
 import { readTable } from "../../../../protocol/configuration/schema.ts"
 import { accepted, errorsOf, oneSite, parse } from "../../../support/config-builder.ts"
@@ -254,7 +256,7 @@ describe("single figures", () => {
   test.each(Object.values(timingKeys))("$name sets its own timing and no other", ({ name: key }) => {
     const value = key === "misses" ? 7 : 777
     const before = profiles.industrial
-    const draft = readTable(file, { timings: { [key]: value } }, { path: [], errors: [] })
+    const draft = readTable(fileOf(kinds), { timings: { [key]: value } }, { path: [], errors: [] })
     const changed = Object.entries(timingsFrom(before, draft?.timings)).filter(
       ([field, timing]) => timing !== before[field as keyof Timings],
     )

@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { checkOcf } from "../../../../node-agent/resources/ocf/check.ts"
+import type { OcfResource } from "../../../../node-agent/resources/ocf/description.ts"
 import { clusterConfig, temporaryDirectory } from "../../host/fixtures.ts"
 
 const address = { kind: "ip", name: "address", address: "10.0.0.60/24" }
@@ -72,5 +73,5 @@ function check(name: string, agent: Agent) {
   const [service] = clusterConfig({ service: [{ name: "db", resource: [...before, data] }] }).services
   const resource = service?.resources.at(-1)
   if (service === undefined || resource?.kind !== "ocf") throw new Error("the service has no agent")
-  return checkOcf(resource, service, root)
+  return checkOcf(resource as OcfResource, service, root)
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest"
+import type { OcfResource } from "../../../../node-agent/resources/ocf/description.ts"
 import { parseOcfMetadata, problemsOf } from "../../../../node-agent/resources/ocf/metadata.ts"
-import type { OcfResource } from "../../../../protocol/configuration/cluster.ts"
 import { millis } from "../../../../protocol/units.ts"
 
 const agent = `<?xml version="1.0"?>

@@ -11,8 +11,8 @@ import {
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import type { ControlEvent } from "../../../../../node-agent/host/control/messages.ts"
+import type { CommandResource } from "../../../../../node-agent/resources/command/description.ts"
 import { SystemdResource } from "../../../../../node-agent/resources/systemd/driver.ts"
-import type { CommandResource } from "../../../../../protocol/configuration/cluster.ts"
 import { millis, serviceName } from "../../../../../protocol/units.ts"
 import { eventually, inMilliseconds, serviceOf, shellResource, temporaryDirectory } from "../../fixtures.ts"
 

@@ -14,8 +14,8 @@ import {
   pidPath,
   recordPath,
 } from "../../../../../node-agent/host/programs/operation.ts"
+import { replicatedDisk } from "../../../../../node-agent/resources/ocf/description.ts"
 import { ProgramResource } from "../../../../../node-agent/resources/program.ts"
-import { replicatedDisk } from "../../../../../protocol/configuration/cluster.ts"
 import { elapsed, millis } from "../../../../../protocol/units.ts"
 import { eventually, inMilliseconds, ledger, serviceOf, shellResource } from "../../fixtures.ts"
 

@@ -1,6 +1,51 @@
 /**
- * Settings of PostgreSQL that replication without lost writes needs, and why others are refused (SPEC C17).
+ * A PostgreSQL server with replicas, and the settings that replication without lost writes needs (SPEC C17).
  */
+import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
+import { refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
+import { argument, directoryPath, integer, variables } from "../../../protocol/configuration/values.ts"
+import { millis } from "../../../protocol/units.ts"
+
+export type PostgresqlResource = ConfigOf<typeof postgresql>
+
+export const postgresql = describeKind({
+  keys: {
+    data: required("data", directoryPath, "Data directory of PostgreSQL, the same on each node."),
+    port: withDefault("port", integer(1, 65_535), 5432, "Port of the server."),
+    settings: withDefault(
+      "settings",
+      variables(argument),
+      {},
+      'Settings of PostgreSQL that win over those of its files. Values are texts, for example `{ shared_buffers = "8GB" }`.',
+    ).with({ isSecret: true }),
+  },
+  since: 3,
+  // An old primary acknowledges nothing, whoever reaches it (SPEC PG2).
+  endsWith: "gate",
+  gated: ({ port }) => ({ port }),
+  mayBeCloned: false,
+  providesFiles: true,
+  needsFiles: true,
+  // A check starts no program.
+  monitorInterval: millis(1_000),
+  replicas: {
+    isRequired: true,
+    condition: undefined,
+    canBlockWrites: true,
+    isDisk: () => false,
+    otherSites: () => ({ kind: "supported" }),
+  },
+  identity: () => undefined,
+  storage: () => "data",
+  dataDirectories: ({ data }) => [data],
+  check({ table, settings }) {
+    for (const [name, value] of Object.entries(settings)) {
+      const problem = settingProblem(name, value)
+      if (problem !== undefined) refuse(table, "settings", `[C17] ${problem}`)
+    }
+  },
+  warnings: () => [],
+})
 
 /** The values that a setting may have, first the one that the agent gives it. */
 interface Rule {

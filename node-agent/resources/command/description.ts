@@ -1,0 +1,82 @@
+/** A resource that programs of the operator start, stop and check. */
+import { bounds } from "../../../protocol/configuration/bounds.ts"
+import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
+import { defaults } from "../../../protocol/configuration/profiles.ts"
+import { has, list, optional, refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
+import { storageByName } from "../../../protocol/configuration/storage.ts"
+import { argument, programPath, variables } from "../../../protocol/configuration/values.ts"
+
+export type CommandResource = ConfigOf<typeof command>
+
+const commandLine = list(
+  "strings, the program and its arguments",
+  { min: 1, max: bounds.arguments },
+  (index) => (index === 0 ? programPath : argument),
+)
+
+export const command = describeKind({
+  keys: {
+    start: required(
+      "start",
+      commandLine,
+      "Program that starts the resource and ends when the resource runs.",
+    ).with({ isSecret: true }),
+    stop: required("stop", commandLine, "Program that stops the resource.").with({ isSecret: true }),
+    monitor: required(
+      "monitor",
+      commandLine,
+      "Program that checks the resource. Exit status 0: runs; 7: does not run; any other: has failed.",
+    ).with({ isSecret: true }),
+    replica: optional(
+      "replica",
+      commandLine,
+      "With `replicas = true`, required: program that gets the name of a replica's action and its arguments.",
+    ).with({ isSecret: true }),
+    environment: withDefault(
+      "environment",
+      variables(argument),
+      {},
+      "More environment variables for these programs.",
+    ).with({ isSecret: true }),
+  },
+  since: 2,
+  endsWith: "node",
+  mayBeCloned: true,
+  providesFiles: true,
+  needsFiles: true,
+  monitorInterval: defaults.monitorInterval,
+  replicas: {
+    isRequired: false,
+    condition: { text: "with the key replica", holds: ({ table }) => has(table, "replica") },
+    canBlockWrites: false,
+    isDisk: () => false,
+    otherSites: ({ name }) => ({
+      kind: "conditional",
+      condition: `the action wait-for of ${name} makes the primary wait for the nodes there as well`,
+    }),
+  },
+  identity: () => undefined,
+  storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
+  dataDirectories: () => [],
+  check({ table }, { isReplicated }) {
+    if (has(table, "replica") && !isReplicated)
+      refuse(table, "replica", "[C16] found here, expected only in the first resource with replicas = true")
+  },
+  warnings({ name, environment }) {
+    const names = agentVariables.filter((variable) => variable in environment).join(", ")
+    if (names === "") return []
+    return [`environment of ${name}: the agent sets ${names} itself and ignores the value given here`]
+  },
+})
+
+/** Variables that the agent sets for each program of a resource. */
+const agentVariables: readonly string[] = [
+  "CLUSTER",
+  "SITE",
+  "NODE",
+  "SERVICE",
+  "LEASE_FILE",
+  "RESOURCE",
+  "EPOCH",
+  "ACTION",
+].map((name) => `QUORUMBEAT_${name}`)

@@ -1,0 +1,66 @@
+/** An agent of the Open Cluster Framework. It gets its parameters as OCF_RESKEY_*. */
+import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
+import { defaults } from "../../../protocol/configuration/profiles.ts"
+import { refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
+import { storageByName } from "../../../protocol/configuration/storage.ts"
+import { argument, pattern, variables } from "../../../protocol/configuration/values.ts"
+
+export type OcfResource = ConfigOf<typeof ocf>
+
+/** With this agent, the first resource of a service with replicas is a disk for the others (SPEC DR). */
+export const replicatedDisk = "ocf:linbit:drbd"
+
+/** Agents that promote do not say which replicas receive what. Redis and DRBD are asked themselves. */
+const replicatedAgents = ["ocf:heartbeat:redis", replicatedDisk]
+
+/** File systems that several nodes may mount at once. */
+const sharedFileSystems = /^(nfs4?|efs|cifs|smbfs|gfs2|ocfs2|glusterfs|ceph|lustre|tmpfs|overlay(fs)?|none)$/
+
+/** Parts of a path: no slash, and nothing that begins with a dot. */
+const ocfAgent = pattern(
+  /^ocf:[A-Za-z0-9][A-Za-z0-9._-]{0,62}:[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
+  "an OCF agent, for example ocf:heartbeat:pgsql",
+)
+
+export const ocf = describeKind({
+  keys: {
+    agent: required("agent", ocfAgent, "Resource agent below `/usr/lib/ocf/resource.d`."),
+    parameters: withDefault("parameters", variables(argument), {}, "Parameters of the agent.").with({
+      isSecret: true,
+    }),
+  },
+  since: 2,
+  endsWith: "node",
+  mayBeCloned: true,
+  providesFiles: true,
+  needsFiles: true,
+  monitorInterval: defaults.monitorInterval,
+  replicas: {
+    isRequired: false,
+    condition: {
+      text: `with the agent ${replicatedAgents.join(" or ")}`,
+      holds: ({ agent }) => agent === undefined || replicatedAgents.includes(agent),
+    },
+    canBlockWrites: false,
+    isDisk: ({ agent }) => agent === replicatedDisk,
+    otherSites: ({ agent }) => ({ kind: "unsupported", reason: `${agent} replicates within one site only` }),
+  },
+  identity: () => undefined,
+  storage({ agent, parameters: { fstype = "" } }) {
+    const storage = storageByName(agent.split(":").at(-1) ?? "")
+    return storage === "exclusive-disk" && sharedFileSystems.test(fstype) ? "data" : storage
+  },
+  dataDirectories: () => [],
+  check({ agent }, { table, isReplicated, siteCount, nodeCount, proof }) {
+    if (!isReplicated) return
+    // These replicas cannot follow a primary at another site, which is reached in another way.
+    if (siteCount > 1)
+      refuse(table, "replicas", `[C16] found true with ${siteCount} sites, expected a ticket of one site`)
+    if (agent !== replicatedDisk) return
+    if (nodeCount !== 2)
+      refuse(table, "nodes", `[C16] found ${nodeCount}, expected 2, because DRBD 8.4 has two nodes`)
+    if (proof !== undefined && proof !== "gate")
+      refuse(table, "proof", `[C16] found "${proof}", expected "gate" with the agent ${replicatedDisk}`)
+  },
+  warnings: () => [],
+})

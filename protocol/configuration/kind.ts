@@ -1,0 +1,128 @@
+/**
+ * How a kind of resource is described: its keys, and its answer to each question that the parser, the gate
+ * and the commands have about a resource. No field has a default, so the compiler asks each question of each
+ * kind.
+ *
+ * `protocol/` and the core know no kind. They get the descriptions as an argument, from
+ * `node-agent/resources/kinds.ts`. A configuration stays plain data, because it is stored and sent.
+ */
+
+import { assert } from "../assert.ts"
+import type { Millis } from "../units.ts"
+import type { ResourceConfig, ServiceConfig, TakeoverProof, VirtualIp } from "./cluster.ts"
+import { isTable } from "./errors.ts"
+import type { DraftOf, Keys, SoundOf, Table } from "./schema.ts"
+import type { Storage } from "./storage.ts"
+
+export function describeKind<K extends Keys>(
+  description: { readonly keys: K } & Answers<ResourceConfig & SoundOf<K>, DraftOf<K>>,
+) {
+  return description
+}
+
+/** The configuration of a resource of one kind, for example `ConfigOf<typeof ip>`. */
+export type ConfigOf<Described extends { readonly keys: Keys }> = ResourceConfig & SoundOf<Described["keys"]>
+
+/** The description of any kind. */
+export type Kind = { readonly keys: Keys } & Answers<ResourceConfig, { readonly table: Table }>
+
+/** By the value of the key `kind`, in the order of the reference. */
+export type Kinds = Readonly<Record<string, Kind>>
+
+/** Returns undefined if `resource`, which may be unread, names no known kind. */
+export function kindNamedBy(resource: unknown, kinds: Kinds): Kind | undefined {
+  const name = isTable(resource) ? resource.kind : undefined
+  return typeof name === "string" && Object.hasOwn(kinds, name) ? kinds[name] : undefined
+}
+
+export function kindsWhere(kinds: Kinds, test: (kind: Kind) => boolean | undefined): readonly string[] {
+  return Object.entries(kinds).flatMap(([name, kind]) => (test(kind) ? [name] : []))
+}
+
+export function endsWithGate(kind: Kind | undefined): boolean {
+  return kind?.endsWith === "gate"
+}
+
+/** What the gate closes for the resources of a service. */
+export function gatedOf({ resources }: Pick<ServiceConfig, "resources">, kinds: Kinds): readonly Gated[] {
+  return resources.flatMap((resource) => {
+    const kind = kindIn(kinds, resource)
+    return kind.endsWith === "gate" ? [kind.gated(resource)] : []
+  })
+}
+
+export function kindIn(kinds: Kinds, resource: Pick<ResourceConfig, "kind">): Kind {
+  const kind = kinds[resource.kind]
+  assert(kind !== undefined, "a configuration is used with the kinds that it was read with")
+  return kind
+}
+
+/** A `Draft` comes from a file that may have errors: a field that is missing or wrong is `undefined`. */
+type Answers<Config, Draft> = Ending<Config> & {
+  /** First protocol version whose agents know the kind. */
+  readonly since: number
+  /** Whether it is safe to run on all nodes at once, without quorum (SPEC C19). */
+  readonly mayBeCloned: boolean
+  /** Whether the programs of later resources may appear only once it runs, for example on its disk. */
+  readonly providesFiles: boolean
+  /** Whether it uses programs or other files that an earlier resource may provide. */
+  readonly needsFiles: boolean
+  /** Default of `monitor_interval_ms`. */
+  readonly monitorInterval: Millis
+  /** `undefined` if it cannot be the first resource of a service with `replicas = true`. */
+  readonly replicas: Replicas<Config, Draft> | undefined
+  /** A value that no two resources of this kind may share, and the key that holds it. */
+  identity(draft: Draft): { readonly key: string; readonly value: string | undefined } | undefined
+  /** The storage that it writes, for warnings about services without fencing. */
+  storage(config: Config): Storage
+  /** Directories whose free space `quorumbeat doctor` checks. */
+  dataDirectories(config: Config): readonly string[]
+  /** Rules between its keys, and between these and its service. Notes errors with `refuse`. */
+  check(draft: Draft, service: ServiceContext): void
+  /** Settings that are valid but probably not intended, one line each. */
+  warnings(config: Config): readonly string[]
+}
+
+/**
+ * What ends the resource on a node that is lost. The default proof of a service is `gate` only if all its
+ * resources end with the gate.
+ */
+type Ending<Config> =
+  /** It has no effect once the gate is closed (SPEC G). */
+  | { readonly endsWith: "gate"; gated(config: Config): Gated }
+  /** It may act for as long as its node runs, so a failover needs fencing. */
+  | { readonly endsWith: "node" }
+
+/** What the gate closes for a resource. A port is that of the primary of a service with replicas. */
+type Gated = { readonly virtualIp: VirtualIp } | { readonly port: number }
+
+/** SPEC C16. */
+interface Replicas<Config, Draft> {
+  /** Whether it runs only with `replicas = true`. */
+  readonly isRequired: boolean
+  /** Which resources of the kind can have replicas; `text` follows its name in errors. `undefined`: all. */
+  readonly condition: { readonly text: string; holds(draft: Draft): boolean } | undefined
+  /** Whether the primary can block writes while too few replicas are in sync (`alone = "wait"`). */
+  readonly canBlockWrites: boolean
+  /** Whether it also replicates the data of the later resources of its service. */
+  isDisk(config: Config): boolean
+  /** Whether another site can take over with all writes (`other_sites = "in-sync"`). */
+  otherSites(
+    config: Config,
+  ):
+    | { readonly kind: "supported" }
+    | { readonly kind: "conditional"; readonly condition: string }
+    | { readonly kind: "unsupported"; readonly reason: string }
+}
+
+/** What the rules of a kind may know of the service that a resource is in. */
+interface ServiceContext {
+  readonly table: Table
+  /** Whether the service has `replicas = true` and this is its first resource. */
+  readonly isReplicated: boolean
+  readonly proof: TakeoverProof["kind"] | undefined
+  /** Sites that may hold its ticket. */
+  readonly siteCount: number
+  /** Nodes that may run it. */
+  readonly nodeCount: number
+}
