@@ -4,7 +4,7 @@ import { execFileSync, spawn, spawnSync } from "node:child_process"
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
-import { commandLine } from "../support/cluster/agent.ts"
+import { commandLine } from "../support/cluster/child.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { temporaryDirectory } from "../unit/host/fixtures.ts"
 

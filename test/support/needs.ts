@@ -27,6 +27,7 @@ const withNamespaces = [
   "copies",
   "gate-translation",
   "interrupted-run",
+  "machines",
   ...[
     "ip-resource",
     "joining",

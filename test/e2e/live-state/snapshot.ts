@@ -1,7 +1,8 @@
 /** What an agent has made of its configuration on its machine, seen from outside as far as possible. */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs"
 import { join } from "node:path"
-import { type Agent, childrenOf, commandLine } from "../../support/cluster/agent.ts"
+import type { Agent } from "../../support/cluster/agent.ts"
+import { childrenOf, commandLine } from "../../support/cluster/child.ts"
 import type { Namespaces } from "../../support/namespaces.ts"
 
 export type Snapshot = Readonly<Record<string, unknown>>

@@ -128,3 +128,41 @@ export async function run(program: readonly string[], acceptable: readonly numbe
     `${parameters.slice(1, 4).join(" ")} ended with status ${status}: ${errors.trim() || output}`,
   )
 }
+
+export function childrenOf(pid: number): readonly number[] {
+  try {
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim()
+    return children === "" ? [] : children.split(" ").map(Number)
+  } catch {
+    // Gone.
+    return []
+  }
+}
+
+export function commandLine(pid: number): readonly string[] {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")
+  } catch {
+    // Gone.
+    return []
+  }
+}
+
+export function commandName(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/comm`, "utf8").trim()
+  } catch {
+    // Gone.
+    return ""
+  }
+}
+
+export function signalAll(processes: readonly number[], signal: NodeJS.Signals): void {
+  for (const pid of processes) {
+    try {
+      process.kill(pid, signal)
+    } catch {
+      // Gone.
+    }
+  }
+}

@@ -2,8 +2,7 @@
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { Authority } from "../certificates.ts"
-import { childrenOf } from "../cluster/agent.ts"
-import { run } from "../cluster/child.ts"
+import { childrenOf, run } from "../cluster/child.ts"
 import { waitFor } from "../cluster/waiting.ts"
 import { type CorosyncMachines, third, thirdAddress } from "./machines.ts"
 

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs"
 import { join } from "node:path"
-import { childrenOf } from "../cluster/agent.ts"
+import { childrenOf } from "../cluster/child.ts"
 import type { Namespaces } from "../namespaces.ts"
 
 export interface MachinePlan {

@@ -7,12 +7,11 @@ import { execFileSync } from "node:child_process"
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs"
 import { join } from "node:path"
 import { ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
-import { childrenOf, commandLine } from "../cluster/agent.ts"
-import { Child } from "../cluster/child.ts"
+import { Child, childrenOf, commandLine } from "../cluster/child.ts"
 import type { SitePlan } from "../cluster/layout.ts"
 import { waitFor } from "../cluster/waiting.ts"
+import { Wan } from "../machines/wan.ts"
 import { Namespaces } from "../namespaces.ts"
-import { Wan } from "./wan.ts"
 
 /** Folders of Debian's package, and where each machine has its own instead. */
 const places = {
