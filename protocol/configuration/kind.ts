@@ -100,6 +100,8 @@ type Gated = { readonly virtualIp: VirtualIp } | { readonly port: number }
 interface Replicas<Config, Draft> {
   /** Whether it runs only with `replicas = true`. */
   readonly isRequired: boolean
+  /** Names of the keys that a resource may have only if it has replicas. */
+  readonly ownKeys: readonly string[]
   /** Which resources of the kind can have replicas; `text` follows its name in errors. `undefined`: all. */
   readonly condition: { readonly text: string; holds(draft: Draft): boolean } | undefined
   /** Whether the primary can block writes while too few replicas are in sync (`alone = "wait"`). */

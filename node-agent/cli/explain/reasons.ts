@@ -143,6 +143,10 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     means: "A program, agent or unit of the service is missing, or cannot be run.",
     advice: "Install it on the node, or correct its path in cluster.toml.",
   },
+  "external-service": {
+    means: "An external service that a resource depends on is unreachable from the node, or rejects it.",
+    advice: "Check that service, the route to it, and the credentials of the resource on this node.",
+  },
   "cannot-write": {
     means: "The agent cannot write a file without which it starts no service.",
     advice: "Free some space or repair the disk; the agent tries again by itself.",

@@ -19,6 +19,8 @@ export const inabilities = [
   "isolated",
   /** A program, an agent or a unit is missing, or cannot be run. */
   "no-program",
+  /** An external service that a resource needs, for example a DNS server, is unreachable or refuses. */
+  "external-service",
   /** The agent cannot write a file without which it starts nothing. */
   "cannot-write",
   /** The right to start the service ended before the start began. */

@@ -2,7 +2,7 @@
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
-import { has, list, optional, refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
+import { has, list, optional, required, withDefault } from "../../../protocol/configuration/schema.ts"
 import { storageByName } from "../../../protocol/configuration/storage.ts"
 import { argument, programPath, variables } from "../../../protocol/configuration/values.ts"
 
@@ -47,6 +47,7 @@ export const command = describeKind({
   monitorInterval: defaults.monitorInterval,
   replicas: {
     isRequired: false,
+    ownKeys: ["replica"],
     condition: { text: "with the key replica", holds: ({ table }) => has(table, "replica") },
     canBlockWrites: false,
     isDisk: () => false,
@@ -58,10 +59,7 @@ export const command = describeKind({
   identity: () => undefined,
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
-  check({ table }, { isReplicated }) {
-    if (has(table, "replica") && !isReplicated)
-      refuse(table, "replica", "[C16] found here, expected only in the first resource with replicas = true")
-  },
+  check: () => undefined,
   warnings({ name, environment }) {
     const names = agentVariables.filter((variable) => variable in environment).join(", ")
     if (names === "") return []

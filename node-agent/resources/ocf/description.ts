@@ -37,6 +37,7 @@ export const ocf = describeKind({
   monitorInterval: defaults.monitorInterval,
   replicas: {
     isRequired: false,
+    ownKeys: [],
     condition: {
       text: `with the agent ${replicatedAgents.join(" or ")}`,
       holds: ({ agent }) => agent === undefined || replicatedAgents.includes(agent),

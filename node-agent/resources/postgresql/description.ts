@@ -30,6 +30,7 @@ export const postgresql = describeKind({
   monitorInterval: millis(1_000),
   replicas: {
     isRequired: true,
+    ownKeys: [],
     condition: undefined,
     canBlockWrites: true,
     isDisk: () => false,

@@ -168,8 +168,11 @@ function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
 /** The first resource has the data. The others, for example an address, go with the primary. */
 function checkReplicas({ table, replicas, resources }: ServiceDraft, kinds: Kinds): void {
   const [first, ...others] = resources
+  const ownKeys = new Set(Object.values(kinds).flatMap((kind) => kind.replicas?.ownKeys ?? []))
   for (const each of replicas === true ? others : resources) {
     const expected = "expected only in the first resource with replicas = true"
+    for (const key of ownKeys)
+      if (has(each.table, key)) refuse(each.table, key, `[C16] found here, ${expected}`)
     if (kindNamedBy(each, kinds)?.replicas?.isRequired)
       refuse(each.table, "kind", `[C16] found "${each.kind}", ${expected}`)
   }
