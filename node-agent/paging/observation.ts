@@ -1,8 +1,10 @@
 /** Converts the node's status, which `quorumbeat status` shows too, to what the pager needs. Pure. */
 import { never } from "../../protocol/assert.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import type { EventKind } from "../../protocol/events/catalogue.ts"
 import { nodeId, wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
+import { newEvent } from "../../worker/alerts/new-event.ts"
 import { ofNode, placed } from "../../worker/alerts/places.ts"
 import type { NodeStatus } from "../core/status.ts"
 import type { Observation } from "./pager.ts"
@@ -22,10 +24,8 @@ export function observationOf(status: NodeStatus, config: ClusterConfig): Observ
 
 /** Members, running services, sites that are heard, and the witness if it answers. */
 function recoveriesIn({ ring, services, sites, witness, node: self }: NodeStatus): readonly ReportedEvent[] {
-  const well = (kind: string, subjects: readonly string[]): readonly ReportedEvent[] =>
-    subjects.map((subject) => {
-      return { id: `${kind}:${subject}`, kind, subject, severity: "info", at: wallTime(0), detail: "" }
-    })
+  const well = (kind: EventKind, subjects: readonly string[]): readonly ReportedEvent[] =>
+    subjects.map((subject) => newEvent(kind, subject, { subject, at: wallTime(0), detail: "" }))
   return [
     ...well("node-up", ring?.members ?? []),
     ...well("service-started", namesOf(services.filter(({ state }) => state === "running"))),

@@ -16,6 +16,7 @@
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Circumstances } from "../../worker/alerts/groups.ts"
 import type { PlacedEvent } from "../../worker/alerts/incidents.ts"
+import { newEvent } from "../../worker/alerts/new-event.ts"
 import type { Notification, Outcome } from "../../worker/alerts/notification.ts"
 import { replaceReceivers } from "../../worker/alerts/outbox/failures.ts"
 import {
@@ -307,9 +308,7 @@ function receiversLeft({ incidents }: AlertState, now: WallTime): readonly Place
   return [...incidents.values()].flatMap(({ id, kind, phase, subject }) => {
     if (kind !== "receiver-failing" || phase !== "open") return []
     const name = subject.replace(/^receiver /, "")
-    return [
-      { id: `left:${id}`, kind: "receiver-works", subject: name, severity: "info", at: now, detail: "" },
-    ]
+    return [newEvent("receiver-works", `left:${id}`, { subject: name, at: now, detail: "" })]
   })
 }
 

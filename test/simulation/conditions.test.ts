@@ -96,11 +96,11 @@ test("[A15] a clock that is put right while its node is away: its next start end
 test.each([
   {
     clocks: { slowdownPpm: 150_000, errorPpm: undefined },
-    title: "node n2 had its clock slowed further than leases allow for",
+    title: "node n2 had its clock slewed further than leases allow for",
   },
   {
     clocks: { slowdownPpm: 0, errorPpm: 2_500 },
-    title: "node n2 has a hardware clock that runs at a wrong rate",
+    title: "node n2 has a hardware clock that drifts too much",
   },
 ])("[A15] $title: one incident, which ends", ({ clocks, title }) => {
   const watched = new Watched()

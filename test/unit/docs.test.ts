@@ -11,7 +11,6 @@ import { newClusterText, withAddress, withNode } from "../../node-agent/cli/conf
 import { loadState, stateFileName } from "../../node-agent/host/files/state.ts"
 import { plainOfText, readConfigText } from "../../node-agent/host/files/toml-file.ts"
 import { nodeId } from "../../protocol/units.ts"
-import { catalogue } from "../../worker/alerts/catalogue.ts"
 import { formatRulesError, parseRules } from "../../worker/alerts/rules/rules.ts"
 import { accepted, digest, key, type Plain, parse } from "../support/config-builder.ts"
 import { type Block, blocksOf, pages, readPage, textOf } from "../support/pages/pages.ts"
@@ -104,20 +103,6 @@ describe("links on the pages", () => {
 })
 
 describe("tables and examples on the pages", () => {
-  it("docs/alerts.md has every kind of incident, with its severity and its time", () => {
-    const kinds = Object.entries(catalogue).flatMap(([kind, entry]) => {
-      if (entry.effect === "happens") return [[kind, entry.severity, "moment"]]
-      if (entry.effect !== "opens") return []
-      return [[kind, entry.severity, entry.forMs === 0 ? "at once" : `${entry.forMs / 1_000} s`]]
-    })
-    const rows = tableRows("docs/alerts.md", "Kind").map(([kind, severity, , after]) => [
-      kind,
-      severity,
-      after,
-    ])
-    expect(rows).toEqual(kinds)
-  })
-
   it("docs/http-api.md has every request that the witness serves", () => {
     const { paths } = JSON.parse(readFileSync(join(root, "worker/openapi.json"), "utf8"))
     const served = Object.entries<object>(paths).flatMap(([path, methods]) =>

@@ -3,8 +3,9 @@
  * than the one that reported the beginning, and some never arrive. So the latest reports on the state of the
  * cluster decide whether an incident may begin or end, whoever sent them (SPEC A6). Pure.
  */
+
+import { endsOf } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
-import { endsOf } from "./catalogue.ts"
 import type { PlacedEvent } from "./incidents.ts"
 import type { Labels } from "./rules/matchers.ts"
 

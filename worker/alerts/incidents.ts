@@ -16,12 +16,13 @@
  * events alone (`evidence.ts`).
  */
 
+import { type CatalogueEntry, entryOfKind } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent, Severity } from "../../protocol/witness/summaries.ts"
-import { type CatalogueEntry, entryOfKind } from "./catalogue.ts"
 import { type Evidence, isBefore, noEvidence, type Origin, originOf, type Standing } from "./evidence.ts"
 import { clearHold, flapWindowMs, withBeginning } from "./flapping.ts"
+import { newEvent } from "./new-event.ts"
 import { newIncident, subjectOf } from "./new-incident.ts"
 import type { Labels } from "./rules/matchers.ts"
 
@@ -349,14 +350,11 @@ function overflow(incidents: Incidents, signal: Signal, now: WallTime): Incident
     const room = without(incidents, symptom)
     return takeSignal(room, signal, { rules: {}, evidence: noEvidence }, now)
   }
-  const event: PlacedEvent = {
-    severity: "warning",
+  const event = newEvent("incidents-overflow", Math.floor(now / flapWindowMs), {
     at: signal.event.at,
-    id: `incidents-overflow:${Math.floor(now / flapWindowMs)}`,
-    kind: "incidents-overflow",
     subject: "witness",
     detail: `more than ${incidentsMax} incidents; not recorded: ${signal.event.kind} of ${signal.event.subject}`,
-  }
+  })
   const entry = entryOfKind(event.kind, event.severity)
   if (entry.effect !== "happens") return incidents
   const known = incidents.get(symptomOf(event.kind, subjectOf(entry, { ...signal, event })))

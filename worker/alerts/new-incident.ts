@@ -1,7 +1,8 @@
 /** Makes an incident from its first event. Pure. */
+
+import type { CatalogueEntry } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import type { Severity } from "../../protocol/witness/summaries.ts"
-import type { CatalogueEntry } from "./catalogue.ts"
 import { originOf } from "./evidence.ts"
 import { incidentId } from "./identity.ts"
 import type { Incident, KindRule, Signal } from "./incidents.ts"
@@ -21,7 +22,7 @@ export function newIncident(
     kind: event.kind,
     severity,
     subject,
-    title: `${subject} ${entry.predicate}`,
+    title: `${subject} ${entry.title}`,
     detail: event.detail,
     labels: {
       cluster,

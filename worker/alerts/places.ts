@@ -2,9 +2,9 @@
  * Adds the names of site and node to events, so that alert rules can match, group and inhibit by them. Pure.
  */
 
+import { entryOfKind } from "../../protocol/events/catalogue.ts"
 import type { NodeId, SiteId } from "../../protocol/units.ts"
 import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
-import { entryOfKind } from "./catalogue.ts"
 import { originOf } from "./evidence.ts"
 import type { PlacedEvent } from "./incidents.ts"
 import type { KnownNames } from "./rules/advice.ts"

@@ -21,6 +21,7 @@ import {
   type Signal,
   takeSignal,
 } from "./incidents.ts"
+import { newEvent } from "./new-event.ts"
 import type { Notification } from "./notification.ts"
 import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
@@ -235,16 +236,13 @@ function wanSignal(incidents: Incidents, { event, cluster }: Signal): Signal | u
   const isCut = known !== undefined && (known.phase === "open" || known.phase === "pending")
   const kind = there !== undefined && back !== undefined ? "wan-cut" : "wan-healed"
   if ((kind === "wan-cut") === isCut) return undefined
-  const derived: PlacedEvent = {
-    id: `${kind}:${event.id}`,
-    kind,
+  const derived = newEvent(kind, event.id, {
     subject,
-    severity: kind === "wan-cut" ? "critical" : "info",
     at: event.at,
     detail: `reported by site ${site}: ${event.detail}`.slice(0, 512),
     cause: [there?.id, back?.id].toSorted().join("-"),
     site: ends[0],
     peer: ends[1],
-  }
+  })
   return { event: derived, cluster }
 }

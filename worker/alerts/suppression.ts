@@ -2,12 +2,11 @@
  * Decides whether a firing incident is held back: by a silence or maintenance window, by another incident
  * that explains it, or by the time of the week. Pure. The reasons are texts for `quorumbeat alerts explain`.
  *
- * Some incidents explain others without a rule, because they are the cause:
- * - A silent site explains the other incidents of that site, and that other sites cannot reach it.
- * - A cut connection between two sites explains that each cannot reach the other.
- * - A node that is down explains incidents about its links, clock, watchdog and connection to the witness.
- * - A link that is down explains that it was unreliable.
+ * Some incidents explain others without a rule, because they are the cause: those that the catalogue names
+ * in `explainedBy`, and a silent site for the other incidents of that site.
  */
+
+import { catalogue, knownEntry, knownKind } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import { type Incident, isFiring } from "./incidents.ts"
@@ -79,45 +78,23 @@ function byIncident(
   return undefined
 }
 
-/** Incidents that a node which is down explains: its own symptoms, and takeovers of its services. */
-const consequences = [
-  ...["link-suspect", "link-down", "watchdog-missing", "clock-out-of-bounds", "clock-rate-off"],
-  ...["node-late", "witness-unreachable", "configuration-mismatch", "fence-device-failed", "takeover"],
-]
-
 /** Whether one incident explains another without a rule. */
 function explains({ labels: source }: Incident, { labels: target }: Incident): boolean {
-  switch (source.kind) {
-    case "site-silent":
-      if (target.kind === "site-unreachable")
-        return target.peer === source.site || target.site === source.site
-      return (
-        target.kind !== "site-silent" && target.site === source.site && !alwaysReported.includes(target.kind)
-      )
-    case "wan-cut":
-      return (
-        target.kind === "site-unreachable" &&
-        [source.site, source.peer].includes(target.site) &&
-        [source.site, source.peer].includes(target.peer)
-      )
-    case "node-down":
-      return (
-        consequences.includes(target.kind) &&
-        source.node !== "" &&
-        [target.node, target.peer].includes(source.node)
-      )
-    case "link-down":
-      return target.kind === "link-suspect" && target.subject === source.subject
+  const { explainedBy = [], despiteSilentSite = false } = knownEntry(target.kind) ?? {}
+  const cause = knownKind(source.kind)
+  if (cause === "site-silent" && target.site === source.site && !despiteSilentSite) return true
+  if (cause === undefined || !explainedBy.includes(cause)) return false
+  switch (catalogue[cause].noun) {
+    case "node":
+      return source.node !== "" && [target.node, target.peer].includes(source.node)
+    case "site":
+      return [target.site, target.peer].includes(source.site)
+    case "cluster":
+      return [target.site, target.peer].every((site) => site === source.site || site === source.peer)
     default:
-      return false
+      return target.subject === source.subject
   }
 }
-
-/** A silent site must not hide these, because two nodes may be active at once. */
-const alwaysReported = [
-  ...["dual-active", "gate-missing", "clock-adjusted-too-far"],
-  ...["witness-rolled-back", "witness-quarantined"],
-]
 
 function inhibits(source: Labels, target: Labels, { inhibit }: AlertRules): boolean {
   return inhibit.some(

@@ -7,6 +7,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
+import { newEvent } from "../alerts/new-event.ts"
 import { readClock } from "../common/clock.ts"
 import { forOtherWork, isDeadMan } from "./watch/dead-man.ts"
 
@@ -107,12 +108,9 @@ function isGone(armed: number | null, now: WallTime): boolean {
 
 /** Reports that the alarm was lost. */
 export function alarmLost(now: WallTime): PlacedEvent {
-  return {
-    id: `witness-alarm-lost:${now}`,
-    kind: "witness-alarm-lost",
+  return newEvent("witness-alarm-lost", now, {
     subject: "object",
-    severity: "warning",
     at: now,
     detail: "the platform lost the alarm that detects silent sites and sends notifications",
-  }
+  })
 }

@@ -10,6 +10,7 @@ import { millis } from "../../protocol/units.ts"
 import { type ClaimId, restTtl } from "../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
+import { newEvent } from "../alerts/new-event.ts"
 import { ofNode, placed } from "../alerts/places.ts"
 import {
   type ArbiterState,
@@ -232,14 +233,11 @@ function noteAll(
 }
 
 function quotaEvent(meter: Meter, now: WallTime): PlacedEvent {
-  return {
-    id: `quota-near:${meter.day}`,
-    kind: "quota-near",
+  return newEvent("quota-near", meter.day, {
     subject: "witness",
-    severity: "warning",
     at: now,
     detail: `${quotaPercent(meter)} % of the free plan's daily quota is used; nodes are asked to post less often`,
-  }
+  })
 }
 
 interface Receiving {

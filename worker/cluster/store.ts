@@ -10,8 +10,8 @@
  *    outside of these transactions, and no write uses `allowUnconfirmed`.
  */
 import { assert } from "../../protocol/assert.ts"
+import { endsOf } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
-import { endsOf } from "../alerts/catalogue.ts"
 import { type Evidence, isBefore, noEvidence, originOf } from "../alerts/evidence.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { parseConfiguration, type WitnessConfiguration } from "../arbiter/configuration.ts"

@@ -13,28 +13,6 @@ export interface Lane {
   readonly spans: readonly Span[]
 }
 
-/** What the catalogue of alerts says of a kind of event. */
-interface Kind {
-  readonly effect: string
-  readonly noun: string
-  readonly predicate: string
-  readonly ends?: readonly string[]
-}
-
-/** The lanes of the incidents that an event opens or ends. */
-export function incidentLanes(
-  { kind, subject }: { readonly kind: string; readonly subject: string },
-  catalogue: Readonly<Record<string, Kind>>,
-): readonly NonNullable<Happening["lane"]>[] {
-  const entry = Object.hasOwn(catalogue, kind) ? catalogue[kind] : undefined
-  const lane = (state: string, tone: Tone, opened: Kind | undefined) =>
-    opened === undefined
-      ? []
-      : [{ name: `Incident: ${opened.noun} ${subject} ${opened.predicate}`, state, tone }]
-  if (entry?.effect === "opens") return lane("open", "bad", entry)
-  return (entry?.ends ?? []).flatMap((each) => lane("ended", "good", catalogue[each]))
-}
-
 /** Happenings must be in order. A lane begins with its first happening, because nothing is known before. */
 export function lanesOf(happenings: readonly Happening[], until: number): readonly Lane[] {
   const lanes = new Map<string, Span[]>()

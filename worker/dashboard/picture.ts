@@ -2,6 +2,9 @@
  * What the pages show of a cluster. An agent makes it from its status, and the Worker from what the witness
  * knows. All times are readings of the wall clock in ms.
  */
+import type { LaneChange } from "../../protocol/events/display.ts"
+
+export type { Tone } from "../../protocol/events/entry.ts"
 
 export interface Picture {
   readonly cluster: string
@@ -97,7 +100,5 @@ export interface Happening {
   readonly text: string
   readonly severity: "info" | "warning" | "critical"
   /** Set if the entry changes a lane. */
-  readonly lane?: { readonly name: string; readonly state: string; readonly tone: Tone } | undefined
+  readonly lane?: LaneChange | undefined
 }
-
-export type Tone = "good" | "bad" | "between"

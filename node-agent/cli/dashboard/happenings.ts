@@ -1,8 +1,7 @@
 /** The history of a cluster as the timeline shows it. */
-import { incidentLanes } from "../../../worker/dashboard/lanes.ts"
+import { incidentLanes } from "../../../protocol/events/display.ts"
 import type { Happening, Tone } from "../../../worker/dashboard/picture.ts"
 import type { Transition } from "../../host/control/transitions.ts"
-import { catalogue } from "../../paging/kinds.ts"
 import type { Source } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
 
@@ -20,7 +19,7 @@ export function happeningsOf(own: string, sources: readonly Source[]): readonly 
   const incidents = sources.flatMap(({ entries }) =>
     entries.flatMap((entry) =>
       entry.kind === "event"
-        ? incidentLanes(entry.event, catalogue).map(
+        ? incidentLanes(entry.event).map(
             (lane): Happening => ({ at: entry.at_ms, text: "", severity: "info", lane }),
           )
         : [],

@@ -1,13 +1,12 @@
 /** `quorumbeat explain`: what a short reason in the status, the log or an alert means, and what to do. */
 import { nearest } from "../../../protocol/configuration/errors.ts"
-import { catalogue } from "../../paging/kinds.ts"
+import { catalogue } from "../../../protocol/events/catalogue.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
 import { type Command, CommandFailure, exitStatus, type Options, parseOptions, print } from "../command.ts"
 import { optionTable } from "../help.ts"
 import { instantOf } from "../history/instant.ts"
 import { defaultPaths } from "../paths.ts"
 import { wordOf } from "./advice.ts"
-import { eventAdvice } from "./events.ts"
 import { messages } from "./messages.ts"
 import { claims, dropped, type Explanation, nothing, refusals, unable, witness } from "./reasons.ts"
 import { cloneLines, explainService } from "./service.ts"
@@ -40,9 +39,9 @@ const elsewhere = "message of Corosync, Pacemaker or DRBD"
 
 function explainedEvents(): Readonly<Record<string, Explanation>> {
   return Object.fromEntries(
-    Object.entries(catalogue).map(([kind, { noun, predicate }]) => [
+    Object.entries(catalogue).map(([kind, { noun, title, advice = nothing }]) => [
       kind,
-      { means: `A ${noun} ${predicate}.`, advice: eventAdvice[kind] ?? nothing },
+      { means: `A ${noun} ${title}.`, advice },
     ]),
   )
 }

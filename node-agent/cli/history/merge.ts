@@ -2,9 +2,10 @@
  * One ordered list from the histories of several nodes. What several nodes saw alike, such as a new
  * membership, becomes one entry.
  */
+
+import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
-import { catalogue } from "../../paging/kinds.ts"
 import type { Source } from "./gather.ts"
 import { sentenceOf } from "./sentences.ts"
 
@@ -44,14 +45,7 @@ export function mergeHistories(sources: readonly Source[]): readonly Told[] {
   return merged
 }
 
-/** What a node reports together a minute after its start, although all is well (SPEC A15). */
-const reportsOfStart = [
-  "configuration-agreed",
-  "clock-in-bounds",
-  "clock-adjusted-in-bounds",
-  "lease-file-written",
-  "state-file-written",
-]
+/** A minute after its start, a healthy node sends at least this many reports together (SPEC A15). */
 const reportsOfStartMin = 3
 
 /** The ids of such reports, without those that end a condition in the list. */
@@ -62,9 +56,9 @@ function repeatedAfterStart(entries: readonly HistoryEntry[]): readonly string[]
     if (entry.kind !== "event") continue
     const { id, kind, subject } = entry.event
     begun.add(`${kind} ${subject}`)
-    const known = Object.hasOwn(catalogue, kind) ? catalogue[kind] : undefined
+    const known = knownEntry(kind)
     const isEnd = known?.effect === "ends" && known.ends.some((each) => begun.has(`${each} ${subject}`))
-    if (isEnd || !reportsOfStart.includes(kind)) continue
+    if (isEnd || known?.history !== "omit-after-start") continue
     const moment = `${subject} ${entry.at_ms}`
     together.set(moment, [...(together.get(moment) ?? []), id])
   }

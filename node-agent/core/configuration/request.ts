@@ -57,7 +57,7 @@ export function onConfigure(
     const message = `stopping ${services.join(", ")} for version ${version}; the cluster goes on without this command`
     answer(step, request, { kind: "done", message, isPending: true })
   }
-  report(step, "info", "configuration-proposed", `version ${version}`, checksum.slice(0, 8))
+  report(step, "configuration-proposed", `version ${version}`, checksum.slice(0, 8))
   askRing(step)
 }
 
@@ -123,7 +123,7 @@ function endRequest(step: ChangeStep, { request, version }: ChangeRequest, resul
   setRequest(step.node, undefined)
   answer(step, request, result)
   if (request === undefined && result.kind === "refused")
-    report(step, "info", "configuration-abandoned", `version ${version}`, result.message)
+    report(step, "configuration-abandoned", `version ${version}`, result.message)
 }
 
 /** In each step: ends the request, or takes it on. */

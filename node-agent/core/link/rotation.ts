@@ -266,7 +266,7 @@ export function onRingKeysFailed(step: LinksStep, reason: string): void {
   const { request, problem } = node.rotation
   const pausedUntil = after(now, retryPause)
   update(node, { isChanging: false, pausedUntil, problem: reason, request: undefined })
-  if (problem !== reason) report(step, "warning", "file-unusable", node.self.name, reason)
+  if (problem !== reason) report(step, "file-unusable", node.self.name, reason)
   if (request !== undefined) answer(step, request, refused("not-written", reason))
 }
 

@@ -106,8 +106,8 @@ export function onCloneTold(step: ServiceStep, told: NodeEvent & { readonly kind
   node.clones = withEntry(node.clones, service, { ...before, runs, reason })
   if (before.runs === undefined || before.runs === runs || before.ordered !== "run") return
   const where = `on ${node.self.name}`
-  if (runs) report(step, "info", "service-able", service, where)
-  else report(step, "warning", "service-unable", service, `${where}: ${reason}`)
+  if (runs) report(step, "service-able", service, where)
+  else report(step, "service-unable", service, `${where}: ${reason}`)
 }
 
 /** A new control process, or one with a new configuration, gets all orders again. */

@@ -65,7 +65,7 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
     case "lease-files-changed":
       return onLeaseFilesChanged(step, event.unwritten)
     case "file-unusable":
-      return report(step, "warning", "file-unusable", step.node.self.name, `${event.file}: ${event.reason}`)
+      return report(step, "file-unusable", step.node.self.name, `${event.file}: ${event.reason}`)
     case "machine-checked":
       return onMachineChecked(step, event.fault)
     case "service-started":
@@ -112,8 +112,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
 
 function onMachineChecked(step: ServiceStep, fault: string | undefined): void {
   const { name } = step.node.self
-  if (fault === undefined) report(step, "info", "machine-sound", name, "")
-  else report(step, "warning", "machine-fault", name, fault)
+  if (fault === undefined) report(step, "machine-sound", name, "")
+  else report(step, "machine-fault", name, fault)
 }
 
 export const serviceDue = {

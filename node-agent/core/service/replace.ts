@@ -32,6 +32,6 @@ export function onFormerServiceTold(
   failure: string | undefined,
 ): void {
   const where = `as it was before the change, on ${step.node.self.name}`
-  if (failure === undefined) report(step, "info", "service-cleared", service, `stopped ${where}`)
-  else report(step, "critical", "service-stop-failed", service, `${where}: ${failure}`)
+  if (failure === undefined) report(step, "service-cleared", service, `stopped ${where}`)
+  else report(step, "service-stop-failed", service, `${where}: ${failure}`)
 }

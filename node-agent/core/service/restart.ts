@@ -30,7 +30,7 @@ export function restartFrom(step: ServiceStep, activation: Activation, died: Die
   if (count === undefined) return false
   const { epoch } = activation
   const operation = takeOperation(node)
-  report(step, "critical", "service-failed", service, died.reason)
+  report(step, "service-failed", service, died.reason)
   const known = { ...knownOf(activation), failuresHere: count }
   enter(node, activation, "restart", { ...known, epoch, phase: "starting", operation })
   const { resource: from } = died

@@ -11,6 +11,7 @@
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import type { PlacedEvent } from "../incidents.ts"
+import { newEvent } from "../new-event.ts"
 import { conditionOf, freshLimit } from "../rate-limit.ts"
 import type { Receiver } from "../receivers/receiver.ts"
 import { type Changed, keeping, limitOf, type Outbox, withLimit } from "./state.ts"
@@ -114,12 +115,9 @@ function receiverEvent(
   detail: string,
   now: WallTime,
 ): PlacedEvent {
-  return {
-    id: `${kind}:${receiver}:${now}`,
-    kind,
+  return newEvent(kind, `${receiver}:${now}`, {
     subject: receiver,
-    severity: kind === "receiver-failing" ? "critical" : "info",
     at: now,
     detail: detail.slice(0, 512),
-  }
+  })
 }

@@ -14,6 +14,7 @@ import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { type Disposition, dispose } from "../delivery.ts"
 import type { PlacedEvent } from "../incidents.ts"
+import { newEvent } from "../new-event.ts"
 import type { Notification, Outcome } from "../notification.ts"
 import { mayAttempt, noteAttempt } from "../rate-limit.ts"
 import type { Traits } from "../receivers/kind.ts"
@@ -292,12 +293,7 @@ function isAboutReceivers({ incidents }: Notification): boolean {
 
 function deliveryFailed({ id, notification, reason }: QueuedNotification, now: WallTime): PlacedEvent {
   const { receiver, action, incidents } = notification
-  return {
-    id: `delivery-failed:${id}`.slice(0, 96),
-    kind: "delivery-failed",
-    subject: receiver,
-    severity: "warning",
-    at: now,
-    detail: `notification "${incidents[0].title}" (${action}) was given up: ${reason}`.slice(0, 512),
-  }
+  const detail = `notification "${incidents[0].title}" (${action}) was given up: ${reason}`.slice(0, 512)
+  const event = newEvent("delivery-failed", id, { subject: receiver, at: now, detail })
+  return { ...event, id: event.id.slice(0, 96) }
 }

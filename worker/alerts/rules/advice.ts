@@ -4,7 +4,7 @@
  * that was accepted once stays accepted.
  */
 import { type ConfigPath, nearest } from "../../../protocol/configuration/errors.ts"
-import { type CatalogueEntry, catalogue } from "../catalogue.ts"
+import { type CatalogueEntry, catalogue, knownEntry } from "../../../protocol/events/catalogue.ts"
 import type { Receiver } from "../receivers/receiver.ts"
 import type { TargetPolicy } from "../target.ts"
 import { formatMatcher, type Label, type Matcher } from "./matchers.ts"
@@ -61,7 +61,7 @@ export function adviceOn(
       from === to ? [finding(["time", index, "to"], emptyTime)] : [],
     ),
     ...Object.keys(rules.kind).flatMap((kind) =>
-      isIncident(catalogue[kind]) ? [] : [finding(["kind", kind], withoutIncident(kind))],
+      isIncident(knownEntry(kind)) ? [] : [finding(["kind", kind], withoutIncident(kind))],
     ),
   ])
 }
@@ -116,7 +116,7 @@ function adviceOnValue(
   if (label === "subject" && value !== "" && !nouns.some((noun) => value.startsWith(`${noun} `)))
     return [() => `${effect}, because a subject begins with what it names, for example subject="node a2"`]
   if (known === undefined || value === "" || known.includes(value)) return []
-  if (label === "kind" && catalogue[value] !== undefined)
+  if (label === "kind" && knownEntry(value) !== undefined)
     return [() => `${effect}, because ${withoutIncident(value)}`]
   return [
     () => `${effect}, because there is no ${label} ${JSON.stringify(value)}${hintFor(label, value, known)}`,
@@ -134,7 +134,7 @@ function hintFor(label: Label, value: string, known: readonly string[]): string 
 }
 
 const severities = ["critical", "warning", "info"]
-const incidentKinds = Object.keys(catalogue).filter((kind) => isIncident(catalogue[kind]))
+const incidentKinds = Object.keys(catalogue).filter((kind) => isIncident(knownEntry(kind)))
 
 /** All values that a label can have; `undefined` if they are not known. */
 function valuesOf(label: Label, names: KnownNames | undefined): readonly string[] | undefined {
@@ -162,7 +162,7 @@ function isIncident(entry: CatalogueEntry | undefined): boolean {
 
 /** Why a known kind of event has no incident, and which kind is probably meant. */
 function withoutIncident(kind: string): string {
-  const entry = catalogue[kind]
+  const entry = knownEntry(kind)
   if (entry?.effect !== "ends") return `${kind} is only recorded and opens no incident`
   return `${kind} ends an incident and opens none; did you mean ${entry.ends.join(" or ")}?`
 }

@@ -1,4 +1,6 @@
 /** Finds the receivers of an incident, including those of its escalation steps. Pure. */
+
+import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { type Incident, isFiring } from "../incidents.ts"
@@ -62,7 +64,7 @@ export function failingReceivers(incidents: Iterable<Incident>): ReadonlySet<str
   return failing
 }
 
-export const failingKind = "receiver-failing"
+export const failingKind: EventKind = "receiver-failing"
 
 export function timingsOf(
   route: number,

@@ -18,11 +18,11 @@ import * as v from "valibot"
 import type { ConfigPath } from "../../../protocol/configuration/errors.ts"
 import { dotted } from "../../../protocol/configuration/errors.ts"
 import { type Places, placeOf, readToml } from "../../../protocol/configuration/toml/toml.ts"
+import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { listOf } from "../../../protocol/list.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { type Millis, millis } from "../../../protocol/units.ts"
 import { severitySchema } from "../../../protocol/witness/schemas.ts"
-import { catalogue } from "../catalogue.ts"
 import { nameSetting } from "../receivers/kind.ts"
 import { type Receiver, receiverSchema, receiverTargets } from "../receivers/receiver.ts"
 import { type TargetPolicy, webhookTarget } from "../target.ts"
@@ -244,7 +244,7 @@ function contradictions(rules: Document, policy: TargetPolicy): readonly Problem
       ),
     ),
     ...Object.keys(rules.kind)
-      .filter((kind) => catalogue[kind] === undefined)
+      .filter((kind) => knownEntry(kind) === undefined)
       .map((kind) => ({ path: ["kind", kind], message: `there is no kind of incident ${kind}` })),
     ...rules.receiver.flatMap((receiver, index) =>
       receiverTargets(receiver).flatMap((url) => refused(["receiver", index], url, policy)),

@@ -1,6 +1,9 @@
 /** The events about nodes that run twice (SPEC CP4). Pure. */
+
+import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { NodeId, WallTime } from "../../../protocol/units.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
+import { newEvent } from "../../alerts/new-event.ts"
 import { nameOfNode } from "../../alerts/places.ts"
 import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"
 import { type CopyWatch, copiedNodes } from "../../arbiter/copies.ts"
@@ -12,20 +15,16 @@ export function copyEvents(
   now: WallTime,
 ): readonly PlacedEvent[] {
   const [former, present] = [copiedNodes(before), copiedNodes(after)]
-  const about = (kind: string, node: NodeId) => {
+  const about = (kind: EventKind, node: NodeId, detail: string): PlacedEvent => {
     const name = nameOfNode(configuration, node)
     const site = siteOf(configuration, node) ?? ""
-    return { id: `${kind}:${node}:${now}`, kind, subject: name, at: now, site, node: name }
+    return newEvent(kind, `${node}:${now}`, { subject: name, at: now, detail, site, node: name })
   }
   const found = present.filter((node) => !former.includes(node))
   const gone = former.filter((node) => !present.includes(node))
+  const twice = "two agents post with its key: a clone, or a machine restored from a backup"
   return [
-    ...found.map((node): PlacedEvent => {
-      const detail = "two agents post with its key: a clone, or a machine restored from a backup"
-      return { ...about("node-copied", node), severity: "critical", detail }
-    }),
-    ...gone.map((node): PlacedEvent => {
-      return { ...about("node-copy-gone", node), severity: "info", detail: "one agent posts with its key" }
-    }),
+    ...found.map((node) => about("node-copied", node, twice)),
+    ...gone.map((node) => about("node-copy-gone", node, "one agent posts with its key")),
   ]
 }

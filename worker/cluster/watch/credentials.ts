@@ -5,9 +5,12 @@
  *   created   -- last third of its life begins, at most two weeks -> expiring   (credential-expiring)
  *   expiring  -- revoked or expired ------------------------------> ended      (credential-ended)
  */
+
+import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
+import { newEvent } from "../../alerts/new-event.ts"
 import type { Scope } from "../../common/scopes.ts"
 
 export interface Credential {
@@ -67,19 +70,15 @@ function nextReport(
 function expiring(credential: Credential, now: WallTime): PlacedEvent {
   const { scope, expiresAt = now } = credential
   const detail = `scope ${scope}; expires at ${new Date(expiresAt).toISOString()}: create a new one and revoke this one`
-  return { ...about(credential, "credential-expiring", now), severity: "warning", detail }
+  return about(credential, "credential-expiring", detail, now)
 }
 
 function ended(credential: Credential, now: WallTime): PlacedEvent {
   const { expiresAt = now } = credential
   const detail = expiresAt <= now ? "it has expired and is no longer accepted" : "it was revoked"
-  return { ...about(credential, "credential-ended", now), severity: "info", detail }
+  return about(credential, "credential-ended", detail, now)
 }
 
-function about(
-  { id, name }: Credential,
-  kind: string,
-  now: WallTime,
-): Omit<PlacedEvent, "severity" | "detail"> {
-  return { id: `${kind}:${id}`, kind, subject: `${name} (${id})`, at: now, cause: id }
+function about({ id, name }: Credential, kind: EventKind, detail: string, now: WallTime): PlacedEvent {
+  return newEvent(kind, id, { subject: `${name} (${id})`, at: now, detail, cause: id })
 }

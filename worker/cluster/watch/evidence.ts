@@ -6,6 +6,8 @@
  * A site may take over a service or a ticket from another one. So any site's report can end an incident about
  * them, but only one that came with the event or later: a site that was lost may have held them before.
  */
+
+import { knownKind } from "../../../protocol/events/catalogue.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import type { Condition, Standing } from "../../alerts/evidence.ts"
@@ -56,7 +58,7 @@ export function standingOf(
   if (labels.site !== "" && !isKnownSite(labels.site)) return "ended"
   const state = node && watch.nodes[node.node]?.state
   const name = subject.slice(subject.indexOf(" ") + 1)
-  switch (kind) {
+  switch (knownKind(kind)) {
     case "node-down":
       return state === "alive" ? "ended" : state === "down" ? "lasts" : "unknown"
     case "fence-needed":

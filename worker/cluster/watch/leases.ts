@@ -3,6 +3,7 @@ import type { Epoch, WallTime } from "../../../protocol/units.ts"
 import type { LeaseHolder } from "../../../protocol/witness/lease.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
+import { newEvent } from "../../alerts/new-event.ts"
 import { type ArbiterState, entryOf, isSetBack } from "../../arbiter/arbiter.ts"
 
 /** One event for each lease that was granted to a new holder or released. */
@@ -14,20 +15,17 @@ export function leaseEvents(
   return Object.values(after.leases).flatMap((entry) => {
     const { epoch, grant } = entryOf(before, entry.name)
     if (entry.epoch === epoch && (entry.grant === undefined) === (grant === undefined)) return []
-    const [right] = entry.name.split(":")
+    const right = entry.name.startsWith("voice:") ? "voice" : "mandate"
     const isGranted = entry.grant !== undefined
-    const kind = `${right}-${isGranted ? "granted" : "released"}`
+    const kind = `${right}-${isGranted ? "granted" : "released"}` as const
     return [
-      {
-        id: `${kind}:${entry.name}:${entry.epoch}`,
-        kind,
+      newEvent(kind, `${entry.name}:${entry.epoch}`, {
         subject: entry.name,
-        severity: "info",
         at: now,
         detail: isGranted
           ? `epoch ${entry.epoch}: ${holderText(entry.grant?.holder)}`
           : `epoch ${entry.epoch}`,
-      },
+      }),
       ...ticketMoved(entry.name, grant?.holder, entry.grant?.holder, { epoch: entry.epoch, now }),
     ]
   })
@@ -43,14 +41,11 @@ export function rollbackEvents(state: ArbiterState, summary: Summary, now: WallT
     const { name } = seen
     const stored = entryOf(state, name)
     return [
-      {
-        id: `witness-rolled-back:${name}:${seen.epoch}-${seen.seq}`,
-        kind: "witness-rolled-back",
+      newEvent("witness-rolled-back", `${name}:${seen.epoch}-${seen.seq}`, {
         subject: name,
-        severity: "critical",
         at: now,
         detail: `node ${summary.node} saw (${seen.epoch}, ${seen.seq}), but (${stored.epoch}, ${stored.seq}) is stored`,
-      },
+      }),
     ]
   })
 }
@@ -65,17 +60,14 @@ function ticketMoved(
   if (from?.kind !== "site" || to?.kind !== "site" || from.site === to.site) return []
   const ticket = name.slice(name.indexOf(":") + 1)
   return [
-    {
-      id: `mandate-moved:${ticket}:${epoch}`,
-      kind: "mandate-moved",
+    newEvent("mandate-moved", `${ticket}:${epoch}`, {
       subject: ticket,
-      severity: "warning",
       at: now,
       detail: `from site ${from.site} to site ${to.site}, epoch ${epoch}`,
       cause: `e${epoch}`,
       // The former site, because an incident there can explain the move.
       site: from.site,
-    },
+    }),
   ]
 }
 

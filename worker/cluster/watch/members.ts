@@ -6,6 +6,7 @@
 import type { NodeId, WallTime } from "../../../protocol/units.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
+import { newEvent } from "../../alerts/new-event.ts"
 import { nameOfNode } from "../../alerts/places.ts"
 import type { WitnessConfiguration } from "../../arbiter/configuration.ts"
 import type { NodeWatch } from "./sites.ts"
@@ -34,27 +35,21 @@ interface About {
 }
 
 function unreachable(node: NodeId, { name, site, heardAt, now }: About): PlacedEvent {
-  return {
-    id: `witness-unreachable:${node}:${heardAt}`,
-    kind: "witness-unreachable",
+  return newEvent("witness-unreachable", `${node}:${heardAt}`, {
     subject: name,
-    severity: "warning",
     at: now,
     detail: `a member of its cluster that has not posted for ${Math.round((now - heardAt) / 1_000)} s`,
     site,
     node: name,
-  }
+  })
 }
 
 function reachable(node: NodeId, { name, site, heardAt, now }: About): PlacedEvent {
-  return {
-    id: `witness-reachable:${node}:${heardAt}`,
-    kind: "witness-reachable",
+  return newEvent("witness-reachable", `${node}:${heardAt}`, {
     subject: name,
-    severity: "info",
     at: now,
     detail: "it posts again",
     site,
     node: name,
-  }
+  })
 }

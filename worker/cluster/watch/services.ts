@@ -6,6 +6,7 @@
 import type { Epoch, NodeId, WallTime } from "../../../protocol/units.ts"
 import type { ServiceReport, Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
+import { newEvent } from "../../alerts/new-event.ts"
 
 export interface ServiceWatch {
   readonly state: string
@@ -104,16 +105,12 @@ function dualEvent(
   detail: string,
   { summary, now }: Context,
 ): PlacedEvent {
-  const severity = kind === "dual-active" ? "critical" : "info"
-  return {
-    id: `${kind}:${service}:${now}`,
-    kind,
+  return newEvent(kind, `${service}:${now}`, {
     subject: service,
-    severity,
     at: now,
     site: summary.site,
     detail,
-  }
+  })
 }
 
 interface Context {
@@ -131,25 +128,19 @@ function startEvents(
   // With the time, because a service can start again at the same epoch, on the same node, in the same ring.
   const id = `${service}:${epoch}-${owner}-${now}`
   const event = { subject: service, at: now, site: summary.site }
-  const started: PlacedEvent = {
+  const started = newEvent("service-started", id, {
     ...event,
-    id: `service-started:${id}`,
-    kind: "service-started",
-    severity: "info",
     detail: `on ${name(owner)}`,
-  }
+  })
   const { ranOn } = before
   if (ranOn === undefined || ranOn.node === owner) return [started]
-  const takeover: PlacedEvent = {
+  const takeover = newEvent("takeover", id, {
     ...event,
-    id: `takeover:${id}`,
-    kind: "takeover",
-    severity: "info",
     detail: `from ${name(ranOn.node)} to ${name(owner)}`,
     cause: `e${epoch}`,
     // The former node, because an incident there can explain the takeover.
     site: ranOn.site,
     node: name(ranOn.node),
-  }
+  })
   return [started, takeover]
 }

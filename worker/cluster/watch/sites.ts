@@ -23,6 +23,7 @@ import {
 } from "../../../protocol/units.ts"
 import type { PeerState, Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
+import { newEvent } from "../../alerts/new-event.ts"
 import { nameOfNode } from "../../alerts/places.ts"
 import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"
 import { type SiteReport, siteReport } from "./evidence.ts"
@@ -224,18 +225,15 @@ function nodeEvents(
   const kind = wentDown ? "node-down" : "node-up"
   const sequence = summary.view?.ring.sequence ?? 0
   return [
-    {
-      id: `${kind}:${node}:${sequence}-${summary.incarnation}`,
-      kind,
+    newEvent(kind, `${node}:${sequence}-${summary.incarnation}`, {
       subject: name,
-      severity: wentDown ? "critical" : "info",
       at: now,
       detail: `reported by site ${summary.site}, ring sequence ${sequence}`,
       // The same cause as in the events of the node's neighbours, so that all of them are one incident.
       cause: before?.incarnation === undefined ? undefined : `i${before.incarnation}`,
       site: summary.site,
       node: name,
-    },
+    }),
   ]
 }
 
@@ -248,16 +246,14 @@ function noteQuorum(
   now: WallTime,
 ): { readonly voice: SiteWatch["voice"]; readonly events: readonly PlacedEvent[] } {
   const sequence = view?.ring.sequence ?? 0
-  const event = (kind: "voice-lost" | "voice-gained"): PlacedEvent => ({
-    id: `${kind}:${site}:${sequence}-${now}`,
-    kind,
-    subject: site,
-    severity: kind === "voice-lost" ? "critical" : "info",
-    at: now,
-    detail: `ring sequence ${sequence}`,
-    cause: `r${sequence}`,
-    site,
-  })
+  const event = (kind: "voice-lost" | "voice-gained"): PlacedEvent =>
+    newEvent(kind, `${site}:${sequence}-${now}`, {
+      subject: site,
+      at: now,
+      detail: `ring sequence ${sequence}`,
+      cause: `r${sequence}`,
+      site,
+    })
   if (state.voice === "held") {
     const events = known?.kind === "lost" ? [event("voice-gained")] : []
     return { voice: { kind: "held", heldAt: now }, events }
@@ -270,25 +266,19 @@ function noteQuorum(
 }
 
 function siteSilent(site: SiteId, heardAt: WallTime, now: WallTime): PlacedEvent {
-  return {
-    id: `site-silent:${site}:${heardAt}`,
-    kind: "site-silent",
+  return newEvent("site-silent", `${site}:${heardAt}`, {
     subject: site,
-    severity: "critical",
     at: now,
     detail: `no node of the site has posted for ${Math.round((now - heardAt) / 1_000)} s`,
     site,
-  }
+  })
 }
 
 function siteBack(site: SiteId, heardAt: WallTime, now: WallTime): PlacedEvent {
-  return {
-    id: `site-back:${site}:${heardAt}`,
-    kind: "site-back",
+  return newEvent("site-back", `${site}:${heardAt}`, {
     subject: site,
-    severity: "info",
     at: now,
     detail: `heard again after ${Math.round((now - heardAt) / 1_000)} s`,
     site,
-  }
+  })
 }

@@ -1,5 +1,5 @@
 /** What the witness knows of a cluster as the pages show it. */
-import type { Happening, NodeRow, Picture, Tone } from "../../dashboard/picture.ts"
+import type { NodeRow, Picture } from "../../dashboard/picture.ts"
 
 /** `GET /v1/clusters/:cluster`, as far as the pages use it. */
 export interface Described {
@@ -96,54 +96,4 @@ export function pictureOf(described: Described): Picture {
     links: [],
     addresses: [],
   }
-}
-
-interface LaneRule {
-  readonly name: (subject: string) => string
-  readonly state: string
-  readonly tone: Tone
-}
-
-const node = (state: string, tone: Tone): LaneRule => ({ name: (subject) => `Node ${subject}`, state, tone })
-const site = (state: string, tone: Tone): LaneRule => ({ name: (subject) => `Site ${subject}`, state, tone })
-const service = (state: string, tone: Tone): LaneRule => ({
-  name: (subject) => `Service ${subject}`,
-  state,
-  tone,
-})
-const link = (state: string, tone: Tone): LaneRule => ({ name: (subject) => `Link ${subject}`, state, tone })
-const quorum = (state: string, tone: Tone): LaneRule => ({
-  name: (subject) => `Quorum of ${subject}`,
-  state,
-  tone,
-})
-
-const laneRules: Readonly<Record<string, LaneRule>> = {
-  "node-down": node("down", "bad"),
-  "node-up": node("up", "good"),
-  "site-silent": site("silent", "bad"),
-  "site-back": site("heard", "good"),
-  "voice-lost": quorum("lost", "bad"),
-  "voice-gained": quorum("held", "good"),
-  "service-started": service("running", "good"),
-  takeover: service("running", "good"),
-  "service-failed": service("failed", "bad"),
-  "service-blocked": service("blocked", "bad"),
-  "service-down": service("down", "bad"),
-  "link-down": link("down", "bad"),
-  "link-suspect": link("unreliable", "between"),
-  "link-up": link("up", "good"),
-}
-
-export function happeningOf(
-  { kind, subject, severity, detail, at_ms }: DescribedEvent,
-  sentence: string,
-): Happening {
-  const rule = Object.hasOwn(laneRules, kind) ? laneRules[kind] : undefined
-  const lane = rule && {
-    name: rule.name(subject),
-    state: detail === "" ? rule.state : `${rule.state} ${detail}`,
-    tone: rule.tone,
-  }
-  return { at: at_ms, text: sentence, severity, lane }
 }

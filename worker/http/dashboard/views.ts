@@ -1,9 +1,9 @@
 /** Makes the pages' data from what the witness knows of a cluster. */
-import { catalogue } from "../../alerts/catalogue.ts"
+
+import { eventSentence, incidentLanes, subjectLane } from "../../../protocol/events/display.ts"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
-import { incidentLanes } from "../../dashboard/lanes.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
 import type { Happening } from "../../dashboard/picture.ts"
 import type { View } from "../../dashboard/view.ts"
@@ -12,7 +12,7 @@ import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
 import { carryOut } from "../commands.ts"
 import { readRegistered } from "./configuration.ts"
-import { type Described, type DescribedEvent, happeningOf, heardAt, pictureOf } from "./picture.ts"
+import { type Described, heardAt, pictureOf } from "./picture.ts"
 
 export const pages = [
   { name: "overview", href: "./", label: "Overview" },
@@ -132,8 +132,8 @@ function timelineOf({ events }: Described, since: string, until: number): Page {
   const happenings = events
     .filter(({ at_ms }) => at_ms >= from)
     .flatMap((event): readonly Happening[] => [
-      happeningOf(event, sentenceOf(event)),
-      ...incidentLanes(event, catalogue).map((lane) => silent(event.at_ms, lane)),
+      { at: event.at_ms, text: eventSentence(event), severity: event.severity, lane: subjectLane(event) },
+      ...incidentLanes(event).map((lane) => silent(event.at_ms, lane)),
     ])
     .toSorted((a, b) => a.at - b.at)
   return { kind: "timeline", data: { from, until, happenings, gaps: [] } }
@@ -142,12 +142,6 @@ function timelineOf({ events }: Described, since: string, until: number): Page {
 /** An entry that only changes a lane. */
 function silent(at: number, lane: Happening["lane"]): Happening {
   return { at, text: "", severity: "info", lane }
-}
-
-function sentenceOf({ kind, subject, detail }: DescribedEvent): string {
-  const entry = Object.hasOwn(catalogue, kind) ? catalogue[kind] : undefined
-  const what = entry === undefined ? `${kind} ${subject}` : `${entry.noun} ${subject} ${entry.predicate}`
-  return detail === "" ? what : `${what} (${detail})`
 }
 
 async function describe({ environment, cluster }: Viewer): Promise<Described | undefined> {

@@ -79,7 +79,7 @@ export function onFenceConfirmed(step: ServiceStep, operation: number): void {
   const attempt = node.fencing.find((each) => each.operation === operation)
   if (attempt === undefined) return
   replace(node, { ...attempt, outcome: "confirmed" })
-  report(step, "info", "fence-confirmed", nameOf(node, attempt.node), "its fence device turned it off")
+  report(step, "fence-confirmed", nameOf(node, attempt.node), "its fence device turned it off")
   // A newer membership asks again if it still needs the confirmation. The device then answers quickly. So it
   // does after a member was turned off (SPEC S24).
   if (attempt.ring !== ringOf(node) || node.view?.members.includes(attempt.node) === true) return
@@ -100,7 +100,7 @@ export function onFenceFailed(step: ServiceStep, operation: number, reason: stri
     failures: attempt.failures + 1,
     again: after(now, millis(wait)),
   })
-  report(step, "critical", "fence-failed", nameOf(node, attempt.node), reason)
+  report(step, "fence-failed", nameOf(node, attempt.node), reason)
 }
 
 /** Operators are told of each device that fails, and when all devices answer again. */
@@ -111,10 +111,8 @@ export function onDeviceChecked(step: ServiceStep, device: string, problem: stri
     problem === undefined
       ? withoutEntry(node.deadDevices, device)
       : withEntry(node.deadDevices, device, problem)
-  if (problem !== undefined)
-    report(step, "warning", "fence-device-failed", node.self.name, `${device}: ${problem}`)
-  else if (before > 0 && node.deadDevices.size === 0)
-    report(step, "info", "fence-device-ok", node.self.name, device)
+  if (problem !== undefined) report(step, "fence-device-failed", node.self.name, `${device}: ${problem}`)
+  else if (before > 0 && node.deadDevices.size === 0) report(step, "fence-device-ok", node.self.name, device)
 }
 
 /** When attempts become due, if a service is still blocked then. */
@@ -164,7 +162,7 @@ function begin(step: ServiceStep, target: NodeId): void {
     failures,
     again: now,
   })
-  if (failures === 0) report(step, "critical", "fence-needed", nameOf(node, target), "asked its fence device")
+  if (failures === 0) report(step, "fence-needed", nameOf(node, target), "asked its fence device")
   else log(step, "info", "fence-again", { node: nameOf(node, target), failures })
   step.effects.push({ kind: "fence-node", operation, node: target })
 }

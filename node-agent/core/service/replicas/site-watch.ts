@@ -105,9 +105,8 @@ function watchStall(
   const isStalled = stalledAt !== undefined && elapsed(stalledAt, now) >= stalledAfter
   const wasStalled = before?.isStalled === true
   if (stall !== undefined && isStalled && !wasStalled)
-    report(step, "critical", "service-stalled", service.name, stall.reason)
-  if (wasStalled && !isStalled && phase === "running")
-    report(step, "info", "service-unstalled", service.name, "")
+    report(step, "service-stalled", service.name, stall.reason)
+  if (wasStalled && !isStalled && phase === "running") report(step, "service-unstalled", service.name, "")
   return { stalledAt, isStalled }
 }
 
@@ -122,8 +121,7 @@ function watchExposure(
     return service.otherSites === undefined && wasExposed === false ? false : undefined
   const loss = service.otherSites && siteLossOf(node, service, now)
   const reason = loss === undefined || loss.outcome === "survived" ? undefined : loss.reason
-  if (reason !== undefined && wasExposed !== true)
-    report(step, "warning", "service-exposed", service.name, reason)
-  if (reason === undefined && wasExposed !== false) report(step, "info", "service-covered", service.name, "")
+  if (reason !== undefined && wasExposed !== true) report(step, "service-exposed", service.name, reason)
+  if (reason === undefined && wasExposed !== false) report(step, "service-covered", service.name, "")
   return reason !== undefined
 }

@@ -1,8 +1,6 @@
 import { describe, expect, it, vi } from "vitest"
-import { eventAdvice } from "../../../../node-agent/cli/explain/events.ts"
 import { explain } from "../../../../node-agent/cli/explain/explain.ts"
 import { refusals } from "../../../../node-agent/cli/explain/reasons.ts"
-import { catalogue } from "../../../../node-agent/paging/kinds.ts"
 import { requestReasons } from "../../../../worker/common/errors.ts"
 
 async function explained(...words: readonly string[]): Promise<string> {
@@ -65,13 +63,6 @@ describe("quorumbeat explain", () => {
   ])("names what is near to an unknown reason: %s", async (word, message) => {
     await expect(explain.run([word])).rejects.toThrow(message)
   })
-})
-
-it("every event that needs somebody has advice", () => {
-  const kinds = Object.entries(catalogue).flatMap(([kind, { effect }]) =>
-    effect === "opens" || effect === "happens" ? [kind] : [],
-  )
-  expect(Object.keys(eventAdvice).toSorted()).toEqual(kinds.toSorted())
 })
 
 it("the witness's refusals are its own words", () => {

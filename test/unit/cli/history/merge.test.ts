@@ -52,7 +52,7 @@ describe("the history of a cluster", () => {
       { name: "witness", entries },
     ])
     expect(told.map(({ text }) => text)).toEqual([
-      "node a1 cannot write lease files: it can start no service",
+      "node a1 cannot write lease files and cannot start services",
       "node a1 can write lease files again",
     ])
   })

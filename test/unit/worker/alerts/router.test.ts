@@ -224,7 +224,7 @@ describe("[A10] an incident that is not sent has a reason", () => {
     router.take(signal("site-unreachable", "north", { site: "south", peer: "north" }))
     router.take(signal("dual-active", "pump", { site: "north" }))
     expect(router.wait(120).toSorted()).toEqual([
-      "pager trigger: service pump was active on two nodes",
+      "pager trigger: service pump was active on two nodes (split brain)",
       "pager trigger: site north is silent: none of its nodes reaches the witness",
     ])
     expect(notes(router, "node-down")).toContain("inhibited by")
@@ -236,12 +236,12 @@ describe("[A10] an incident that is not sent has a reason", () => {
     const router = new Router().take(signal("site-unreachable", "south", { site: "north", peer: "south" }))
     router.take(signal("site-unreachable", "north", { site: "south", peer: "north" }))
     expect(router.wait(300)).toEqual([
-      "pager trigger: cluster north - south has no connection between two sites, which both reach the witness",
+      "pager trigger: cluster north - south is partitioned: two sites reach the witness but not each other",
     ])
     router.take(signal("site-reachable", "south", { site: "north", peer: "south" }))
     router.take(signal("site-reachable", "north", { site: "south", peer: "north" }))
     expect(router.wait(60)).toEqual([
-      "pager resolve: cluster north - south has no connection between two sites, which both reach the witness",
+      "pager resolve: cluster north - south is partitioned: two sites reach the witness but not each other",
     ])
   })
 

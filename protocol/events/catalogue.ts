@@ -1,0 +1,361 @@
+/**
+ * All kinds of events. Agents and the witness report only these, and alerts, `quorumbeat explain`, the
+ * history, the timeline and the table in docs/alerts.md follow from them. Operators' rules match on kinds,
+ * nouns and severities, so those never change.
+ */
+import { millis } from "../units.ts"
+import type { Severity } from "../witness/summaries.ts"
+import { catalogueOf, type Entry, ends, happens, lastsMs, noted, opens } from "./entry.ts"
+
+const seeStatus = "Run `quorumbeat status`, which gives the reason and the next step."
+const restoreReplicas = "Bring its other nodes back. `quorumbeat status` shows the replication lag."
+const acceptWitness =
+  "Make sure that the old witness is gone, then run `quorumbeat witness accept` at each site."
+const clockRate = "operating.md#a-clock-runs-at-a-wrong-rate"
+
+export const catalogue = catalogueOf({
+  // Nodes, sites and links.
+  "node-down": opens("critical", "node", "is down", {
+    advice: "Check the machine and its agent (`systemctl status quorumbeat`).",
+    lane: ["Node", "down", "bad"],
+  }),
+  "node-up": ends(["node-down"], "node", "is up", { lane: ["Node", "up", "good"] }),
+  "node-copied": opens("critical", "node", "has a duplicate: a copy of its machine posts to the witness", {
+    advice: "Shut down the cloned or restored machine, then run `quorumbeat status`.",
+    manual: "operating.md#clones-templates-and-new-hardware",
+  }),
+  "node-copy-gone": ends(["node-copied"], "node", "no longer has a duplicate"),
+  "site-silent": opens("critical", "site", "is silent: none of its nodes reaches the witness", {
+    advice: "Check the site's power and network.",
+    lane: ["Site", "silent", "bad"],
+    despiteSilentSite: true,
+  }),
+  "site-back": ends(["site-silent"], "site", "reaches the witness again", {
+    lane: ["Site", "heard", "good"],
+  }),
+  "site-unreachable": opens("warning", "site", "is unreachable", {
+    advice: "Check the network between the sites.",
+    forMs: millis(30_000),
+    explainedBy: ["site-silent", "wan-cut"],
+  }),
+  "site-reachable": ends(["site-unreachable"], "site", "is reachable again"),
+  "wan-cut": opens("critical", "cluster", "is partitioned: two sites reach the witness but not each other", {
+    advice: "Check the WAN between the sites, and that the firewalls allow UDP.",
+  }),
+  "wan-healed": ends(["wan-cut"], "cluster", "is no longer partitioned"),
+  "link-suspect": opens("warning", "link", "is unreliable: high latency, packet loss or one-way traffic", {
+    advice:
+      "Look for a bad cable, a saturated link or an overloaded node. `quorumbeat ping` measures the link.",
+    forMs: millis(10_000),
+    explainedBy: ["node-down", "link-down"],
+    lane: ["Link", "unreliable", "between"],
+  }),
+  "link-down": opens("warning", "link", "is down", {
+    advice: "Check the link's cable, interface and switch.",
+    forMs: millis(5_000),
+    explainedBy: ["node-down"],
+    lane: ["Link", "down", "bad"],
+  }),
+  "link-up": ends(["link-suspect", "link-down"], "link", "is up again", { lane: ["Link", "up", "good"] }),
+
+  // Quorum and tickets.
+  "voice-lost": opens("critical", "site", "has lost quorum and may not run services", {
+    advice: "Bring the site's other nodes back, or restore its connection to the witness.",
+    lane: ["Quorum of", "lost", "bad"],
+  }),
+  "voice-gained": ends(["voice-lost"], "site", "has quorum again", { lane: ["Quorum of", "held", "good"] }),
+  "voice-granted": noted("lease", "was granted"),
+  "voice-released": noted("lease", "was released"),
+  // The subject is `TICKET/SITE`.
+  "mandate-lost": opens("critical", "ticket", "was lost: the site may not run the ticket's services", {
+    advice: "Check the network between the sites, and from each site to the witness.",
+    forMs: millis(2_000),
+  }),
+  "mandate-gained": ends(["mandate-lost"], "ticket", "is held by the site"),
+  "mandate-granted": noted("lease", "was granted"),
+  "mandate-released": noted("lease", "was released"),
+  "mandate-moved": happens("warning", "ticket", "moved to another site", {
+    advice:
+      "Unless this was a planned switchover, find out what happened to the old site before you fail back.",
+  }),
+
+  // Services.
+  "dual-active": opens("critical", "service", "was active on two nodes (split brain)", {
+    advice: "Check the service's data, and keep the flight records of both nodes for a bug report.",
+    despiteSilentSite: true,
+  }),
+  "dual-active-ended": ends(["dual-active"], "service", "is active on one node only"),
+  "service-found-active": happens("warning", "service", "was active on a node that had not started it", {
+    advice: "Make sure that only Quorumbeat starts the service.",
+  }),
+  // Only `info`, because the cause of a failover has an incident of its own.
+  takeover: happens("info", "service", "moved to another node", {
+    advice: "Run `quorumbeat explain SERVICE` to see the cause of the failover or switchover.",
+    explainedBy: ["node-down"],
+    lane: ["Service", "running", "good"],
+  }),
+  "service-assigned": noted("service", "was assigned to a node", {
+    sentence: (service, node) => `service ${service} was assigned to ${node}`,
+  }),
+  // It ends `service-stalled` because a primary opens only when its writes do not wait.
+  "service-started": ends(
+    [
+      "service-failed",
+      "service-stop-failed",
+      "service-blocked",
+      "service-lapsed",
+      "service-down",
+      "service-stalled",
+    ],
+    "service",
+    "is running",
+    { lane: ["Service", "running", "good"] },
+  ),
+  "service-failed": opens("critical", "service", "has failed", {
+    advice: "Read the service's log, fix the cause, then run `quorumbeat service cleanup SERVICE`.",
+    lane: ["Service", "failed", "bad"],
+  }),
+  "service-stop-failed": opens("critical", "service", "failed to stop", {
+    advice: "Stop the service on that node manually, or power the node off.",
+  }),
+  "service-cleared": ends(["service-failed", "service-stop-failed"], "service", "was cleaned up"),
+  "service-down": opens("critical", "service", "is down: no node can run it", {
+    advice: seeStatus,
+    // A service that moves between nodes is placed again within a moment.
+    forMs: millis(5_000),
+    lane: ["Service", "down", "bad"],
+  }),
+  "service-unable": happens("warning", "service", "cannot run on one of its nodes", {
+    advice: seeStatus,
+    sentence: (service, where) => `service ${service} cannot run ${where}`,
+  }),
+  "service-able": noted("service", "can run on the node again", {
+    sentence: (service, where) => `service ${service} can run ${where}`,
+  }),
+  "service-lapsed": opens("critical", "service", "lost its lease", {
+    advice: "The lease was not renewed in time. Look for `node-late` and for packet loss on the links.",
+  }),
+  "service-blocked": opens("critical", "service", "is blocked: it may still run on another node", {
+    advice: "Make sure that the lost node is powered off, then run `quorumbeat fence confirm NODE --yes`.",
+    lane: ["Service", "blocked", "bad"],
+  }),
+  "service-unblocked": ends(["service-blocked"], "service", "is no longer blocked"),
+
+  // Replication.
+  "service-alone": opens("warning", "service", "has no in-sync replica and cannot fail over", {
+    advice: restoreReplicas,
+    forMs: millis(30_000),
+  }),
+  "service-waits": opens("critical", "service", "accepts no writes: too few replicas are in sync", {
+    advice: restoreReplicas,
+    manual: "services.md#services-with-replicas",
+  }),
+  "service-in-sync": ends(["service-alone", "service-waits"], "service", "has in-sync replicas again"),
+  "service-exposed": opens("warning", "service", "would not survive the loss of its site", {
+    advice: "The `site loss` line of `quorumbeat status` gives the reason and the next step.",
+    manual: "two-sites.md#read-the-status",
+    forMs: millis(30_000),
+  }),
+  "service-covered": ends(["service-exposed"], "service", "no longer lacks a failover site"),
+  "service-stalled": opens("critical", "service", "accepts no writes: it is waiting for another site", {
+    advice: "Restore the connection between the sites, or to the witness. See `quorumbeat status`.",
+    manual: "two-sites.md#writes-wait",
+  }),
+  "service-unstalled": ends(["service-stalled"], "service", "no longer waits for another site"),
+  "data-diverged": opens("warning", "node", "has diverged data that may contain acknowledged writes", {
+    advice: "Read the `README` in the directory that the event names, recover what you need, then delete it.",
+    manual: "services.md#postgresql",
+  }),
+  "diverged-data-removed": ends(["data-diverged"], "node", "no longer has diverged data"),
+
+  // Fencing.
+  "fence-needed": opens("critical", "node", "must be fenced", {
+    advice:
+      "If its fence device does not power it off, do so yourself and run `quorumbeat fence confirm NODE --yes`.",
+  }),
+  "fence-failed": opens("critical", "node", "could not be fenced", {
+    advice: "Power the node off manually, then run `quorumbeat fence confirm NODE --yes`.",
+  }),
+  "fence-confirmed": ends(["fence-needed", "fence-failed"], "node", "is fenced"),
+  "fence-device-failed": opens("warning", "node", "has a fence device that does not respond", {
+    advice: "Check the device's address, password and network.",
+    explainedBy: ["node-down"],
+  }),
+  "fence-device-ok": ends(["fence-device-failed"], "node", "has a fence device that responds again"),
+  "watchdog-missing": opens("warning", "node", "has no armed watchdog", {
+    advice: "Load the watchdog's driver, or `softdog`.",
+    explainedBy: ["node-down"],
+  }),
+  "watchdog-failed": opens("critical", "node", "cannot arm its watchdog", {
+    advice: "Check that the device exists and that no other program has opened it.",
+  }),
+  "watchdog-not-fed": opens("critical", "node", "cannot feed its watchdog", {
+    advice: "Run `quorumbeat node standby NODE`, because the watchdog may reset the machine at any moment.",
+  }),
+  "watchdog-hungry": happens("critical", "service", "outlived its lease: the watchdog will reset its node", {
+    advice: "Read the service's log from before the reset to find out why it did not stop.",
+  }),
+  "watchdog-armed": ends(
+    ["watchdog-missing", "watchdog-failed", "watchdog-not-fed"],
+    "node",
+    "has an armed watchdog",
+  ),
+  "gate-missing": opens("critical", "node", "has lost its gate: a virtual IP may outlive its lease", {
+    advice: "Install nftables and run the agent as root. `quorumbeat status` gives the reason.",
+    despiteSilentSite: true,
+  }),
+  "gate-restored": ends(["gate-missing"], "node", "has its gate again"),
+
+  // Files and health of a node.
+  "lease-file-failed": opens("critical", "node", "cannot write lease files and cannot start services", {
+    advice: "Free up space in /run, or repair it. The agent retries automatically.",
+  }),
+  "lease-file-written": ends(["lease-file-failed"], "node", "can write lease files again", {
+    history: "omit-after-start",
+  }),
+  "state-file-failed": opens("critical", "node", "cannot save its state and may drop out of the cluster", {
+    advice: "Free up space, or repair the disk. The agent retries automatically.",
+  }),
+  "state-file-written": ends(["state-file-failed"], "node", "can save its state again", {
+    history: "omit-after-start",
+  }),
+  "file-unusable": happens("warning", "node", "cannot use one of its files", {
+    advice: "Correct the file or address that the event names. No service depends on it.",
+  }),
+  // Nodes report this and `clock-out-of-bounds` only after they have lasted for some time.
+  "configuration-mismatch": opens("warning", "node", "has a different configuration than the other nodes", {
+    advice: "Give all nodes the same file with `quorumbeat config apply FILE --yes`.",
+    explainedBy: ["node-down"],
+  }),
+  "configuration-agreed": ends(
+    ["configuration-mismatch"],
+    "node",
+    "has the same configuration as the others",
+    {
+      history: "omit-after-start",
+    },
+  ),
+  "clock-out-of-bounds": opens("warning", "node", "has a clock out of bounds", {
+    advice: "Its offset exceeds `[clock] limit_ms`. Check the node's NTP or PTP daemon.",
+    explainedBy: ["node-down"],
+  }),
+  "clock-in-bounds": ends(["clock-out-of-bounds"], "node", "has a clock in bounds", {
+    history: "omit-after-start",
+  }),
+  "clock-rate-off": opens("warning", "node", "has a hardware clock that drifts too much", {
+    advice: "Raise `rho_ppm` to more than twice the clock's drift, or replace the machine.",
+    manual: clockRate,
+    explainedBy: ["node-down"],
+  }),
+  "clock-rate-right": ends(["clock-rate-off"], "node", "has a hardware clock with normal drift"),
+  "clock-adjusted-too-far": opens("critical", "node", "had its clock slewed further than leases allow for", {
+    advice:
+      "Run only one time daemon on the node. A service may have outlived its lease: look for `dual-active`.",
+    manual: clockRate,
+    despiteSilentSite: true,
+  }),
+  "clock-adjusted-in-bounds": ends(["clock-adjusted-too-far"], "node", "has its clock slewed within limits", {
+    history: "omit-after-start",
+  }),
+  "machine-fault": opens("warning", "node", "has a hardware or system fault", {
+    advice:
+      "Run `quorumbeat doctor` on that node. It checks optics, cables, memory, cooling, load and disk space.",
+    manual: "runbooks.md#check-a-machine",
+  }),
+  "machine-sound": ends(["machine-fault"], "node", "no longer has a hardware or system fault"),
+  "node-late": happens("warning", "node", "is overloaded: its agent misses deadlines", {
+    advice: "Allow real-time scheduling for the agent, or use a slower profile.",
+    explainedBy: ["node-down"],
+  }),
+  suspended: happens("critical", "node", "was suspended and has given up its leases", {
+    advice: "Do not suspend cluster nodes. Check with `quorumbeat status` that its services failed over.",
+  }),
+
+  // Administration.
+  "credential-expiring": opens("warning", "credential", "expires soon", {
+    advice: "Create a new one (`POST /credentials` in the HTTP API) and revoke the old one.",
+    clearMs: millis(0),
+  }),
+  "credential-ended": ends(["credential-expiring"], "credential", "is no longer valid"),
+  "configuration-proposed": noted("cluster", "was asked to change its configuration", {
+    sentence: (version, checksum) => `configuration ${version} was proposed (${checksum})`,
+    history: "omit",
+  }),
+  "configuration-abandoned": noted("cluster", "aborted a configuration change", {
+    sentence: (version, reason) => `the change to configuration ${version} was aborted: ${reason}`,
+  }),
+  "configuration-active": noted("cluster", "has a new configuration", {
+    sentence: (version, checksum) => `configuration ${version} is active (${checksum})`,
+  }),
+  "node-removed": noted("node", "was removed from the configuration", { severity: "critical" }),
+  "operator-command": noted("cluster", "was given a command", { history: "omit" }),
+
+  // The witness and its notifications.
+  "witness-unreachable": opens("warning", "node", "cannot reach the witness", {
+    advice: seeStatus,
+    forMs: millis(10_000),
+    explainedBy: ["node-down"],
+  }),
+  "witness-reachable": ends(["witness-unreachable"], "node", "reaches the witness again"),
+  "witness-quarantined": opens(
+    "critical",
+    "witness",
+    "is quarantined: it is not the one this cluster trusts",
+    {
+      advice: acceptWitness,
+      despiteSilentSite: true,
+    },
+  ),
+  "witness-accepted": ends(["witness-quarantined"], "witness", "was accepted by an operator"),
+  "witness-known": ends(["witness-quarantined"], "witness", "was replaced by the one this cluster trusts"),
+  "witness-rolled-back": happens("critical", "lease", "was rolled back at the witness", {
+    advice: acceptWitness,
+    despiteSilentSite: true,
+  }),
+  "witness-alarm-lost": happens("warning", "witness", "lost its Durable Object alarm and set it again", {
+    advice: "No action is needed.",
+  }),
+  "quota-near": happens("warning", "witness", "has used most of the free plan's daily quota", {
+    advice: "Use a paid plan, or fewer clusters per account.",
+  }),
+  "incidents-overflow": happens("warning", "witness", "has more incidents than it can keep", {
+    advice: "Fix or silence recurring incidents.",
+  }),
+  "receiver-failing": opens("critical", "receiver", "does not accept notifications", {
+    advice: "Check the receiver's URL and secret, then run `quorumbeat alerts test NAME`.",
+  }),
+  "receiver-works": ends(["receiver-failing"], "receiver", "accepts notifications again"),
+  "receiver-replaced": ends(["receiver-failing"], "receiver", "was removed or has new settings"),
+  "delivery-failed": happens("warning", "receiver", "missed a notification", {
+    advice: "Send it again with `quorumbeat alerts replay --receiver NAME`.",
+  }),
+})
+
+export type EventKind = keyof typeof catalogue
+export type CatalogueEntry = Entry<EventKind>
+
+/** Returns undefined for a kind of a newer agent. The compiler checks names compared with the result. */
+export function knownKind(kind: string): EventKind | undefined {
+  return isKnown(kind) ? kind : undefined
+}
+
+const isKnown = (kind: string): kind is EventKind => Object.hasOwn(catalogue, kind)
+
+export function knownEntry(kind: string): CatalogueEntry | undefined {
+  return isKnown(kind) ? catalogue[kind] : undefined
+}
+
+/** An unknown kind is only recorded if its severity is `info`, and is a single occurrence otherwise. */
+export function entryOfKind(kind: string, severity: Severity): CatalogueEntry {
+  const unknown = noted("cluster", kind.replaceAll("-", " "))
+  return (
+    knownEntry(kind) ?? (severity === "info" ? unknown : { ...unknown, effect: "happens", severity, lastsMs })
+  )
+}
+
+/** The kinds of events that end a condition. */
+export function endsOf(kind: string): readonly string[] {
+  return Object.entries(catalogue).flatMap(([name, entry]) =>
+    entry.effect === "ends" && entry.ends.some((each) => each === kind) ? [name] : [],
+  )
+}

@@ -1,0 +1,86 @@
+/** The catalogue of events. `RECORD=1` writes its table into docs/alerts.md. */
+import { readFileSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { expect, it } from "vitest"
+import { type CatalogueEntry, catalogue, entryOfKind } from "../../../protocol/events/catalogue.ts"
+import { eventSentence, incidentLanes, subjectLane } from "../../../protocol/events/display.ts"
+import { wallTime } from "../../../protocol/units.ts"
+import { newEvent } from "../../../worker/alerts/new-event.ts"
+
+// docs.test.ts checks the commands and links of the page, and with them those of each advice.
+it("docs/alerts.md has the table of incidents", () => {
+  const path = join(import.meta.dirname, "../../../docs/alerts.md")
+  const between = /(<!-- incidents: [^\n]* -->\n)(.*?)(<!-- end of incidents -->)/s
+  const table = [
+    ["Kind", "Severity", "Meaning", "After", "What to do"],
+    ["---", "---", "---", "---", "---"],
+    ...Object.entries(catalogue).flatMap(([kind, entry]) => rowsOf(kind, entry)),
+  ]
+    .map((cells) => `| ${cells.join(" | ")} |\n`)
+    .join("")
+  if (process.env.RECORD === "1")
+    writeFileSync(path, readFileSync(path, "utf8").replace(between, `$1${table}$3`))
+  expect(between.exec(readFileSync(path, "utf8"))?.[2]).toBe(table)
+})
+
+function rowsOf(kind: string, entry: CatalogueEntry): readonly (readonly string[])[] {
+  if (entry.effect !== "opens" && entry.effect !== "happens") return []
+  const { severity, noun, title, advice, manual } = entry
+  const after =
+    entry.effect === "happens" ? "one-off" : entry.forMs === 0 ? "0 s" : `${entry.forMs / 1_000} s`
+  const more = manual === undefined ? "" : ` [Details](${manual})`
+  return [[`\`${kind}\``, severity, `${noun} ${title}`, after, `${advice}${more}`]]
+}
+
+it("every condition has an event that ends it, and only conditions are ended", () => {
+  const entries = Object.entries(catalogue)
+  const ended = entries.flatMap(([, entry]) => (entry.effect === "ends" ? entry.ends : []))
+  const conditions = entries.flatMap(([kind, { effect }]) => (effect === "opens" ? [kind] : []))
+  expect(new Set(ended)).toEqual(new Set(conditions))
+})
+
+it("an end has the noun of its condition, because incidents are found by noun and subject", () => {
+  const wrong = Object.entries(catalogue).filter(
+    ([, entry]) => entry.effect === "ends" && entry.ends.some((kind) => catalogue[kind].noun !== entry.noun),
+  )
+  expect(wrong).toEqual([])
+})
+
+it("an event gets its severity from the catalogue, and a misspelt kind does not compile", () => {
+  const event = { subject: "a2", at: wallTime(0), detail: "" }
+  expect(newEvent("node-down", 7, event)).toEqual({
+    ...event,
+    id: "node-down:7",
+    kind: "node-down",
+    severity: "critical",
+  })
+  // @ts-expect-error
+  expect(() => newEvent("node-dwon", 7, event)).toThrow()
+})
+
+it.each(["disk-melted", "constructor"])("the kind %s of a newer agent is accepted and shown", (kind) => {
+  expect(entryOfKind(kind, "info")).toMatchObject({ effect: "noted" })
+  expect(entryOfKind(kind, "critical")).toMatchObject({
+    effect: "happens",
+    severity: "critical",
+    noun: "cluster",
+  })
+  const event = { kind, subject: "a2", detail: "sda" }
+  expect([eventSentence(event), subjectLane(event), incidentLanes(event)]).toEqual([
+    `${kind} a2 (sda)`,
+    undefined,
+    [],
+  ])
+})
+
+it("an event about a link names the link once, and changes its lanes", () => {
+  const event = { kind: "link-down", subject: "a1-a2 link 1", detail: "" }
+  expect(eventSentence(event)).toBe("a1-a2 link 1 is down")
+  expect(subjectLane(event)).toEqual({ name: "Link a1-a2 link 1", state: "down", tone: "bad" })
+  const [opened] = incidentLanes(event)
+  expect(incidentLanes({ ...event, kind: "link-up" })).toContainEqual({
+    ...opened,
+    state: "ended",
+    tone: "good",
+  })
+})

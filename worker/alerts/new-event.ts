@@ -1,0 +1,12 @@
+/** Makes an event that the witness, or a node's own pager, has noticed. Pure. */
+import { catalogue, type EventKind } from "../../protocol/events/catalogue.ts"
+import type { PlacedEvent } from "./incidents.ts"
+
+/** `key` tells events of one kind apart. An event with the same kind and key is recorded only once. */
+export function newEvent(
+  kind: EventKind,
+  key: string | number,
+  event: Omit<PlacedEvent, "id" | "kind" | "severity">,
+): PlacedEvent {
+  return { id: `${kind}:${key}`, kind, severity: catalogue[kind].severity, ...event }
+}
