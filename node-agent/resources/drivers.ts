@@ -1,25 +1,22 @@
-/** Creates a resource of the configured kind. */
-
-import { assert } from "../../protocol/assert.ts"
+/** The driver of each kind of resource. The compiler demands the same names as in `kinds.ts`. */
 import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
-import { createCommand } from "./command/driver.ts"
-import { IpResource } from "./ip/driver.ts"
-import type { KnownResource } from "./kinds.ts"
-import { createOcf } from "./ocf/agent.ts"
-import type { Resource, ResourceContext } from "./resource.ts"
-import { SystemdResource } from "./systemd/driver.ts"
+import { commandDriver } from "./command/driver.ts"
+import { ipDriver } from "./ip/driver.ts"
+import type { KindName, KnownResource } from "./kinds.ts"
+import { ocfDriver } from "./ocf/driver.ts"
+import { postgresqlDriver } from "./postgresql/driver.ts"
+import type { Driver } from "./resource.ts"
+import { systemdDriver } from "./systemd/driver.ts"
 
-export function createResource(resource: ResourceConfig, context: ResourceContext): Resource {
-  const config = resource as KnownResource
-  assert(config.kind !== "postgresql", "it is a resource with replicas (C16), which a keeper has created")
-  switch (config.kind) {
-    case "command":
-      return createCommand(config, context)
-    case "ocf":
-      return createOcf(config, context)
-    case "systemd":
-      return new SystemdResource(config, context)
-    case "ip":
-      return new IpResource(config, context)
-  }
+const drivers: { readonly [Name in KindName]: Driver<Extract<KnownResource, { kind: Name }>> } = {
+  command: commandDriver,
+  ip: ipDriver,
+  ocf: ocfDriver,
+  postgresql: postgresqlDriver,
+  systemd: systemdDriver,
+}
+
+/** The result must be given this `config` only. */
+export function driverOf(config: ResourceConfig): Driver<ResourceConfig> {
+  return drivers[(config as KnownResource).kind]
 }

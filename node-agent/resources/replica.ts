@@ -5,27 +5,27 @@
  * The control process calls one verb at a time for each resource. Exceptions are `monitor`, `position` and
  * `progress`, and `waitFor` while `promote` waits for a node that has failed. Each verb may be called again
  * after a failure or after the control process was killed, and then has to find out by itself what is
- * already done.
+ * already done. Verbs fail and are cancelled like those of `resource.ts`.
  */
-import type { AdjustedInstant } from "../../protocol/units.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
 import type { InstanceDetails, Position } from "../core/step/replica.ts"
+import type { Right } from "./context.ts"
 
 export interface ReplicaResource {
   /** The other resources of the service use its data directly, so they end before it does (SPEC DR2). */
   readonly isDisk?: true
   /** Starts the instance as a replica that follows no node, whatever it was before. Succeeds if it runs. */
-  start(): Act
+  start(signal: AbortSignal): Promise<void>
   /** Ends the instance at once, whatever its role is. Succeeds if it does not run. */
-  stop(): Act
+  stop(signal: AbortSignal): Promise<void>
   /** Checks the instance without changing it. */
-  monitor(): Act<RoleFinding>
+  monitor(signal?: AbortSignal): Promise<RoleFinding>
   /** Receives from this primary only; without one from no node. `diverged`: it has what the primary lacks. */
-  follow(primary: Peer | undefined): Act<"following" | "diverged">
+  follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged">
   /** After `diverged`: keeps what only this instance has, then rewinds the data or copies all of them. */
-  rejoin(primary: Peer): Act
+  rejoin(primary: Peer, signal: AbortSignal): Promise<void>
   /** How far the data are. A replica answers once everything that it received counts. */
-  position(): Act<Position>
+  position(): Promise<Position>
   /**
    * The primary waits for exactly these nodes before it acknowledges a write. Succeeds once this is in force
    * and each of them has everything that the primary had acknowledged before (SPEC RS4, RS6).
@@ -35,31 +35,31 @@ export interface ReplicaResource {
    * With `missing` above 0, too few replicas are in sync, and the primary acknowledges no write at all until
    * the next call (SPEC RS11). Only PostgreSQL gets this.
    */
-  waitFor(nodes: readonly Peer[], missing?: number): Act
+  waitFor(nodes: readonly Peer[], missing: number, signal: AbortSignal): Promise<void>
   /**
    * Makes this replica the primary. Must not begin after the end of its right, which may be renewed at any
    * time. Writes the epoch into the data and succeeds once all nodes of the last `waitFor` have that write.
    * Until then it acknowledges nothing (RS9).
    */
-  promote(epoch: string, rightUntil: () => AdjustedInstant): Act
+  promote(right: Right, signal: AbortSignal): Promise<void>
   /**
    * Of the primary: how far the data on the disk of each replica are that receives from it now. Asked several
    * times a second, because a node that falls behind has to leave the in-sync set (SPEC RS10). Offsets are
    * those within `epoch`, the one of the activation. They are 0 until the data have it.
    */
-  progress(epoch: string | undefined): Act<Progress>
+  progress(epoch: string | undefined): Promise<Progress>
   /** Time in ms between two such questions, if they cost more than others. */
   readonly progressInterval?: number
   /** What people want to know of the instance. Asked at each check. */
-  details?(): Act<InstanceDetails>
+  details?(): Promise<InstanceDetails>
   /** The primary is about to end. Does what would make `demote` last longer (SPEC RS14). */
-  prepare?(): Act
+  prepare?(): Promise<void>
   /** Ends the primary in order (SPEC RS14): clients first, then the rest is sent to the replicas. */
-  demote(): Act<unknown>
+  demote(signal: AbortSignal): Promise<void>
   /** What keeps this node from running an instance now, and is no fault of the instance. */
   obstacle(): Promise<Obstacle | undefined>
   /** Releases what this process holds for the resource. The instance keeps running. */
-  close(): void
+  close?(): void
 }
 
 /** A node of the service, and where its instance is reached: never a floating address (SPEC RS15). */
@@ -81,15 +81,4 @@ export type RoleFinding =
   | { readonly kind: "replica" }
   | { readonly kind: "primary" }
   | { readonly kind: "stopped" }
-  | { readonly kind: "failed"; readonly reason: string }
-
-/** A verb under way. It answers `done` with its result, or `failed` with the reason for people. */
-export interface Act<Result = undefined> {
-  readonly outcome: Promise<Outcome<Result>>
-  /** Ends the verb as soon as possible. It has then failed. */
-  cancel(): void
-}
-
-export type Outcome<Result> =
-  | { readonly kind: "done"; readonly result: Result }
   | { readonly kind: "failed"; readonly reason: string }

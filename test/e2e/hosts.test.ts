@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, describe, expect, it, onTestFinished } from "vitest"
 import { judge, reasonsOf } from "../../node-agent/cli/status/verdict.ts"
 import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.ts"
-import { bootId, startOperation } from "../../node-agent/host/programs/operation.ts"
+import { bootId, runOperation } from "../../node-agent/host/programs/operation.ts"
 import { OutputFile } from "../../node-agent/host/programs/output-file.ts"
 import { millis } from "../../protocol/units.ts"
 import type { Agent } from "../support/cluster/agent.ts"
@@ -313,7 +313,7 @@ describe("a runtime directory without room for a process id", () => {
     const lines: string[] = []
     const output = new OutputFile(join(directory, "output"), "one", (line) => lines.push(line))
     onTestFinished(() => output.close())
-    const { outcome } = startOperation({
+    const outcome = runOperation({
       record: { id: "one", service: "ledger", resource: "daemon", action, boot: bootId() },
       directory,
       program: ["sh", "-c", "set -e; echo stopping; exit 3"],

@@ -1,16 +1,17 @@
 // What the agent does with PostgreSQL, on real servers. The tests call the verbs in the order of SPEC RS, as the
 // control process of each node does. Epochs name activations.
 
-import { appendFileSync, existsSync, readdirSync } from "node:fs"
+import { appendFileSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { monotonicNow } from "../../node-agent/host/kernel/clock.ts"
+import { monotonicNow, nanosecondsOf } from "../../node-agent/host/kernel/clock.ts"
 import type { Session } from "../../node-agent/resources/postgresql/session.ts"
+import { failureOf } from "../../node-agent/resources/resource.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
+import { rightOf, signal } from "../support/driver-context.ts"
 import {
   createServers,
-  done,
   giveDatabase,
   removeServers,
   type Server,
@@ -43,7 +44,7 @@ afterEach(async ({ task }) => {
 
 /** a1 is the primary and acknowledges what it has by itself. */
 async function startPrimary(): Promise<void> {
-  await done(a1.resource.start())
+  await a1.resource.start(signal)
   await a1.promote(first)
   await a1.ask("CREATE TABLE written (number int)")
 }
@@ -52,8 +53,8 @@ async function startPrimary(): Promise<void> {
 async function formPair(): Promise<void> {
   await startPrimary()
   await a2.join(a1, first)
-  const finding = done(a1.resource.monitor())
-  await done(a1.resource.waitFor([a2.peer(first)]))
+  const finding = a1.resource.monitor()
+  await a1.resource.waitFor([a2.peer(first)], 0, signal)
   expect(await finding).toEqual({ kind: "primary" })
 }
 
@@ -84,10 +85,10 @@ async function becomesReplicaAfterCrash(primary: Server): Promise<void> {
   process.kill(await processOf(primary, "walwriter"), "SIGKILL")
   const from = now()
   await waitFor({ what: "a replica", limit: 5_000, interval: 10 }, async () => {
-    const found = await primary.resource.monitor().outcome
-    return (found.kind === "done" && found.result.kind === "replica") || undefined
+    const found = await primary.resource.monitor().catch(() => undefined)
+    return found?.kind === "replica" || undefined
   })
-  expect(await done(primary.resource.monitor())).toEqual({ kind: "replica" })
+  expect(await primary.resource.monitor()).toEqual({ kind: "replica" })
   expect(now() - from).toBeLessThan(3_000)
 }
 
@@ -98,35 +99,35 @@ describe("a takeover", () => {
     await waitFor({ what: "writes", limit: 20_000 }, () => writer.acknowledged.length > 20 || undefined)
     // The replica is told again whom to follow, while the primary has more than it.
     for (let times = 0; times < 5; times += 1)
-      expect(await done(a2.resource.follow(a1.peer(first))), "[PG3]").toBe("following")
+      expect(await a2.resource.follow(a1.peer(first), signal), "[PG3]").toBe("following")
     const killed = now()
-    await done(a1.resource.stop())
+    await a1.resource.stop(signal)
     await writer.end()
     await a2.promote(second)
     process.stdout.write(`a new primary ${now() - killed} ms after the old one was killed\n`)
     expect(await numbers(a2)).toEqual(expect.arrayContaining(writer.acknowledged))
     await a2.ask("INSERT INTO written VALUES (0)")
     await a1.join(a2, second)
-    await done(a2.resource.waitFor([a1.peer(second)]))
+    await a2.resource.waitFor([a1.peer(second)], 0, signal)
     expect(await numbers(a1)).toEqual(await numbers(a2))
     await becomesReplicaAfterCrash(a2)
   })
 
   it("[RS11] a primary that needs a replica takes no writes without one, and clients can read", async () => {
     await formPair()
-    await done(a1.resource.waitFor([], 1))
+    await a1.resource.waitFor([], 1, signal)
     const write = clientOf(a1).query("INSERT INTO written VALUES (1)")
     expect(await Promise.race([write, sleep(1_000, "waits")])).toBe("waits")
-    expect(await done(a1.resource.monitor())).toEqual({ kind: "primary" })
+    expect(await a1.resource.monitor()).toEqual({ kind: "primary" })
     expect(await numbers(a1)).toEqual([])
-    await done(a1.resource.stop())
-    await done(a2.resource.waitFor([], 1))
-    await done(a2.resource.promote(second, () => inMilliseconds(60_000)))
+    await a1.resource.stop(signal)
+    await a2.resource.waitFor([], 1, signal)
+    await a2.resource.promote(rightOf(second), signal)
     expect(await takesWrites(a2)).toBe(false)
     await a1.join(a2, second)
-    await done(a2.resource.waitFor([a1.peer(second)], 1))
+    await a2.resource.waitFor([a1.peer(second)], 1, signal)
     expect(await takesWrites(a2)).toBe(false)
-    await done(a2.resource.waitFor([a1.peer(second)]))
+    await a2.resource.waitFor([a1.peer(second)], 0, signal)
     expect(await takesWrites(a2)).toBe(true)
   })
 
@@ -141,17 +142,17 @@ describe("a takeover", () => {
     const write = clientOf(a1).query(`SELECT pg_logical_emit_message(false, '', repeat('x', ${length}))`)
     const ended = write.catch(() => undefined)
     await sleep(100)
-    await done(a1.resource.stop())
+    await a1.resource.stop(signal)
     await ended
-    const positions = await Promise.all([a2, a3].map(({ resource }) => done(resource.position())))
+    const positions = await Promise.all([a2, a3].map(({ resource }) => resource.position()))
     const isSecond = (positions[1]?.offset ?? 0) > (positions[0]?.offset ?? 0)
     const [next, other] = isSecond ? [a3, a2] : [a2, a3]
     await next.promote(second)
     // What it received last is not known after a restart.
-    if (expected === undefined) await done(other.resource.stop())
+    if (expected === undefined) await other.resource.stop(signal)
     const relation = await other.join(next, second)
     expect(relation).toBe(expected ?? relation)
-    await done(next.resource.waitFor([other.peer(second)]))
+    await next.resource.waitFor([other.peer(second)], 0, signal)
   })
 
   it("is not held up by a reader on the replica", async () => {
@@ -162,7 +163,7 @@ describe("a takeover", () => {
     await reader.query("SELECT count(*) FROM written")
     await a1.ask("DELETE FROM written")
     await a1.ask("VACUUM written")
-    await done(a1.resource.stop())
+    await a1.resource.stop(signal)
     const from = now()
     await a2.promote(second)
     expect(now() - from).toBeLessThan(10_000)
@@ -170,23 +171,23 @@ describe("a takeover", () => {
 
   it("[PG4] rewinds a former primary that has more, and keeps its journal, or all data if it had acknowledged them alone", async () => {
     await formPair()
-    await done(a2.resource.follow(undefined))
+    await a2.resource.follow(undefined, signal)
     expect(await takesWrites(a1)).toBe(false)
-    await done(a1.resource.stop())
+    await a1.resource.stop(signal)
     await a2.promote(second)
     await a2.ask("INSERT INTO written VALUES (2)")
     expect(await a1.join(a2, second)).toBe("diverged")
-    await done(a2.resource.waitFor([a1.peer(second)]))
+    await a2.resource.waitFor([a1.peer(second)], 0, signal)
     expect(await numbers(a1)).toEqual([2])
     expect(a1.said.join()).not.toContain("copying")
     const [journal = ""] = readdirSync(`${a1.data}.diverged`)
     expect(journal).toMatch(/^journal-timeline-2-to-/)
     expect(readdirSync(join(`${a1.data}.diverged`, journal))).toContain("README")
 
-    await done(a2.resource.waitFor([]))
-    await done(a1.resource.follow(undefined))
+    await a2.resource.waitFor([], 0, signal)
+    await a1.resource.follow(undefined, signal)
     await a2.ask("INSERT INTO written VALUES (3)")
-    await done(a2.resource.stop())
+    await a2.resource.stop(signal)
     // A person has accepted the loss.
     await a1.promote(third)
     expect(await a2.join(a1, third)).toBe("diverged")
@@ -197,32 +198,33 @@ describe("a takeover", () => {
 
   it("[PG4] copies a replica anew whose rewind was interrupted", async () => {
     await formPair()
-    await done(a2.resource.follow(undefined))
+    await a2.resource.follow(undefined, signal)
     await takesWrites(a1)
-    await done(a1.resource.stop())
+    await a1.resource.stop(signal)
     await a2.promote(second)
-    await done(a1.resource.start())
-    const rejoin = a1.resource.rejoin(a2.peer(second))
+    await a1.resource.start(signal)
+    const interruption = new AbortController()
+    const rejoin = failureOf(a1.resource.rejoin(a2.peer(second), interruption.signal))
     await waitFor(
       { what: "the rewind", limit: 20_000, interval: 1 },
       () => existsSync(`${a1.data}.unfinished`) || undefined,
     )
-    rejoin.cancel()
-    await rejoin.outcome
+    interruption.abort()
+    await rejoin
     a1.replaceAgent()
-    expect(await done(a1.resource.monitor())).toEqual({ kind: "stopped" })
-    await done(a1.resource.start())
-    expect(await done(a1.resource.position())).toEqual({ epoch: "0", offset: 0 })
-    expect(await done(a1.resource.follow(a2.peer(second)))).toBe("diverged")
-    await done(a1.resource.rejoin(a2.peer(second)))
+    expect(await a1.resource.monitor()).toEqual({ kind: "stopped" })
+    await a1.resource.start(signal)
+    expect(await a1.resource.position()).toEqual({ epoch: "0", offset: 0 })
+    expect(await a1.resource.follow(a2.peer(second), signal)).toBe("diverged")
+    await a1.resource.rejoin(a2.peer(second), signal)
     expect(a1.said.join()).toContain("copying")
     expect(await numbers(a1)).toEqual([])
   })
 
   it("copies a replica anew that was away for longer than the journal is kept", async () => {
     await formPair()
-    await done(a2.resource.stop())
-    await done(a1.resource.waitFor([]))
+    await a2.resource.stop(signal)
+    await a1.resource.waitFor([], 0, signal)
     for (let segment = 0; segment < 5; segment += 1) {
       await a1.ask("INSERT INTO written VALUES (1)")
       await a1.ask("SELECT pg_switch_wal()")
@@ -237,20 +239,20 @@ describe("a takeover", () => {
   it("[PG3] notices two timelines with one number", async () => {
     await formPair()
     await a3.join(a1, first)
-    await done(a1.resource.stop())
+    await a1.resource.stop(signal)
     // a2 waits for a3, which does not follow it, and so never opens.
     const unheard = a2.promote(second, a3).catch(() => undefined)
     await waitFor(
       { what: "a2 promoted", limit: 20_000 },
       () => a2.log.includes("archive recovery complete") || undefined,
     )
-    await done(a2.resource.stop())
+    await a2.resource.stop(signal)
     await unheard
     await a3.promote(third)
     await a3.ask("INSERT INTO written VALUES (3)")
     expect(await a2.join(a3, third)).toBe("diverged")
     expect(a2.said.join()).toContain("copying")
-    await done(a3.resource.waitFor([a2.peer(third)]))
+    await a3.resource.waitFor([a2.peer(third)], 0, signal)
     expect(await numbers(a2)).toEqual([3])
   })
 })
@@ -264,7 +266,7 @@ describe("a handover", () => {
     const writer = new Writer(a1.client(), 1)
     await sleep(500)
     const from = now()
-    await done(a1.resource.demote())
+    await a1.resource.demote(signal)
     expect(now() - from).toBeLessThan(8_000)
     await writer.end()
     process.kill(idle, "SIGCONT")
@@ -281,30 +283,30 @@ describe("a primary", () => {
     const checkpointer = await processOf(a1, "checkpointer")
     process.kill(checkpointer, "SIGSTOP")
     let isInForce = false
-    const waiting = done(a1.resource.waitFor([a2.peer(first)])).then(() => {
+    const waiting = a1.resource.waitFor([a2.peer(first)], 0, signal).then(() => {
       isInForce = true
     })
     await sleep(1_000)
     expect(isInForce).toBe(false)
     process.kill(checkpointer, "SIGCONT")
     await waiting
-    await done(a2.resource.follow(undefined))
+    await a2.resource.follow(undefined, signal)
     expect(await takesWrites(a1)).toBe(false)
   })
 
   it("[PG2] goes on alone after it was told to, and is a replica after the crash of a session", async () => {
     await formPair()
-    await done(a2.resource.stop())
+    await a2.resource.stop(signal)
     const write = takesWrites(a1)
     await sleep(200)
-    await done(a1.resource.waitFor([]))
+    await a1.resource.waitFor([], 0, signal)
     expect(await write).toBe(true)
     const session = clientOf(a1)
     const [[pid = ""] = []] = await session.query("SELECT pg_backend_pid()")
     process.kill(Number(pid), "SIGKILL")
     await session.query("SELECT 1").catch(() => undefined)
     await waitFor({ what: "the server is back", limit: 20_000 }, async () => {
-      const { kind } = await done(a1.resource.monitor()).catch(() => ({ kind: "failed" }))
+      const { kind } = await a1.resource.monitor().catch(() => ({ kind: "failed" }))
       return kind === "replica" || undefined
     })
     expect(await takesWrites(a1)).toBe(false)
@@ -312,23 +314,23 @@ describe("a primary", () => {
 
   it("[H7] is found to hang", async () => {
     await startPrimary()
-    expect(await done(a1.resource.monitor())).toEqual({ kind: "primary" })
+    expect(await a1.resource.monitor()).toEqual({ kind: "primary" })
     const { pid } = a1
     process.kill(pid, "SIGSTOP")
     await sleep(10_000)
-    const reason = expect.stringContaining("timeout expired")
-    expect(await a1.resource.monitor().outcome).toEqual({ kind: "failed", reason })
-    await done(a1.resource.stop())
-    expect(await done(a1.resource.monitor())).toEqual({ kind: "stopped" })
+    await expect(a1.resource.monitor()).rejects.toThrow("timeout expired")
+    await a1.resource.stop(signal)
+    expect(await a1.resource.monitor()).toEqual({ kind: "stopped" })
   })
 
   it("[H6] is promoted as soon as a right that has lapsed for a moment is back", async () => {
-    await done(a1.resource.start())
-    await done(a1.resource.waitFor([]))
+    await a1.resource.start(signal)
+    await a1.resource.waitFor([], 0, signal)
     const back = inMilliseconds(1_000)
-    const lapsed = monotonicNow()
-    const rightUntil = () => (monotonicNow() < back ? lapsed : inMilliseconds(60_000))
-    await done(a1.resource.promote(first, rightUntil))
+    const lease = `${nanosecondsOf(inMilliseconds(60_000))}\n${first}\n`
+    mkdirSync(a1.runtimeDirectory, { recursive: true })
+    setTimeout(() => writeFileSync(join(a1.runtimeDirectory, "db.lease"), lease), 1_000)
+    await a1.resource.promote(rightOf(first, 0), signal)
     expect(monotonicNow() > back).toBe(true)
   })
 
@@ -337,14 +339,14 @@ describe("a primary", () => {
     const { pid } = a1
     await a1.ask("CREATE TABLE written (number int)")
     // Until the cluster chooses it, it takes writes as before.
-    expect(await done(a1.resource.monitor())).toEqual({ kind: "replica" })
-    await done(a1.resource.start())
-    expect(await done(a1.resource.follow(undefined))).toBe("following")
+    expect(await a1.resource.monitor()).toEqual({ kind: "replica" })
+    await a1.resource.start(signal)
+    expect(await a1.resource.follow(undefined, signal)).toBe("following")
     expect(await takesWrites(a1)).toBe(true)
     await a1.ask("DELETE FROM written")
     await a1.promote(first)
     await a2.join(a1, first)
-    await done(a1.resource.waitFor([a2.peer(first)]))
+    await a1.resource.waitFor([a2.peer(first)], 0, signal)
     await a1.ask("INSERT INTO written VALUES (1)")
     expect(a1.pid).toBe(pid)
     expect(await numbers(a2)).toEqual([1])
@@ -361,13 +363,13 @@ describe("a primary", () => {
 describe("a replica", () => {
   it("[PG5] stays connected while the ring key is replaced, and connects again with the new password", async () => {
     await formPair()
-    expect(await done(a2.resource.follow(a1.peer(first)))).toBe("following")
+    expect(await a2.resource.follow(a1.peer(first), signal)).toBe("following")
     const receiver = () => a2.ask("SELECT status FROM pg_stat_wal_receiver")
     const change = async (...passwords: readonly string[]) => {
       // Each node gets the keys at a time of its own.
       for (const server of [a2, a1, a2]) {
         server.passwords = passwords
-        await done(server.resource.monitor())
+        await server.resource.monitor()
       }
       await a1.ask("INSERT INTO written VALUES (1)")
       await expect.poll(receiver, { timeout: 20_000 }).toEqual(["streaming"])
@@ -392,35 +394,35 @@ describe("a replica", () => {
     a2.run("pg_ctl", "promote", "-D", a2.data)
     expect(await takesWrites(a2)).toBe(false)
     const reason = "it was promoted, and not opened"
-    expect(await done(a2.resource.monitor())).toEqual({ kind: "failed", reason })
-    await done(a2.resource.stop())
-    await done(a1.resource.waitFor([]))
+    expect(await a2.resource.monitor()).toEqual({ kind: "failed", reason })
+    await a2.resource.stop(signal)
+    await a1.resource.waitFor([], 0, signal)
     await a1.ask("INSERT INTO written VALUES (1)")
     expect(await a2.join(a1, first)).toBe("diverged")
-    await done(a1.resource.waitFor([a2.peer(first)]))
+    await a1.resource.waitFor([a2.peer(first)], 0, signal)
     expect(await numbers(a2)).toEqual([1])
     expect(a2.said.join()).not.toContain("copying")
   })
 
   it("starts with settings that allow fewer connections than the primary does", async () => {
     await formPair()
-    await done(a2.resource.stop())
+    await a2.resource.stop(signal)
     appendFileSync(join(a2.data, "postgresql.conf"), "max_connections = 50\n")
-    await done(a2.resource.start())
+    await a2.resource.start(signal)
     expect(await a2.ask("SHOW max_connections")).toEqual(["100"])
   })
 
   it("[PG4] becomes the first primary of a new database, and keeps it where the primary has another one", async () => {
-    await done(a3.resource.start())
-    expect(await done(a3.resource.position())).toEqual({ epoch: "0", offset: 0 })
+    await a3.resource.start(signal)
+    expect(await a3.resource.position()).toEqual({ epoch: "0", offset: 0 })
     await a3.promote(first)
-    expect(await done(a3.resource.monitor())).toEqual({ kind: "primary" })
-    expect((await done(a3.resource.position())).epoch).toBe(first)
-    await done(a3.resource.stop())
+    expect(await a3.resource.monitor()).toEqual({ kind: "primary" })
+    expect((await a3.resource.position()).epoch).toBe(first)
+    await a3.resource.stop(signal)
     await startPrimary()
-    await done(a3.resource.start())
+    await a3.resource.start(signal)
     const refused = "has another database than the primary"
-    await expect(done(a3.resource.follow(a1.peer(first)))).rejects.toThrow(refused)
-    await expect(done(a3.resource.rejoin(a1.peer(first)))).rejects.toThrow(refused)
+    await expect(a3.resource.follow(a1.peer(first), signal)).rejects.toThrow(refused)
+    await expect(a3.resource.rejoin(a1.peer(first), signal)).rejects.toThrow(refused)
   })
 })

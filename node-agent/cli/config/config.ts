@@ -6,7 +6,7 @@ import { readSecrets } from "../../host/control/fence/agent.ts"
 import { fenceProblemsHere } from "../../host/control/fence/installed.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
-import { checkHere } from "../../resources/installed.ts"
+import { driverOf } from "../../resources/drivers.ts"
 import { fetchConfigurationText } from "../agent-client.ts"
 import {
   type Command,
@@ -138,7 +138,7 @@ async function checkResources({ services, clones = [], fences = [] }: ClusterCon
   }
   for (const service of [...services, ...clones]) {
     for (const resource of service.resources) {
-      const { problems, warnings } = await checkHere(resource, service)
+      const { problems, warnings } = await driverOf(resource).checkMachine(resource, service)
       const where = `service ${service.name}, resource ${resource.name}`
       for (const problem of problems) print(`${where}: ${problem}`)
       for (const warning of warnings) print(`warning: ${where}: ${warning}`)

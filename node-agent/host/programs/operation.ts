@@ -17,22 +17,13 @@ import { spawn } from "node:child_process"
 import { closeSync, openSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
-import { type AdjustedInstant, elapsed, type Millis } from "../../../protocol/units.ts"
+import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { createPrivateDirectory } from "../files/lease.ts"
 import { removeQuietly, replaceFileNow } from "../files/replace.ts"
 import { monotonicNow } from "../kernel/clock.ts"
+import { type Limits, type Outcome, outcomeOf } from "./outcome.ts"
 import type { ProgramOutput } from "./output-file.ts"
 import { endGroup } from "./processes.ts"
-
-export type Outcome =
-  | { readonly kind: "exited"; readonly status: number }
-  | { readonly kind: "killed"; readonly signal: string }
-  | { readonly kind: "timed-out" }
-  | { readonly kind: "cancelled" }
-  /** The program was never run. */
-  | { readonly kind: "not-begun"; readonly reason: string }
-  /** Some of its processes survived SIGKILL and may still act. */
-  | { readonly kind: "not-ended" }
 
 export interface OperationRecord {
   readonly id: string
@@ -44,22 +35,15 @@ export interface OperationRecord {
   readonly boot: string
 }
 
-export interface OperationOptions {
+export interface OperationOptions extends Limits {
   readonly record: OperationRecord
   readonly directory: string
   readonly program: readonly string[]
   readonly environment: Readonly<Record<string, string>>
-  readonly timeLimit: Millis
   /** The program must not begin after this instant. `undefined` if there is no limit. */
   readonly deadline: AdjustedInstant | undefined
   /** A pipe would break programs that outlive this process. */
   readonly output: ProgramOutput
-}
-
-export interface Operation {
-  readonly outcome: Promise<Outcome>
-  /** Ends the whole group; the outcome is then `cancelled`. */
-  cancel(): void
 }
 
 export const operationsDirectory = (runtimeDirectory: string): string => join(runtimeDirectory, "operations")
@@ -87,13 +71,14 @@ read -r up idle < /proc/uptime
 shift 2
 exec "$@"`
 
-export function startOperation(options: OperationOptions): Operation {
+/** Spawns the program before it returns. The time limit and the signal end the whole group. */
+export async function runOperation(options: OperationOptions): Promise<Outcome> {
   const { record, directory, program, environment } = options
   const [name] = program
-  if (name === undefined) return finished({ kind: "not-begun", reason: "no program configured" })
+  if (options.signal?.aborted === true) return { kind: "cancelled" }
+  if (name === undefined) return notBegun("no program configured")
   const failure = writeRecord(directory, record)
-  if (failure !== undefined && record.action !== "stop")
-    return finished({ kind: "not-begun", reason: failure })
+  if (failure !== undefined && record.action !== "stop") return notBegun(failure)
   // A stop runs even if the record cannot be written, because a full disk must not keep a service running.
   const command = failure === undefined ? wrapped(options) : program
   const child = spawn(command[0] ?? name, command.slice(1), {
@@ -101,57 +86,19 @@ export function startOperation(options: OperationOptions): Operation {
     stdio: ["ignore", options.output, options.output],
     env: { ...process.env, ...environment, QUORUMBEAT_OPERATION: record.id },
   })
-  let cancel = (): void => undefined
-  const outcome = new Promise<Outcome>((resolve) => {
-    let isOver = false
-    const conclude = (result: Outcome, endsGroup: boolean): void => {
-      if (isOver) return
-      isOver = true
-      clearTimeout(timer)
-      if (!endsGroup || child.pid === undefined) resolve(result)
-      else void endGroup(child.pid).then((isEnded) => resolve(isEnded ? result : { kind: "not-ended" }))
-    }
-    const timer = setTimeout(() => conclude({ kind: "timed-out" }, true), options.timeLimit)
-    cancel = () => conclude({ kind: "cancelled" }, true)
-    child.on("error", (cause) => conclude({ kind: "not-begun", reason: cause.message }, false))
-    child.on("exit", (status, signal) => {
-      const result = outcomeOf(status, signal)
-      // After a successful start, the remaining processes are the service. After a failed one, they are
-      // ended.
-      conclude(result, record.action !== "stop" && failureOf(result) !== undefined)
-    })
-  }).then((result) => {
-    // An operation that did not end keeps its record, and "stopped" is only reported after it has ended (SPEC
-    // H6).
-    if (result.kind !== "not-ended") forgetOperation(directory, record.id)
-    return result
-  })
-  return { outcome, cancel: () => cancel() }
+  const outcome = await outcomeOf(child, options).then(unwrapped, (cause) => notBegun(reasonOf(cause)))
+  // An operation that did not end keeps its record, and "stopped" is only reported after it has ended (SPEC
+  // H6).
+  if (child.pid !== undefined && endsGroup(record, outcome) && !(await endGroup(child.pid)))
+    return { kind: "not-ended" }
+  forgetOperation(directory, record.id)
+  return outcome
 }
 
-const notBegun = "not begun: "
-
-/** Whether a failure is that the operation never ran. Then the service is not to blame. */
-export function hasNotBegun(failure: string): boolean {
-  return failure.startsWith(notBegun)
-}
-
-/** The reason of a failure for logs and operators. `undefined` if the operation succeeded. */
-export function failureOf(outcome: Outcome): string | undefined {
-  switch (outcome.kind) {
-    case "exited":
-      return outcome.status === 0 ? undefined : `exit status ${outcome.status}`
-    case "killed":
-      return `killed by ${outcome.signal}`
-    case "timed-out":
-      return "time limit exceeded"
-    case "cancelled":
-      return "cancelled"
-    case "not-begun":
-      return `${notBegun}${outcome.reason}`
-    case "not-ended":
-      return "its processes do not end"
-  }
+/** After a successful start, the remaining processes are the service. After a failed one, they are ended. */
+function endsGroup({ action }: OperationRecord, outcome: Outcome): boolean {
+  if (outcome.kind === "timed-out" || outcome.kind === "cancelled") return true
+  return action !== "stop" && (outcome.kind !== "exited" || outcome.status !== 0)
 }
 
 export function forgetOperation(directory: string, id: string): void {
@@ -211,15 +158,16 @@ function readUptime(): number {
   return Number(uptime) * 1000
 }
 
-function outcomeOf(status: number | null, signal: string | null): Outcome {
-  if (status === null) return { kind: "killed", signal: signal ?? "a signal" }
-  if (status === revokedStatus) return { kind: "not-begun", reason: "revoked" }
-  if (status === lateStatus) return { kind: "not-begun", reason: "the right to start has ended" }
-  if (status === unwrittenStatus)
-    return { kind: "not-begun", reason: "its process id cannot be written to the runtime directory" }
-  return { kind: "exited", status }
+/** Recognizes the exit statuses of the wrapper. */
+function unwrapped(outcome: Outcome): Outcome {
+  if (outcome.kind !== "exited") return outcome
+  if (outcome.status === revokedStatus) return notBegun("revoked")
+  if (outcome.status === lateStatus) return notBegun("the right to start has ended")
+  if (outcome.status === unwrittenStatus)
+    return notBegun("its process id cannot be written to the runtime directory")
+  return outcome
 }
 
-function finished(outcome: Outcome): Operation {
-  return { outcome: Promise.resolve(outcome), cancel: () => undefined }
+function notBegun(reason: string): Outcome {
+  return { kind: "not-begun", reason }
 }

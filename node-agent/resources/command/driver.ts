@@ -3,22 +3,25 @@
  * running.
  */
 
-import { type ProgramAction, ProgramResource } from "../program.ts"
-import type { Finding, Resource, ResourceContext } from "../resource.ts"
+import { missingProgram, type ProgramAction, ProgramResource } from "../program.ts"
+import type { Driver, Finding } from "../resource.ts"
 import type { CommandResource } from "./description.ts"
+import { CommandReplica } from "./replica.ts"
+
+export const commandDriver: Driver<CommandResource> = {
+  create(config, context) {
+    const line = (action: ProgramAction) => config[action]
+    const programs = { line, environment: () => config.environment, finding, failure, unavailable: [] }
+    return new ProgramResource(config, programs, context)
+  },
+  replica: (config, context) => new CommandReplica(config, context),
+  async checkMachine({ start, stop, monitor, replica = start }) {
+    const programs = new Set([start[0], stop[0], monitor[0], replica[0]])
+    return { problems: [...programs].flatMap((each) => missingProgram(each)?.detail ?? []), warnings: [] }
+  },
+}
 
 const notRunningStatus = 7
-
-export function createCommand(config: CommandResource, context: ResourceContext): Resource {
-  const programs = {
-    line: (action: ProgramAction) => config[action],
-    environment: () => config.environment,
-    finding,
-    failure,
-    unavailable: [],
-  }
-  return new ProgramResource(config, programs, context)
-}
 
 function finding(status: number): Finding {
   if (status === 0) return { kind: "running" }

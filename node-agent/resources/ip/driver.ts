@@ -8,7 +8,7 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
-import { isRenewed, rightUntil } from "../../host/files/lease.ts"
+import { isRenewed } from "../../host/files/lease.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import {
   addAddress,
@@ -21,10 +21,18 @@ import {
   removeAddress,
 } from "../../host/kernel/interface.ts"
 import { loadNative, type Native } from "../../host/kernel/native.ts"
-import type { Action, Check, Finding, Resource, ResourceContext } from "../resource.ts"
+import { NotBegun } from "../../host/programs/outcome.ts"
+import type { DriverContext, Right } from "../context.ts"
+import { type Driver, type Finding, failureOf, type Resource } from "../resource.ts"
+import { ipProblems } from "./check.ts"
 import type { IpResource as IpConfig } from "./description.ts"
 import { Duplicates } from "./duplicates.ts"
 import { Neighbours } from "./neighbours.ts"
+
+export const ipDriver: Driver<IpConfig> = {
+  create: (config, context) => new IpResource(config, context),
+  checkMachine: async (config) => ({ problems: await ipProblems(config), warnings: [] }),
+}
 
 /**
  * Delays in ms after the start: the first announcement at once, then soon in case one was lost, and later for
@@ -40,7 +48,7 @@ const restoringInterval = millis(60_000)
 
 export class IpResource implements Resource {
   readonly config: IpConfig
-  readonly #context: ResourceContext
+  readonly #context: DriverContext
   readonly #duplicates: Duplicates
   /** The members and their links that the last status showed as reachable. */
   #reachable: readonly string[] = []
@@ -52,53 +60,50 @@ export class IpResource implements Resource {
   /** Rises with each stop. A start that is running compares it and ends. */
   #stops = 0
   /** Repeats the last start. `undefined` while the address is stopped. */
-  #startAgain: ((isCancelled: () => boolean) => Promise<string | undefined>) | undefined
+  #startAgain: ((isCancelled: () => boolean) => Promise<void>) | undefined
   #restoredAt: AdjustedInstant | undefined
 
-  constructor(config: IpConfig, context: ResourceContext) {
+  constructor(config: IpConfig, context: DriverContext) {
     this.config = config
     this.#context = context
     this.#duplicates = new Duplicates(config.address)
   }
 
-  start(epoch: string, deadline: AdjustedInstant): Action {
-    const stopsBefore = this.#stops
-    const isCancelled = (): boolean => this.#stops !== stopsBefore
-    return {
-      failure: failureOf(() => this.#start(epoch, deadline, isCancelled)),
-      cancel: () => {
-        this.#stops += 1
-      },
-    }
+  start(right: Right, signal: AbortSignal): Promise<void> {
+    return this.#start(right, this.#cancellation(signal))
   }
 
-  stop(): Action {
+  async stop(): Promise<void> {
     this.#stops += 1
     this.#startAgain = undefined
-    return { failure: failureOf(() => this.#stop()), cancel: () => undefined }
+    this.#silence()
+    const library = await native()
+    const { address } = this.config
+    for (const { on, prefix } of markedHoldersOf(library, address)) {
+      removeAddress(library, on, { address, prefix })
+      // Packets that wait for a carrier would be sent when the cable is back, when another node may have the
+      // address.
+      dropWaiting(library, on, address)
+    }
+    const [left] = markedHoldersOf(library, address)
+    if (left !== undefined) throw new Error(`${address} is still on ${left.on.name}`)
   }
 
-  monitor(epoch: string): Check {
+  async monitor(epoch: string, signal?: AbortSignal): Promise<Finding> {
+    const isCancelled = this.#cancellation(signal)
+    const library = await native()
+    if (!isCancelled()) this.#resume(library, epoch)
+    this.#defend()
+    const reason = this.#missing(library)
+    if (reason === undefined || (reason === absent && (await this.#isRestored(isCancelled))))
+      return { kind: "running" }
+    return reason === absent ? { kind: "stopped" } : { kind: "failed", reason }
+  }
+
+  /** A verb is cancelled by its signal, and by any later stop. */
+  #cancellation(signal: AbortSignal | undefined): () => boolean {
     const stopsBefore = this.#stops
-    let isOver = false
-    const isCancelled = (): boolean => isOver || this.#stops !== stopsBefore
-    const found = async (): Promise<Finding> => {
-      const failure = await failureOf(async () => {
-        const library = await native()
-        if (!isCancelled()) this.#resume(library, epoch)
-        this.#defend()
-        return this.#missing(library)
-      })
-      if (failure === undefined || (failure === absent && (await this.#isRestored(isCancelled))))
-        return { kind: "running" }
-      return failure === absent ? { kind: "stopped" } : { kind: "failed", reason: failure }
-    }
-    return {
-      finding: found(),
-      cancel: () => {
-        isOver = true
-      },
-    }
+    return () => signal?.aborted === true || this.#stops !== stopsBefore
   }
 
   /** Continues the announcements of an address that a previous control process has started. */
@@ -106,7 +111,7 @@ export class IpResource implements Resource {
     const [holder] = this.#neighbours === undefined ? markedHoldersOf(library, this.config.address) : []
     if (holder === undefined || holder.on.isLoopback) return
     this.#neighbours = new Neighbours(library, holder.on, this.config.address)
-    this.#announce(epoch, adjustedInstant(0))
+    this.#announce({ epoch, deadline: adjustedInstant(0) })
   }
 
   /**
@@ -126,12 +131,12 @@ export class IpResource implements Resource {
     if (state !== "running" || node === undefined || node === status.node.name || epoch === undefined) return
     if (!this.#duplicates.isProbeDue({ node, epoch })) return
     // If the kernel refuses, the owner stays unknown, and an answer in its name counts as a duplicate.
-    void failureOf(async () => {
-      const library = await native()
-      const on = this.#interface(library)
-      if (on?.isLoopback === false) await this.#duplicates.noteOwner(library, on, { node, epoch })
-      return undefined
-    })
+    void native()
+      .then(async (library) => {
+        const on = this.#interface(library)
+        if (on?.isLoopback === false) await this.#duplicates.noteOwner(library, on, { node, epoch })
+      })
+      .catch(() => undefined)
   }
 
   /**
@@ -144,10 +149,9 @@ export class IpResource implements Resource {
     const isRepeated = this.#restoredAt !== undefined && elapsed(this.#restoredAt, now) < restoringInterval
     if (startAgain === undefined || isRepeated) return false
     this.#restoredAt = now
-    const failure = await failureOf(() => startAgain(isCancelled))
+    const failure = await failureOf(startAgain(isCancelled))
     const result = failure === undefined ? "is there again" : `is not added again: ${failure}`
-    const { name, address } = this.config
-    this.#context.printed(name, `${address} was removed by another program and ${result}`)
+    this.#context.log(`${this.config.address} was removed by another program and ${result}`)
     return failure === undefined
   }
 
@@ -163,7 +167,7 @@ export class IpResource implements Resource {
       return rival === undefined ? undefined : this.#heldBy(rival)
     } catch (cause) {
       // The kernel refuses to look, and refuses a start for the same reason. That start counts as failed.
-      this.#context.printed(this.config.name, reasonOf(cause))
+      this.#context.log(reasonOf(cause))
       return undefined
     }
   }
@@ -179,28 +183,23 @@ export class IpResource implements Resource {
     this.#silence()
   }
 
-  async #start(
-    epoch: string,
-    deadline: AdjustedInstant,
-    isCancelled: () => boolean,
-  ): Promise<string | undefined> {
+  async #start(right: Right, isCancelled: () => boolean): Promise<void> {
     const library = await native()
     const on = this.#place(library)
-    if ("cause" in on) return on.detail
+    if ("cause" in on) throw new Error(on.detail)
     this.#silence()
     // A loopback interface has no neighbours. A routing daemon announces its addresses.
     this.#neighbours = on.isLoopback ? undefined : new Neighbours(library, on, this.config.address)
     const rival = this.#neighbours && (await this.#duplicates.find(this.#neighbours, isCancelled))
-    if (rival !== undefined) return this.#heldBy(rival).detail
-    if (isCancelled()) return "cancelled"
+    if (rival !== undefined) throw new Error(this.#heldBy(rival).detail)
+    if (isCancelled()) throw new Error("cancelled")
     // The search may have taken longer than the right with which it began. The lease may be renewed.
-    if (!(await isRenewed(() => this.#rightUntil(epoch, deadline), isCancelled)))
-      return "not begun: the right to start has ended"
+    if (!(await isRenewed(() => this.#context.rightUntil(right), isCancelled)))
+      throw new NotBegun("the right to start has ended")
     if (!markedHoldersOf(library, this.config.address).some((holder) => holder.on.index === on.index))
       addAddress(library, on, this.config)
-    this.#startAgain = (isOver) => this.#start(epoch, deadline, isOver)
-    this.#announce(epoch, deadline)
-    return undefined
+    this.#startAgain = (isOver) => this.#start(right, isOver)
+    this.#announce(right)
   }
 
   /** The interface that gets the address, or why there is none. */
@@ -235,15 +234,10 @@ export class IpResource implements Resource {
     }
   }
 
-  #rightUntil(epoch: string, deadline: AdjustedInstant): AdjustedInstant {
-    const { runtimeDirectory, service } = this.#context
-    return rightUntil(runtimeDirectory, service, { epoch, deadline })
-  }
-
   /** Announces now and several times later, as long as this activation's lease is valid. */
-  #announce(epoch: string, deadline: AdjustedInstant): void {
+  #announce(right: Right): void {
     this.#announceNow = () => {
-      const until = this.#rightUntil(epoch, deadline)
+      const until = this.#context.rightUntil(right)
       if (monotonicNow() < until) this.#neighbours?.announce()
     }
     this.#announceRepeatedly()
@@ -274,21 +268,7 @@ export class IpResource implements Resource {
     const [rival] = this.#neighbours?.claimants() ?? []
     if (rival === undefined) return
     this.#announceNow()
-    this.#context.printed(this.config.name, `${this.config.address} was claimed by ${rival}, announced again`)
-  }
-
-  async #stop(): Promise<string | undefined> {
-    this.#silence()
-    const library = await native()
-    const { address } = this.config
-    for (const { on, prefix } of markedHoldersOf(library, address)) {
-      removeAddress(library, on, { address, prefix })
-      // Packets that wait for a carrier would be sent when the cable is back, when another node may have the
-      // address.
-      dropWaiting(library, on, address)
-    }
-    const [left] = markedHoldersOf(library, address)
-    return left === undefined ? undefined : `${address} is still on ${left.on.name}`
+    this.#context.log(`${this.config.address} was claimed by ${rival}, announced again`)
   }
 
   #endAnnouncements(): void {
@@ -338,13 +318,4 @@ async function native(): Promise<Native> {
   const loaded = await loadNative()
   if (loaded.kind === "error") throw new Error(`no functions of the C library: ${loaded.error}`)
   return loaded.value
-}
-
-/** Errors in here are refusals by the kernel: the resource has failed, not this process. */
-async function failureOf(work: () => Promise<string | undefined>): Promise<string | undefined> {
-  try {
-    return await work()
-  } catch (cause) {
-    return reasonOf(cause)
-  }
 }

@@ -6,18 +6,11 @@
  * during a takeover. If they are wrong, each start fails with that reason.
  */
 
-import type { AdjustedInstant, Millis, ServiceName } from "../../../protocol/units.ts"
+import type { Millis, ServiceName } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
+import type { CloneInstance, DriverContext, Right } from "../context.ts"
 import { type ProgramAction, ProgramResource } from "../program.ts"
-import {
-  type Action,
-  type Check,
-  type CloneInstance,
-  type Finding,
-  failed,
-  type Resource,
-  type ResourceContext,
-} from "../resource.ts"
+import type { Finding } from "../resource.ts"
 import type { OcfResource } from "./description.ts"
 import { checkOcfParameters, ocfProgram, ocfRoot } from "./metadata.ts"
 
@@ -42,22 +35,43 @@ const unavailableStatuses = [5, 6]
 /** Only `monitor` returns it: the resource runs, but is likely to fail. */
 const degradedStatus = 190
 
-/** Tests use another `root`. */
-export function createOcf(config: OcfResource, context: ResourceContext, root = ocfRoot): Resource {
-  const reasons = new ExitReasons(context.printed)
-  const timeouts = { start: config.startTimeout, stop: config.stopTimeout, monitor: config.monitorTimeout }
-  const programs = {
-    line: (action: ProgramAction) => [ocfProgram(config.agent, root), action],
-    environment: (action: ProgramAction, interval: Millis) => ({
-      ...ocfVariables(config, context.service, { action, timeout: timeouts[action], interval }),
-      ...cloneVariables(config, context.clone),
-    }),
-    finding,
-    unavailable: unavailableStatuses,
-    failure: (action: ProgramAction, status: number) => reasons.added(failure(action, status)),
+/** Refuses to start a resource with wrong parameters. Stop and monitor always run. */
+export class OcfAgent extends ProgramResource {
+  readonly #check: () => Promise<readonly string[]>
+  #problems: readonly string[] = []
+
+  /** Tests use another `root`. */
+  constructor(config: OcfResource, context: DriverContext, root = ocfRoot) {
+    const programs = {
+      line: (action: ProgramAction) => [ocfProgram(config.agent, root), action],
+      environment: (action: ProgramAction, interval: Millis) => ({
+        ...ocfVariables(config, context.service, { action, timeout: config[`${action}Timeout`], interval }),
+        ...cloneVariables(config, context.clone),
+      }),
+      finding,
+      failure,
+      unavailable: unavailableStatuses,
+      reasonIn: exitReason,
+    }
+    super(config, programs, context)
+    this.#check = () => checkOcfParameters(config, root)
+    void this.#check().then((problems) => {
+      this.#problems = problems
+      for (const problem of problems) context.log(problem)
+    })
   }
-  const program = new ProgramResource(config, programs, { ...context, printed: reasons.printed })
-  return new CheckedOcf(config, program, context, root)
+
+  override async start(right: Right, signal: AbortSignal): Promise<void> {
+    if (this.#problems.length > 0) throw new Error(this.#problems.join("; "))
+    await super.start(right, signal)
+  }
+
+  /** An agent that was missing or had no meta-data may be installed by now. */
+  override async obstacle(): Promise<Obstacle | undefined> {
+    const missing = await super.obstacle()
+    if (missing === undefined && this.#problems.length > 0) this.#problems = await this.#check()
+    return missing
+  }
 }
 
 /** The environment of an agent for one action (OCF resource agent API 1.1, section "Parameter passing"). */
@@ -100,73 +114,9 @@ function cloneVariables(
   }
 }
 
-/** Refuses to start a resource with wrong parameters. Stop and monitor always run. */
-class CheckedOcf implements Resource {
-  readonly config: OcfResource
-  readonly #program: Resource
-  readonly #check: () => Promise<readonly string[]>
-  #problems: readonly string[] = []
-
-  constructor(config: OcfResource, program: Resource, context: ResourceContext, root: string) {
-    this.config = config
-    this.#program = program
-    this.#check = () => checkOcfParameters(config, root)
-    void this.#check().then((problems) => {
-      this.#problems = problems
-      for (const problem of problems) context.printed(config.name, problem)
-    })
-  }
-
-  start(epoch: string, deadline: AdjustedInstant): Action {
-    return this.#problems.length === 0
-      ? this.#program.start(epoch, deadline)
-      : failed(this.#problems.join("; "))
-  }
-
-  stop(epoch: string): Action {
-    return this.#program.stop(epoch)
-  }
-
-  monitor(epoch: string): Check {
-    return this.#program.monitor(epoch)
-  }
-
-  /** An agent that was missing or had no meta-data may be installed by now. */
-  async obstacle(): Promise<Obstacle | undefined> {
-    const missing = await this.#program.obstacle()
-    if (missing === undefined && this.#problems.length > 0) this.#problems = await this.#check()
-    return missing
-  }
-
-  close(): void {
-    this.#program.close()
-  }
-}
-
 /** Agents print the reason of a failure as `ocf-exit-reason:...` (resource-agents, ocf_exit_reason). */
 export function exitReason(line: string): string | undefined {
   return /^ocf-exit-reason:(.+)/.exec(line)?.[1]
-}
-
-/** Adds the last reason that the agent printed to its exit status. */
-class ExitReasons {
-  #last: string | undefined
-  readonly #printed: ResourceContext["printed"]
-
-  constructor(printed: ResourceContext["printed"]) {
-    this.#printed = printed
-  }
-
-  readonly printed = (resource: string, text: string): void => {
-    this.#last = exitReason(text) ?? this.#last
-    this.#printed(resource, text)
-  }
-
-  added(failure: string | undefined): string | undefined {
-    const reason = this.#last
-    this.#last = undefined
-    return failure === undefined || reason === undefined ? failure : `${failure}: ${reason}`
-  }
 }
 
 function finding(status: number): Finding {

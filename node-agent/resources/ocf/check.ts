@@ -2,10 +2,13 @@
  * Checks whether this machine can run an OCF agent with its parameters, before the cluster starts it. The
  * agent's own check is its action `validate-all`, which by the standard changes nothing.
  */
-import { execFile } from "node:child_process"
+
 import type { CloneConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
+import { ask } from "../../host/programs/query.ts"
 import { interpreterProblem } from "../interpreter.ts"
+import { kindOf } from "../kinds.ts"
 import type { MachineCheck } from "../resource.ts"
 import { describeStatus, exitReason, ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
@@ -40,7 +43,7 @@ export async function checkOcf(
   const reason = `${agent}: validate-all: ${refusal}`
   // The data or configuration may be on a disk that an earlier resource mounts.
   const earlier = service.resources.slice(0, service.resources.indexOf(config))
-  if (earlier.every(({ kind }) => kind === "ip")) return found([...problems, reason])
+  if (!earlier.some((each) => kindOf(each).providesFiles)) return found([...problems, reason])
   const hint = "this is harmless if it needs an earlier resource of the service, which is not active here"
   return { problems, warnings: [`${reason}; ${hint}`] }
 }
@@ -81,20 +84,13 @@ const validationTimeout = millis(20_000)
 /** Returns the agent's reason if it refuses its parameters on this machine, otherwise `undefined`. */
 function validate(config: OcfResource, service: CloneConfig, root: string): Promise<string | undefined> {
   const run = { action: "validate-all", timeout: validationTimeout, interval: millis(0) }
-  const options = {
-    timeout: validationTimeout,
-    env: {
-      ...process.env,
-      ...ocfVariables(config, service.name, run),
-      ...(config.agent === replicatedDisk ? drbdVariables : {}),
-    },
+  const program = [ocfProgram(config.agent, root), run.action]
+  const environment = {
+    ...ocfVariables(config, service.name, run),
+    ...(config.agent === replicatedDisk ? drbdVariables : {}),
   }
-  return new Promise((resolve) => {
-    const child = execFile(ocfProgram(config.agent, root), [run.action], options, (cause, _out, printed) => {
-      if (cause === null) return resolve(undefined)
-      const status = child.exitCode
-      const reason = printed.split("\n").flatMap((line) => exitReason(line) ?? [])
-      resolve([status === null ? cause.message : describeStatus(status), ...reason].join(": "))
-    })
-  })
+  return ask({ program, environment, timeLimit: validationTimeout }).then(({ status, stderr }) => {
+    const reason = stderr.split("\n").flatMap((line) => exitReason(line) ?? [])
+    return status === 0 ? undefined : [describeStatus(status), ...reason].join(": ")
+  }, reasonOf)
 }

@@ -5,13 +5,13 @@
  * With `fencing resource-and-stonith`, a primary that loses its peer holds all writes back until it is told
  * that the peer is fenced. Here it is told so once the peer has left the in-sync set.
  */
-import { execFile } from "node:child_process"
 import { readFileSync } from "node:fs"
-import type { NodeConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../../protocol/result.ts"
 import type { ServiceName } from "../../../protocol/units.ts"
+import { ask, outputOf } from "../../host/programs/query.ts"
 import { CommandReplica } from "../command/replica.ts"
-import type { Act, Outcome, Progress, ReplicaResource } from "../replica.ts"
-import type { ResourceContext } from "../resource.ts"
+import type { DriverContext } from "../context.ts"
+import type { Progress, ReplicaResource } from "../replica.ts"
 import { ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
 import { promotableVariables, scriptedAgent } from "./scripted.ts"
@@ -145,30 +145,18 @@ esac
 /** Settings of DRBD with which the agent does not start the resource, in words for the operator. */
 export function wrongSettings(config: OcfResource, service: ServiceName): Promise<readonly string[]> {
   const run = { action: "validate-all", timeout: config.startTimeout, interval: config.monitorInterval }
-  const options = {
-    timeout: config.monitorTimeout,
-    env: { ...process.env, ...ocfVariables(config, service, run) },
-  }
-  return new Promise((resolve) => {
-    execFile("/bin/bash", ["--norc", "-c", `${settings}wrong_settings`], options, (cause, printed) => {
-      const lines = printed.split("\n").filter((line) => line !== "")
-      resolve(cause === null ? lines : [...lines, cause.message])
-    })
-  })
+  const program = ["/bin/bash", "--norc", "-c", `${settings}wrong_settings`]
+  return ask({ program, environment: ocfVariables(config, service, run), timeLimit: config.monitorTimeout })
+    .then(outputOf)
+    .then(
+      (printed) => printed.split("\n").filter((line) => line !== ""),
+      (cause) => [`the settings of DRBD cannot be read: ${reasonOf(cause)}`],
+    )
 }
 
-interface Neighbours {
-  readonly service: Pick<ServiceConfig, "nodes">
-  readonly nodes: () => readonly NodeConfig[]
-}
-
-export function createDrbd(
-  config: OcfResource,
-  { service, nodes }: Neighbours,
-  context: ResourceContext,
-): ReplicaResource {
+export function createDrbd(config: OcfResource, context: DriverContext): ReplicaResource {
   const variables = (): Readonly<Record<string, string>> => {
-    const able = nodes().filter(({ id }) => service.nodes.includes(id))
+    const able = context.nodes().filter(({ id }) => context.serviceNodes.includes(id))
     const peer = able.find(({ name }) => name !== context.environment.QUORUMBEAT_NODE)
     return { ...drbdVariables, QUORUMBEAT_PEER: peer?.name ?? "" }
   }
@@ -178,20 +166,19 @@ export function createDrbd(
 
 class DrbdReplica extends CommandReplica {
   readonly isDisk = true as const
-  #last: { readonly asked: string; readonly outcome: Promise<Outcome<Progress>> } | undefined
+  #last: { readonly asked: string; readonly progress: Promise<Progress> } | undefined
 
   /** Asked several times a second. Starts no program while DRBD is in the same state and needs nothing. */
-  override progress(epoch: string | undefined): Act<Progress> {
+  override progress(epoch: string | undefined): Promise<Progress> {
     const state = stateOfDrbd()
     const asked = `${epoch} ${state}`
-    if (this.#last?.asked === asked && !needsHelp.test(state))
-      return { outcome: this.#last.outcome, cancel: () => undefined }
-    const act = super.progress(epoch)
-    this.#last = { asked, outcome: act.outcome }
-    void act.outcome.then(({ kind }) => {
-      if (kind === "failed") this.#last = undefined
+    if (this.#last?.asked === asked && !needsHelp.test(state)) return this.#last.progress
+    const progress = super.progress(epoch)
+    this.#last = { asked, progress }
+    progress.catch(() => {
+      this.#last = undefined
     })
-    return act
+    return progress
   }
 }
 

@@ -2,10 +2,11 @@
  * Reads an OCF agent's description of itself (`meta-data`): parameters and recommended time limits. Wrong
  * parameters are found before the first start.
  */
-import { execFile } from "node:child_process"
-import { accessSync, constants } from "node:fs"
 import { SaxesParser, type SaxesTagPlain } from "saxes"
+import { reasonOf } from "../../../protocol/result.ts"
 import { type Millis, millis } from "../../../protocol/units.ts"
+import { ask, outputOf } from "../../host/programs/query.ts"
+import { canRun } from "../interpreter.ts"
 import type { OcfResource } from "./description.ts"
 
 export const ocfRoot = "/usr/lib/ocf"
@@ -30,9 +31,8 @@ export interface OcfParameter {
   readonly type: string
 }
 
-/** In ms. Nearly all agents recommend 5 s for `meta-data` itself. */
-const metadataTimeout = 20_000
-const metadataBytesMax = 1 << 20
+/** Nearly all agents recommend 5 s for `meta-data` itself. */
+const metadataTimeout = millis(20_000)
 
 /** Problems with a resource's agent or parameters, in words for the operator. Empty if there are none. */
 export async function checkOcfParameters(config: OcfResource, root: string): Promise<readonly string[]> {
@@ -46,24 +46,13 @@ export type OcfMetadataResult =
   | { readonly kind: "failed"; readonly reason: string }
 
 /** Runs the agent's action `meta-data`, which by the standard changes nothing. */
-export function readOcfMetadata(agent: string, root = ocfRoot): Promise<OcfMetadataResult> {
+export async function readOcfMetadata(agent: string, root = ocfRoot): Promise<OcfMetadataResult> {
   const program = ocfProgram(agent, root)
-  try {
-    accessSync(program, constants.X_OK)
-  } catch {
-    return Promise.resolve({ kind: "failed", reason: `${program} is not there or cannot be run` })
-  }
-  const options = {
-    timeout: metadataTimeout,
-    maxBuffer: metadataBytesMax,
-    env: { ...process.env, OCF_ROOT: ocfRoot },
-  }
-  return new Promise((resolve) => {
-    execFile(program, ["meta-data"], options, (cause, printed) => {
-      if (cause !== null) resolve({ kind: "failed", reason: `meta-data: ${cause.message.trim()}` })
-      else resolve(parseOcfMetadata(printed))
-    })
-  })
+  if (!canRun(program)) return { kind: "failed", reason: `${program} is not there or cannot be run` }
+  const environment = { OCF_ROOT: ocfRoot }
+  return await ask({ program: [program, "meta-data"], environment, timeLimit: metadataTimeout })
+    .then(outputOf)
+    .then(parseOcfMetadata, (cause) => ({ kind: "failed", reason: `meta-data: ${reasonOf(cause)}` }))
 }
 
 export function parseOcfMetadata(xml: string): OcfMetadataResult {

@@ -4,10 +4,10 @@
  * The agent starts, promotes, connects and stops the servers. The script asks the server how far the data are
  * and who receives them.
  */
-import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
+
 import { CommandReplica } from "../command/replica.ts"
+import type { DriverContext } from "../context.ts"
 import type { ReplicaResource } from "../replica.ts"
-import type { ResourceContext } from "../resource.ts"
 import type { OcfResource } from "./description.ts"
 import { scriptedAgent } from "./scripted.ts"
 
@@ -114,11 +114,8 @@ case $verb in
 esac
 `
 
-export function createRedis(
-  config: OcfResource,
-  { nodes }: { readonly nodes: () => readonly NodeConfig[] },
-  context: ResourceContext,
-): ReplicaResource {
+export function createRedis(config: OcfResource, context: DriverContext): ReplicaResource {
+  const { nodes } = context
   const variables = (): Readonly<Record<string, string>> => {
     const own = nodes().find(({ name }) => name === context.environment.QUORUMBEAT_NODE)
     const addresses = nodes().flatMap(({ name, links }) => links.map(({ host }) => `${name}=${host}`))

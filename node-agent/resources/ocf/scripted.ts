@@ -3,9 +3,8 @@
  * how far the data are and who receives them. A script in Bash does what is missing, and answers like the
  * program in the key `replica` of a `command`.
  */
-
 import type { CommandResource } from "../command/description.ts"
-import type { ResourceContext } from "../resource.ts"
+import type { DriverContext } from "../context.ts"
 import { ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
 import { ocfProgram } from "./metadata.ts"
@@ -35,11 +34,7 @@ verb=$1
 shift
 `
 
-export function scriptedAgent(
-  config: OcfResource,
-  script: Script,
-  context: ResourceContext,
-): CommandResource {
+export function scriptedAgent(config: OcfResource, script: Script, context: DriverContext): CommandResource {
   const { agent, parameters: _, ...limits } = config
   const line = (...words: readonly string[]) => [
     "/bin/bash",

@@ -87,7 +87,7 @@ export async function checkRoom(
 }
 
 async function sizeOf(instance: Instance): Promise<number> {
-  return Number.parseInt(await instance.run("du", "--summarize", "--block-size=1", instance.data), 10)
+  return Number.parseInt(await instance.ask("du", "--summarize", "--block-size=1", instance.data), 10)
 }
 
 /** What is kept on this node: all data, which may have acknowledged writes, or else the latest journal. */

@@ -2,11 +2,12 @@
  * One server with its data on this node: its settings, its processes and a connection to it. The other files
  * of this folder have what the verbs do with it.
  */
-import { execFile } from "node:child_process"
 import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs"
 import { join } from "node:path"
-import { promisify } from "node:util"
 import { reasonOf } from "../../../protocol/result.ts"
+import { noTimeLimit } from "../../host/programs/outcome.ts"
+import { ask, outputOf } from "../../host/programs/query.ts"
+import { failedIn } from "../resource.ts"
 import { epochQuery, role, verifierOf, withNodes } from "./admission.ts"
 import {
   type AgentSettings,
@@ -192,7 +193,7 @@ export class Instance {
     const { configuration } = this.installation
     const file = configuration === undefined ? [] : ["-c", `config_file=${configuration}`]
     return (
-      await this.run(this.installation.program("postgres"), "-D", this.data, ...file, "-C", setting)
+      await this.ask(this.installation.program("postgres"), "-D", this.data, ...file, "-C", setting)
     ).trim()
   }
 
@@ -204,7 +205,7 @@ export class Instance {
 
   /** The fields of `pg_controldata`. */
   async control(): Promise<ReadonlyMap<string, string>> {
-    const printed = await this.run(this.installation.program("pg_controldata"), "-D", this.data)
+    const printed = await this.ask(this.installation.program("pg_controldata"), "-D", this.data)
     return new Map(
       printed.split("\n").map((line) => {
         const colon = line.indexOf(":")
@@ -213,12 +214,12 @@ export class Instance {
     )
   }
 
-  /** Runs a short program as the owner, and returns what it prints. */
-  async run(name: string, ...parameters: readonly string[]): Promise<string> {
-    const [program = "", ...rest] = asOwner(this.owner, [name, ...parameters])
-    const environment = { PATH: process.env.PATH, LC_ALL: "C" }
-    const { stdout } = await promisify(execFile)(program, rest, { cwd: "/", env: environment })
-    return stdout
+  /** Runs a program that changes nothing as the owner, and returns what it prints. */
+  ask(name: string, ...parameters: readonly string[]): Promise<string> {
+    const program = asOwner(this.owner, [name, ...parameters])
+    return ask({ program, environment: { LC_ALL: "C" }, isBare: true, timeLimit: noTimeLimit })
+      .then(outputOf)
+      .catch(failedIn(name))
   }
 
   /** Whether the cluster has ever run a server on these data. */

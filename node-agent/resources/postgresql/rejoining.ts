@@ -26,7 +26,8 @@ export async function rejoin(
   instance.write({ waitsFor: [], complete: undefined })
   await instance.start(signal, connectionOf(instance, primary, source))
   // Only now the data are consistent. After a rewind they need the journal of the primary for that.
-  await instance.run("rm", "--force", "--", instance.unfinished)
+  const unmark = ["rm", "--force", "--", instance.unfinished]
+  await work.run("marking the data as complete", asOwner(instance.owner, unmark))
 }
 
 /** Returns `false` if only a full copy can follow. The server has ended then, and what diverged is kept. */
@@ -50,7 +51,7 @@ async function keepAndRewind(
   if (kept === "everything") await keepEverything(instance, own, work, signal)
   if (kept === "journal" && "from" in relation) await keepJournal(instance, own, relation.from, work, signal)
   if (relation.kind === "contained") return true
-  await markAsUnfinished(instance)
+  await markAsUnfinished(instance, work)
   if (relation.kind !== "diverged") return false
   try {
     await endTimeline(instance, own, relation.from, work, signal)
@@ -124,7 +125,7 @@ async function copyAll(instance: Instance, source: Source, work: Work, signal: A
     throw new Error(`${instance.data} has files that are no database; move them away`)
   // One that was interrupted before its data were consistent.
   await instance.end()
-  await markAsUnfinished(instance)
+  await markAsUnfinished(instance, work)
   const empty = [
     "sh",
     "-c",
@@ -145,8 +146,9 @@ async function copyAll(instance: Instance, source: Source, work: Work, signal: A
   })
 }
 
-async function markAsUnfinished(instance: Instance): Promise<void> {
+async function markAsUnfinished(instance: Instance, work: Work): Promise<void> {
   const text = `${instance.data} is being copied from the primary, and is of no use before that is done.`
   const script = 'printf "%s\\n" "$2" >"$1" && sync -- "$1" "$(dirname -- "$1")"'
-  await instance.run("sh", "-c", script, "sh", instance.unfinished, text)
+  const mark = ["sh", "-c", script, "sh", instance.unfinished, text]
+  await work.run("marking the data as unfinished", asOwner(instance.owner, mark))
 }

@@ -6,24 +6,25 @@
  * the primary, or becomes the first primary of a new database.
  */
 
-import type { AdjustedInstant, Millis } from "../../../protocol/units.ts"
+import { addressesOf } from "../../../protocol/configuration/node-addresses.ts"
+import type { Millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import type { InstanceDetails, Position } from "../../core/step/replica.ts"
-import type { Act, Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
-import type { ResourceContext } from "../resource.ts"
+import type { DriverContext, Right } from "../context.ts"
+import type { Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
 import { missing } from "./agent-settings.ts"
 import type { PostgresqlResource } from "./description.ts"
 import { divergedData } from "./diverged.ts"
 import { follow, replicaName } from "./following.ts"
 import { installationOf } from "./installation.ts"
-import { Instance, type ServerNetwork } from "./instance.ts"
+import { Instance } from "./instance.ts"
 import { parsePosition, replayPatience, waitsForMore } from "./journal.ts"
 import { isReplica, isToBeTakenOver, promote } from "./promotion.ts"
 import { rejoin } from "./rejoining.ts"
 import { RoleCheck } from "./role-check.ts"
 import { endInOrder } from "./shutdown.ts"
 import { until } from "./until.ts"
-import { act, order, question } from "./verbs.ts"
+import { cancellable, question } from "./verbs.ts"
 import { waitFor } from "./waiting.ts"
 import { Work } from "./work.ts"
 
@@ -31,6 +32,7 @@ import { Work } from "./work.ts"
 const roomMin = 16 << 20
 
 export class PostgresqlReplica implements ReplicaResource {
+  readonly #context: DriverContext
   readonly #instance: Instance
   readonly #check: RoleCheck
   readonly #timeLimit: Millis
@@ -48,19 +50,21 @@ export class PostgresqlReplica implements ReplicaResource {
   /** Of the last promotion by this process. It cannot be read in the data before the primary is open. */
   #epoch: string | undefined
 
-  constructor(
-    config: PostgresqlResource,
-    network: ServerNetwork,
-    context: Pick<ResourceContext, "service" | "runtimeDirectory" | "printed">,
-  ) {
-    this.#instance = new Instance({ config, network, printed: (text) => context.printed(config.name, text) })
+  constructor(config: PostgresqlResource, context: DriverContext) {
+    const network = {
+      node: context.environment.QUORUMBEAT_NODE ?? "",
+      addresses: () => addressesOf(context.nodes()),
+      passwords: context.replicationPasswords,
+    }
+    this.#context = context
+    this.#instance = new Instance({ config, network, printed: context.log })
     this.#check = new RoleCheck(this.#instance)
-    this.#work = new Work(config.name, context)
+    this.#work = new Work(context)
     this.#timeLimit = config.monitorTimeout
   }
 
-  start(): Act {
-    return order(async (signal) => {
+  start(signal: AbortSignal): Promise<void> {
+    return cancellable(signal, async () => {
       if (!this.#instance.hasData) {
         this.#waitsForData = true
         return
@@ -75,14 +79,14 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  stop(): Act {
-    return order(async () => {
+  stop(signal: AbortSignal): Promise<void> {
+    return cancellable(signal, async () => {
       this.#waitsForData = false
       await this.#instance.end()
     })
   }
 
-  monitor(): Act<RoleFinding> {
+  monitor(): Promise<RoleFinding> {
     return this.#ask(async () => {
       const isReady = this.#waitsForData && !this.#instance.hasData
       if (!this.#instance.isRunning) return { kind: isReady ? "replica" : "stopped" }
@@ -93,8 +97,8 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  follow(primary: Peer | undefined): Act<"following" | "diverged"> {
-    return act(async (signal) => {
+  follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged"> {
+    return cancellable(signal, async () => {
       this.#check.followed = undefined
       if (!this.#instance.hasData) return "diverged"
       const isOfPeople = await isToBeTakenOver(this.#instance)
@@ -113,11 +117,11 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  rejoin(primary: Peer): Act {
-    return order((signal) => rejoin(this.#instance, primary, this.#work, signal))
+  rejoin(primary: Peer, signal: AbortSignal): Promise<void> {
+    return cancellable(signal, () => rejoin(this.#instance, primary, this.#work, signal))
   }
 
-  position(): Act<Position> {
+  position(): Promise<Position> {
     return this.#ask(async (signal) => {
       this.#hadData = this.#instance.hasData
       if (!this.#hadData) return { epoch: "0", offset: 0 }
@@ -125,7 +129,7 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  progress(): Act<Progress> {
+  progress(): Promise<Progress> {
     return this.#ask(async () => {
       const rows = await this.#instance.query(`SELECT '', pg_current_wal_flush_lsn()
         UNION ALL SELECT application_name, flush_lsn FROM pg_stat_replication WHERE flush_lsn IS NOT NULL`)
@@ -139,7 +143,7 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  details(): Act<InstanceDetails> {
+  details(): Promise<InstanceDetails> {
     return this.#ask(async () => {
       const diverged = divergedData(this.#instance)
       const [[timeline] = []] = this.#instance.isRunning ? await this.#instance.query(timelineQuery) : []
@@ -147,10 +151,10 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  waitFor(nodes: readonly Peer[], lacking = 0): Act {
+  waitFor(nodes: readonly Peer[], lacking: number, signal: AbortSignal): Promise<void> {
     const names = nodes.map(({ name, epoch }) => replicaName(name, epoch))
     const replicas = lacking > 0 ? [...names, missing] : names
-    return order(async (signal) => {
+    return cancellable(signal, async () => {
       if (!this.#instance.hasData) {
         this.#noted = replicas
         return
@@ -162,10 +166,10 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  promote(epoch: string, rightUntil: () => AdjustedInstant): Act {
-    return order(async (signal) => {
+  promote(right: Right, signal: AbortSignal): Promise<void> {
+    return cancellable(signal, async () => {
       this.#isPromoting = true
-      this.#epoch = epoch
+      this.#epoch = right.epoch
       // After a crash it is a replica again, which must not look for its former primary.
       this.#check.followed = undefined
       try {
@@ -173,7 +177,7 @@ export class PostgresqlReplica implements ReplicaResource {
         if (this.#hadData && !this.#instance.hasData)
           throw new Error(`the data that were in ${this.#instance.data} are gone`)
         if (!this.#instance.hasData) await this.#create(signal)
-        await promote(this.#instance, epoch, rightUntil, signal)
+        await promote(this.#instance, right.epoch, () => this.#context.rightUntil(right), signal)
       } finally {
         this.#isPromoting = false
       }
@@ -181,15 +185,13 @@ export class PostgresqlReplica implements ReplicaResource {
   }
 
   /** What the checkpoint at the end of the server finds already written does not hold up its clients. */
-  prepare(): Act {
-    return order(async () => {
-      const session = this.#instance.connect()
-      await session.query("CHECKPOINT").finally(() => session.close())
-    })
+  async prepare(): Promise<void> {
+    const session = this.#instance.connect()
+    await session.query("CHECKPOINT").finally(() => session.close())
   }
 
-  demote(): Act {
-    return order((signal) => endInOrder(this.#instance, signal))
+  demote(signal: AbortSignal): Promise<void> {
+    return cancellable(signal, () => endInOrder(this.#instance, signal))
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
@@ -204,7 +206,7 @@ export class PostgresqlReplica implements ReplicaResource {
     this.#instance.close()
   }
 
-  #ask<T>(work: (signal: AbortSignal) => Promise<T>): Act<T> {
+  #ask<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return question(work, this.#timeLimit, () => this.#instance.close())
   }
 

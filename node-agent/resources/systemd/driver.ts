@@ -8,31 +8,57 @@
  * systemd starts the unit, so the unit does not inherit variables. It reads them, including the epoch, from
  * the file `<runtime dir>/<service>.env` with `EnvironmentFile=`.
  */
-import { execFile } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { reasonOf } from "../../../protocol/result.ts"
-import { type AdjustedInstant, after } from "../../../protocol/units.ts"
+import { after, millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
+import { ask, outputOf } from "../../host/programs/query.ts"
+import type { DriverContext, Question, Right } from "../context.ts"
 import { canRun } from "../interpreter.ts"
-import { OperatedPrograms, type Programs } from "../program.ts"
 import {
-  type Action,
-  type Check,
+  type Driver,
   type Finding,
-  failed,
+  failedCheck,
+  failedIn,
+  failureOf,
   neverStarted,
   type Resource,
-  type ResourceContext,
 } from "../resource.ts"
 import type { SystemdResource as SystemdConfig } from "./description.ts"
 import { countRestarts, noRestarts, type Restarts, restartsMax } from "./restarts.ts"
-import { readProperties, type UnitProperties } from "./unit-properties.ts"
+import {
+  checkedOfStarters,
+  checkedProperties,
+  checkUnit,
+  readProperties,
+  startersOf,
+  type UnitProperties,
+} from "./unit-properties.ts"
 
-export const systemctl = "/usr/bin/systemctl"
+const systemctl = "/usr/bin/systemctl"
+
+export const systemdDriver: Driver<SystemdConfig> = {
+  create: (config, context) => new SystemdResource(config, context),
+  async checkMachine(config) {
+    if (!canRun(systemctl)) return { problems: [`${systemctl} cannot be run`], warnings: [] }
+    const properties = readProperties(await show(checkedProperties, [config.unit]))
+    const starters = startersOf(properties)
+    // `systemctl show` without a unit would describe systemd itself.
+    const shown = starters.length === 0 ? "" : await show(checkedOfStarters, starters)
+    return checkUnit(config, properties, shown.split("\n\n").map(readProperties))
+  },
+}
+
+/** An empty line separates the units. Returns an empty text if systemd does not answer. */
+function show(properties: readonly string[], units: readonly string[]): Promise<string> {
+  const program = [systemctl, "show", `--property=${properties.join(",")}`, "--", ...units]
+  return ask({ program, timeLimit: millis(10_000) })
+    .then(outputOf)
+    .catch(() => "")
+}
 
 /** Exit status of `systemctl stop` for a unit that systemd does not know. Such a unit does not run. */
 const noUnitStatus = 5
@@ -54,99 +80,82 @@ const places: SystemdPlaces = { systemctl, controlGroups: "/sys/fs/cgroup" }
 
 export class SystemdResource implements Resource {
   readonly config: SystemdConfig
-  readonly #context: ResourceContext
+  readonly #context: DriverContext
   readonly #places: SystemdPlaces
-  readonly #program: OperatedPrograms
   /** `undefined` after a stop: a unit that a person starts then is running, however often it is restarted. */
   #restarts: Restarts | undefined = noRestarts
 
-  constructor(config: SystemdConfig, context: ResourceContext, at = places) {
+  constructor(config: SystemdConfig, context: DriverContext, at = places) {
     this.config = config
     this.#context = context
     this.#places = at
-    const programs: Programs = {
-      line: (action) => [at.systemctl, action, "--", config.unit],
-      environment: () => ({}),
-      failure: (action, status) =>
-        status === 0 || (action === "stop" && status === noUnitStatus)
-          ? undefined
-          : `systemctl: exit status ${status}`,
-    }
-    this.#program = new OperatedPrograms(config, programs, context)
   }
 
-  start(epoch: string, deadline: AdjustedInstant): Action {
-    const unwritten = this.#writeVariables(epoch)
-    if (unwritten !== undefined) return failed(unwritten)
+  async start(right: Right, signal: AbortSignal): Promise<void> {
+    this.#writeVariables(right.epoch)
     this.#restarts = noRestarts
-    const { outcome, failure, cancel } = this.#program.start(epoch, deadline)
-    let isCancelled = false
-    const surely = async (): Promise<string | undefined> => {
-      const reason = await failure
-      if (reason === undefined || (await outcome).kind !== "exited") return reason
-      const isRunning = await this.#comesUp(() => isCancelled)
-      return isRunning && !isCancelled ? undefined : reason
-    }
-    const cancelled = (): void => {
-      isCancelled = true
-      cancel()
-    }
-    return { failure: surely(), cancel: cancelled }
+    const status = await this.#context.run({
+      ...this.#job("start", right.epoch),
+      action: "start",
+      right,
+      signal,
+    })
+    if (status !== 0 && !(await this.#comesUp(signal))) throw new Error(`systemctl: exit status ${status}`)
   }
 
   /** When systemd executes itself again, systemctl loses its connection and fails, but the start goes on. */
-  async #comesUp(isCancelled: () => boolean): Promise<boolean> {
+  async #comesUp(signal: AbortSignal): Promise<boolean> {
     const until = after(monotonicNow(), this.config.startTimeout)
     for (;;) {
-      const { kind } = await this.monitor().finding
-      if (kind !== "changing" || isCancelled() || monotonicNow() >= until) return kind === "running"
+      const { kind } = await this.monitor().catch(failedCheck)
+      if (signal.aborted) return false
+      if (kind !== "changing" || monotonicNow() >= until) return kind === "running"
       await sleep(changePoll)
     }
   }
 
   /** The state of the unit tells whether the stop has succeeded, and not the status of systemctl. */
-  stop(epoch: string): Action {
+  async stop(epoch: string): Promise<void> {
     this.#restarts = undefined
-    const { failure, cancel } = this.#program.stop(epoch)
-    const surely = async (): Promise<string | undefined> => {
-      const reason = await failure
-      const finding = await this.monitor().finding
-      if (finding.kind === "stopped") return undefined
-      return reason ?? (finding.kind === "running" ? "the unit is active again" : finding.reason)
-    }
-    return { failure: surely(), cancel }
+    const stopped = this.#context.run({ ...this.#job("stop", epoch), action: "stop" }).then((status) => {
+      if (status !== 0 && status !== noUnitStatus) throw new Error(`systemctl: exit status ${status}`)
+    })
+    const reason = await failureOf(stopped)
+    const finding = await this.monitor().catch(failedCheck)
+    if (finding.kind === "stopped") return
+    throw new Error(reason ?? (finding.kind === "running" ? "the unit is active again" : finding.reason))
   }
 
-  monitor(epoch = neverStarted): Check {
-    const { unit, monitorTimeout } = this.config
-    let cancel = (): void => undefined
-    const finding = new Promise<Finding>((resolve) => {
-      const parameters = ["show", "--property=ActiveState,ControlGroup,Slice,NRestarts", "--", unit]
-      const ended = (cause: Error | null, printed: string): void =>
-        resolve(
-          cause === null
-            ? this.#judge(readProperties(printed), epoch)
-            : { kind: "failed", reason: `monitor: ${cause.message}` },
-        )
-      const child = execFile(this.#places.systemctl, parameters, { timeout: monitorTimeout }, ended)
-      cancel = () => child.kill("SIGKILL")
-    })
-    return { finding, cancel: () => cancel() }
+  async monitor(epoch = neverStarted, signal?: AbortSignal): Promise<Finding> {
+    const shown = this.#show("ActiveState,ControlGroup,Slice,NRestarts", signal)
+    return this.#judge(await shown.catch(failedIn("monitor")), epoch)
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
-    const { unit, monitorTimeout } = this.config
     if (!canRun(this.#places.systemctl))
       return { cause: "no-program", detail: `${this.#places.systemctl} cannot be run` }
-    const printed = await new Promise<string>((resolve) => {
-      const parameters = ["show", "--property=LoadState", "--", unit]
-      const ended = (_cause: Error | null, text: string): void => resolve(text)
-      execFile(this.#places.systemctl, parameters, { timeout: monitorTimeout }, ended)
-    })
-    const state = readProperties(printed).get("LoadState") ?? ""
+    // If systemd does not answer, the check of the resource reports that.
+    const properties = await this.#show("LoadState").catch(() => undefined)
+    const state = properties?.get("LoadState") ?? ""
     return unusable.includes(state)
-      ? { cause: "no-program", detail: `systemd cannot start ${unit}: ${state}` }
+      ? { cause: "no-program", detail: `systemd cannot start ${this.config.unit}: ${state}` }
       : undefined
+  }
+
+  #job(verb: "start" | "stop", epoch: string): Question {
+    const program = [this.#places.systemctl, verb, "--", this.config.unit]
+    return {
+      verb,
+      program,
+      environment: { QUORUMBEAT_EPOCH: epoch },
+      timeLimit: this.config[`${verb}Timeout`],
+    }
+  }
+
+  async #show(properties: string, signal?: AbortSignal): Promise<UnitProperties> {
+    const { unit, monitorTimeout: timeLimit } = this.config
+    const program = [this.#places.systemctl, "show", `--property=${properties}`, "--", unit]
+    return readProperties(outputOf(await this.#context.ask({ verb: "monitor", program, timeLimit, signal })))
   }
 
   #judge(properties: UnitProperties, epoch: string): Finding {
@@ -184,22 +193,12 @@ export class SystemdResource implements Resource {
       : { kind: "stopped" }
   }
 
-  close(): void {
-    this.#program.close()
-  }
-
-  /** Returns the reason if the file cannot be written, otherwise `undefined`. */
-  #writeVariables(epoch: string): string | undefined {
+  #writeVariables(epoch: string): void {
     const { environment, runtimeDirectory, service } = this.#context
     const path = join(runtimeDirectory, `${service}.env`)
     const variables = { ...environment, QUORUMBEAT_EPOCH: epoch }
     const text = Object.entries(variables).map(([name, value]) => `${name}=${quoted(value)}\n`)
-    try {
-      replaceFileNow(path, text.join(""), { mode: 0o644, survives: "nothing" })
-      return undefined
-    } catch (cause) {
-      return reasonOf(cause)
-    }
+    replaceFileNow(path, text.join(""), { mode: 0o644, survives: "nothing" })
   }
 }
 

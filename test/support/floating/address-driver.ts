@@ -5,9 +5,10 @@
 import "../keep-compiled.ts"
 import { createInterface } from "node:readline"
 import type { NodeStatus } from "../../../node-agent/core/status.ts"
-import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
 import { IpResource } from "../../../node-agent/resources/ip/driver.ts"
-import { after, millis, serviceName } from "../../../protocol/units.ts"
+import { failedCheck, failureOf } from "../../../node-agent/resources/resource.ts"
+import { millis, serviceName } from "../../../protocol/units.ts"
+import { contextOf, rightOf, signal } from "../driver-context.ts"
 
 const [address = "", prefix = "", device] = process.argv.slice(2)
 const limit = millis(5_000)
@@ -23,12 +24,7 @@ const resource = new IpResource(
     monitorTimeout: limit,
     monitorInterval: limit,
   },
-  {
-    service: serviceName("floating"),
-    runtimeDirectory: "/nowhere",
-    environment: {},
-    printed: (_, text) => say(`printed ${text}`),
-  },
+  contextOf("/nowhere", { service: serviceName("floating") }, (text) => say(`printed ${text}`)),
 )
 
 function say(text: string): void {
@@ -38,18 +34,17 @@ function say(text: string): void {
 async function obey(line: string): Promise<void> {
   const [word, amount = "60000"] = line.split(" ")
   if (word === "start") {
-    const deadline = after(monotonicNow(), millis(Number(amount)))
     const began = performance.now()
-    const failure = await resource.start("0.0.1.1", deadline).failure
+    const failure = await failureOf(resource.start(rightOf("0.0.1.1", Number(amount)), signal))
     say(failure === undefined ? `started ${Math.round(performance.now() - began)}` : `failed ${failure}`)
-  } else if (word === "stop") say((await resource.stop().failure) ?? "stopped")
+  } else if (word === "stop") say((await failureOf(resource.stop())) ?? "stopped")
   else if (word === "elsewhere") {
     // Only what the resource reads of a status in which another node runs the service.
     const services = [{ name: "floating", state: "running", owner: "far", epoch: "0.0.1.0" }]
     resource.see({ node: { name: "near" }, peers: [], services } as unknown as NodeStatus)
     say("seen")
   } else if (word === "monitor") {
-    const finding = await resource.monitor("0.0.1.1").finding
+    const finding = await resource.monitor("0.0.1.1").catch(failedCheck)
     say(finding.kind === "failed" ? `failed ${finding.reason}` : finding.kind)
   } else say(`unknown ${line}`)
 }

@@ -6,13 +6,14 @@ import { execFileSync } from "node:child_process"
 import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
 import { asOwner, ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import { PostgresqlReplica } from "../../../node-agent/resources/postgresql/replica.ts"
 import { runningServer } from "../../../node-agent/resources/postgresql/server.ts"
 import { Session } from "../../../node-agent/resources/postgresql/session.ts"
-import type { Act, Peer } from "../../../node-agent/resources/replica.ts"
-import { after, millis, serviceName } from "../../../protocol/units.ts"
+import type { Peer } from "../../../node-agent/resources/replica.ts"
+import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { millis } from "../../../protocol/units.ts"
+import { contextOf, rightOf, signal } from "../driver-context.ts"
 
 const port = 5544
 const programs = "/usr/lib/postgresql/15/bin"
@@ -66,18 +67,20 @@ export class Server {
       monitorTimeout: millis(5_000),
       monitorInterval: millis(10_000),
     } as const
-    const network = {
-      node: this.name,
-      addresses: () => ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"],
-      passwords: () => this.passwords,
+    const nodes = [1, 2, 3, 4].map((id) => ({ links: [{ host: `127.0.0.${id}` }] }) as unknown as NodeConfig)
+    const cluster = {
+      environment: { QUORUMBEAT_NODE: this.name },
+      nodes: () => nodes,
+      replicationPasswords: () => this.passwords,
     }
-    return new PostgresqlReplica(config, network, {
-      service: serviceName("db"),
-      runtimeDirectory: join(this.#folder, "runtime"),
-      printed: (_resource, text) => {
-        this.said.push(text)
-      },
-    })
+    return new PostgresqlReplica(
+      config,
+      contextOf(this.runtimeDirectory, cluster, (text) => this.said.push(text)),
+    )
+  }
+
+  get runtimeDirectory(): string {
+    return join(this.#folder, "runtime")
   }
 
   peer(epoch: string): Peer {
@@ -86,15 +89,19 @@ export class Server {
 
   /** Makes it the primary, which waits for these replicas. */
   async promote(epoch: string, ...replicas: readonly Server[]): Promise<void> {
-    await done(this.resource.waitFor(replicas.map((each) => each.peer(epoch))))
-    await done(this.resource.promote(epoch, () => after(monotonicNow(), millis(60_000))))
+    await this.resource.waitFor(
+      replicas.map((each) => each.peer(epoch)),
+      0,
+      signal,
+    )
+    await this.resource.promote(rightOf(epoch), signal)
   }
 
   /** Follows the primary, with its data if there is no other way. Returns what `follow` has answered at first. */
   async join(primary: Server, epoch: string): Promise<"following" | "diverged"> {
-    await done(this.resource.start())
-    const relation = await done(this.resource.follow(primary.peer(epoch)))
-    if (relation === "diverged") await done(this.resource.rejoin(primary.peer(epoch)))
+    await this.resource.start(signal)
+    const relation = await this.resource.follow(primary.peer(epoch), signal)
+    if (relation === "diverged") await this.resource.rejoin(primary.peer(epoch), signal)
     return relation
   }
 
@@ -157,7 +164,7 @@ export function createServers(count: number): readonly Server[] {
 
 export async function removeServers(servers: readonly Server[]): Promise<void> {
   for (const { resource } of servers) {
-    await done(resource.stop())
+    await resource.stop(signal)
     resource.close()
   }
   for (const { data } of servers) rmSync(join(data, "../.."), { recursive: true, force: true })
@@ -167,13 +174,6 @@ export async function removeServers(servers: readonly Server[]): Promise<void> {
 export function connect(folder: string, at: number, database = "postgres"): Session {
   const target = `host=${folder} port=${at} dbname=${database} application_name=client`
   return new Session({ program: asOwner(owner, [`${programs}/psql`]), target })
-}
-
-/** The result of a verb. Throws the reason if it fails. */
-export async function done<T>(verb: Act<T>): Promise<T> {
-  const outcome = await verb.outcome
-  if (outcome.kind === "failed") throw new Error(outcome.reason)
-  return outcome.result
 }
 
 /** Time in ms between two writes of a client. Without it, the client and the servers would use all processors. */

@@ -2,7 +2,8 @@
 import { expect, test } from "vitest"
 import type { CommandResource } from "../../../node-agent/resources/command/description.ts"
 import { CommandReplica } from "../../../node-agent/resources/command/replica.ts"
-import { millis, serviceName } from "../../../protocol/units.ts"
+import { millis } from "../../../protocol/units.ts"
+import { contextOf, signal } from "../../support/driver-context.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
 /** `script` gets the verb and its arguments. */
@@ -21,12 +22,7 @@ function replicaOf(script: string): CommandReplica {
     monitorTimeout: millis(5_000),
     monitorInterval: millis(1_000),
   }
-  const environment = { QUORUMBEAT_NODE: "a1" }
-  const runtimeDirectory = temporaryDirectory()
-  return new CommandReplica(config, {
-    ...{ service: serviceName("db"), runtimeDirectory, environment },
-    printed: () => undefined,
-  })
+  return new CommandReplica(config, contextOf(temporaryDirectory()))
 }
 
 const peer = { name: "a2", address: "10.0.0.2", epoch: "0.0.1.2" }
@@ -37,44 +33,33 @@ test.each([
   [8, { kind: "primary" }],
   [9, { kind: "failed", reason: "exit status 9" }],
 ] as const)("monitor: exit status %i", async (status, result) => {
-  expect(await replicaOf(`exit ${status}`).monitor().outcome).toEqual({ kind: "done", result })
+  expect(await replicaOf(`exit ${status}`).monitor()).toEqual(result)
 })
 
 test("position has a line for the instance, and one for each replica that a primary sends to", async () => {
   const replica = replicaOf('[ "$1" = position ] && printf "0.0.1.2 700\\na2 650\\n"')
-  expect(await replica.position().outcome).toEqual({
-    kind: "done",
-    result: { epoch: "0.0.1.2", offset: 700 },
-  })
-  expect(await replica.progress("0.0.1.2").outcome).toEqual({
-    kind: "done",
-    result: { offset: 700, replicas: [{ name: "a2", offset: 650 }] },
-  })
+  expect(await replica.position()).toEqual({ epoch: "0.0.1.2", offset: 700 })
+  expect(await replica.progress("0.0.1.2")).toEqual({ offset: 700, replicas: [{ name: "a2", offset: 650 }] })
 })
 
 test("[RS10] what a new primary has of an earlier epoch is no measure for its replicas", async () => {
   const replica = replicaOf('printf "0.0.1.2 700\\na2 650\\n"')
-  expect(await replica.progress("0.0.1.9").outcome).toEqual({
-    kind: "done",
-    result: { offset: 0, replicas: [{ name: "a2", offset: 0 }] },
-  })
+  expect(await replica.progress("0.0.1.9")).toEqual({ offset: 0, replicas: [{ name: "a2", offset: 0 }] })
 })
 
 test.each(["", "700", "none 700", "0.0.1.2 much"])("position: %j is no position", async (text) => {
-  const { kind } = await replicaOf(`echo '${text}'`).position().outcome
-  expect(kind).toBe("failed")
+  await expect(replicaOf(`echo '${text}'`).position()).rejects.toThrow("no line EPOCH OFFSET")
 })
 
 test("[RS15] follow gets the primary, and exit status 3 means that the data have diverged", async () => {
   const check =
     '[ "$1 $QUORUMBEAT_PRIMARY $QUORUMBEAT_PRIMARY_ADDRESS $QUORUMBEAT_EPOCH" = "follow a2 10.0.0.2 0.0.1.2" ]'
-  expect(await replicaOf(check).follow(peer).outcome).toEqual({ kind: "done", result: "following" })
-  expect(await replicaOf("exit 3").follow(peer).outcome).toEqual({ kind: "done", result: "diverged" })
-  expect(await replicaOf("exit 4").follow(peer).outcome).toEqual({ kind: "failed", reason: "exit status 4" })
+  expect(await replicaOf(check).follow(peer, signal)).toEqual("following")
+  expect(await replicaOf("exit 3").follow(peer, signal)).toEqual("diverged")
+  await expect(replicaOf("exit 4").follow(peer, signal)).rejects.toThrow("exit status 4")
 })
 
 test("wait-for gets the names of the nodes", async () => {
   const replica = replicaOf('[ "$*" = "wait-for a2 a3" ]')
-  const outcome = await replica.waitFor([peer, { ...peer, name: "a3" }]).outcome
-  expect(outcome).toEqual({ kind: "done", result: undefined })
+  await expect(replica.waitFor([peer, { ...peer, name: "a3" }], 0, signal)).resolves.toBeUndefined()
 })

@@ -3,9 +3,11 @@
 import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
+import { failureOf } from "../../../node-agent/resources/resource.ts"
 import { SystemdResource } from "../../../node-agent/resources/systemd/driver.ts"
-import { millis, serviceName } from "../../../protocol/units.ts"
-import { inMilliseconds, temporaryDirectory } from "../host/fixtures.ts"
+import { millis } from "../../../protocol/units.ts"
+import { contextOf, rightOf, signal } from "../../support/driver-context.ts"
+import { temporaryDirectory } from "../host/fixtures.ts"
 
 /**
  * Its systemctl prints `shown`, or what `shows` sets later, and `stop` exits with `stopStatus`. The control group reports `populated`.
@@ -36,7 +38,7 @@ function unit(
   }
   const resource = new SystemdResource(
     { kind: "systemd", name: "db", unit: "db.service", ...limits },
-    { service: serviceName("db"), runtimeDirectory: directory, environment: {}, printed: () => undefined },
+    contextOf(directory),
     { systemctl, controlGroups: join(directory, "cgroup") },
   )
   return Object.assign(resource, { shows })
@@ -49,8 +51,7 @@ const stillRuns = "the unit is inactive, but some of its processes still run; ch
 describe("[H7] a unit", () => {
   it("that is inactive but has processes left, with control groups of version 1", async () => {
     const resource = unit(inactive, true, { mounted: "cgroup/unified" })
-    expect(await resource.monitor().finding).toEqual({ kind: "failed", reason: stillRuns })
-    resource.close()
+    expect(await resource.monitor()).toEqual({ kind: "failed", reason: stillRuns })
   })
 
   it.each<[string, Readonly<Record<string, string>>, boolean | undefined, object]>([
@@ -74,8 +75,7 @@ describe("[H7] a unit", () => {
     ["inactive, and systemd has forgotten the group", forgotten, true, { kind: "failed", reason: stillRuns }],
   ])("that is %s", async (_, shown, populated, expected) => {
     const resource = unit(shown, populated)
-    expect(await resource.monitor().finding).toEqual(expected)
-    resource.close()
+    expect(await resource.monitor()).toEqual(expected)
   })
 
   it.each<[string, () => SystemdResource, string | undefined]>([
@@ -87,24 +87,22 @@ describe("[H7] a unit", () => {
     ["could not be stopped", () => unit(inactive, true, { stopStatus: 1 }), "systemctl: exit status 1"],
   ])("[H6] a stop of a unit that %s", async (_, made, expected) => {
     const resource = made()
-    expect(await resource.stop("1.1.1").failure).toBe(expected)
-    resource.close()
+    expect(await failureOf(resource.stop("1.1.1"))).toBe(expected)
   })
 
   it("is started with the epoch in its file of variables", async () => {
     const resource = unit(inactive)
-    expect(await resource.start("1.2.3", inMilliseconds(5_000)).failure).toBeUndefined()
-    resource.close()
+    expect(await failureOf(resource.start(rightOf("1.2.3"), signal))).toBeUndefined()
   })
 
   it("that dies again and again has failed, although systemd restarts it each time", async () => {
     const resource = unit(inactive)
     const look = (ActiveState: string, NRestarts: number) => {
       resource.shows({ ActiveState, NRestarts: String(NRestarts) })
-      return resource.monitor("1.2.3").finding
+      return resource.monitor("1.2.3")
     }
     const reason = "monitor: systemd had to restart the unit 3 times in a row"
-    await resource.start("1.2.3", inMilliseconds(5_000)).failure
+    await failureOf(resource.start(rightOf("1.2.3"), signal))
     expect(await look("active", 5)).toEqual({ kind: "running" })
     expect(await look("activating", 6)).toMatchObject({ kind: "changing" })
     expect(await look("active", 7)).toEqual({ kind: "running" })
@@ -112,12 +110,11 @@ describe("[H7] a unit", () => {
     expect(await look("active", 8)).toEqual({ kind: "failed", reason })
 
     resource.shows(inactive)
-    expect(await resource.stop("1.2.3").failure).toBeUndefined()
+    expect(await failureOf(resource.stop("1.2.3"))).toBeUndefined()
     // Started by a person, it has to be found and stopped.
     for (const count of [0, 4, 8]) expect(await look("active", count)).toEqual({ kind: "running" })
     resource.shows(inactive)
-    await resource.start("1.2.4", inMilliseconds(5_000)).failure
+    await failureOf(resource.start(rightOf("1.2.4"), signal))
     expect(await look("active", 0)).toEqual({ kind: "running" })
-    resource.close()
   })
 })

@@ -5,29 +5,15 @@
  * The core decides whom to follow, for whom to wait and who is promoted. This file repeats what failed, and
  * tells the core what came of its orders.
  */
-
 import { setTimeout as sleep } from "node:timers/promises"
-import { assert, broken } from "../../../../protocol/assert.ts"
-import type { NodeConfig, ResourceConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { addressesOf } from "../../../../protocol/configuration/node-addresses.ts"
-import {
-  type AdjustedInstant,
-  after,
-  type Millis,
-  type NodeId,
-  type SiteId,
-} from "../../../../protocol/units.ts"
+import { assert } from "../../../../protocol/assert.ts"
+import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { after, type Millis, type NodeId, type SiteId } from "../../../../protocol/units.ts"
 import type { ReplicaOrder, ToldInstance } from "../../../core/step/replica.ts"
-import { CommandReplica } from "../../../resources/command/replica.ts"
-import type { KnownResource } from "../../../resources/kinds.ts"
-import { replicatedDisk } from "../../../resources/ocf/description.ts"
-import { createDrbd } from "../../../resources/ocf/drbd.ts"
-import { createRedis } from "../../../resources/ocf/redis.ts"
-import type { ServerNetwork } from "../../../resources/postgresql/instance.ts"
-import { PostgresqlReplica } from "../../../resources/postgresql/replica.ts"
-import type { Act, Outcome, Peer, ReplicaResource, RoleFinding } from "../../../resources/replica.ts"
-import type { Action, Check, Finding, Resource, ResourceContext } from "../../../resources/resource.ts"
-import { rightUntil } from "../../files/lease.ts"
+import type { DriverContext, Right } from "../../../resources/context.ts"
+import { driverOf } from "../../../resources/drivers.ts"
+import type { Peer, ReplicaResource, RoleFinding } from "../../../resources/replica.ts"
+import { type Finding, failedCheck, failedIn, failureOf, type Resource } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { ControlEvent } from "../messages.ts"
 
@@ -41,47 +27,19 @@ const retryAfter = 1_000
 const progressInterval = 250
 
 interface KeeperOptions {
-  readonly service: Pick<ServiceConfig, "name" | "nodes" | "resources">
-  /** Has the lease file of the service. */
-  readonly runtimeDirectory: string
   /** That of this node. */
   readonly site: SiteId
-  /** The nodes of the cluster now. They change while agents run. */
-  readonly nodes: () => readonly NodeConfig[]
-  /** They change with the ring keys. */
-  readonly replicationPasswords: () => readonly string[]
   readonly emit: (event: ControlEvent) => void
 }
 
-/** The first resource of the service is the one with replicas (SPEC C16). */
-export function createKeeper(options: KeeperOptions, context: ResourceContext): ReplicaKeeper {
-  const [config] = options.service.resources
-  assert(config !== undefined, "a service has a resource")
-  const replica = replicaOf(config as KnownResource, options, context)
-  return new ReplicaKeeper(options, config, replica, (text) => context.printed(config.name, text))
-}
-
-function replicaOf(config: KnownResource, options: KeeperOptions, context: ResourceContext): ReplicaResource {
-  switch (config.kind) {
-    case "command":
-      return new CommandReplica(config, context)
-    case "postgresql":
-      return new PostgresqlReplica(config, serversOf(options, context), context)
-    case "ocf":
-      return config.agent === replicatedDisk
-        ? createDrbd(config, options, context)
-        : createRedis(config, options, context)
-    default:
-      return broken(`${config.kind} has no replicas (C16)`)
-  }
-}
-
-function serversOf({ nodes, replicationPasswords }: KeeperOptions, context: ResourceContext): ServerNetwork {
-  return {
-    node: context.environment.QUORUMBEAT_NODE ?? "",
-    addresses: () => addressesOf(nodes()),
-    passwords: replicationPasswords,
-  }
+export function createKeeper(
+  options: KeeperOptions,
+  config: ResourceConfig,
+  context: DriverContext,
+): ReplicaKeeper {
+  const replica = driverOf(config).replica?.(config, context)
+  assert(replica !== undefined, `${config.kind} has replicas (C16)`)
+  return new ReplicaKeeper(options, config, replica, context)
 }
 
 export class ReplicaKeeper {
@@ -90,7 +48,7 @@ export class ReplicaKeeper {
   readonly #options: KeeperOptions
   readonly #replica: ReplicaResource
   readonly #interval: Millis
-  readonly #printed: (text: string) => void
+  readonly #context: DriverContext
   /** `stopped`: the runner is stopping the service, or has not found out what runs. */
   #role: "stopped" | "replica" | "primary" | "ended" = "stopped"
   /** The latest orders, and those that are carried out. */
@@ -99,14 +57,14 @@ export class ReplicaKeeper {
   #waited: WaitFor | undefined
   #waiting: WaitFor | undefined
   #asked: string | undefined
-  /** Acts that exclude each other. The last one ends before the next begins. */
+  /** Verbs that exclude each other. The last one ends before the next begins. */
   #last: Promise<unknown> = Promise.resolve()
-  #current: Act<unknown> | undefined
-  /** The start of the instance that is under way, and why it fails. */
-  #starting: Promise<string | undefined> | undefined
-  #startAct: Act | undefined
+  #current: AbortController | undefined
+  /** The start of the instance that is under way. */
+  #starting: Promise<void> | undefined
+  #startVerb: AbortController | undefined
   /** The order to wait that is being carried out. It may run beside a promotion, which waits for it. */
-  #wait: Act | undefined
+  #wait: AbortController | undefined
   #timer: NodeJS.Timeout | undefined
   #promotions = 0
   /** The promotion has succeeded. */
@@ -118,19 +76,19 @@ export class ReplicaKeeper {
     options: KeeperOptions,
     config: ResourceConfig,
     replica: ReplicaResource,
-    printed: (text: string) => void,
+    context: DriverContext,
   ) {
     this.#options = options
     this.#replica = replica
     this.#interval = config.monitorInterval
-    this.#printed = printed
+    this.#context = context
     this.primary = {
       config,
-      start: (epoch, deadline) => this.#start(epoch, deadline),
+      start: (right, signal) => this.#start(right, signal),
       stop: () => this.#stop(),
-      monitor: () => this.#monitor(),
+      monitor: (_epoch, signal) => this.#monitor(signal),
       obstacle: () => replica.obstacle(),
-      close: () => replica.close(),
+      close: () => replica.close?.(),
     }
   }
 
@@ -142,7 +100,7 @@ export class ReplicaKeeper {
         return this.#tendAfter(0)
       case "wait-for":
         this.#waited = order
-        this.#wait?.cancel()
+        this.#wait?.abort()
         if (this.#role === "primary" && this.#waiting !== undefined) void this.#waitAgain()
         return
       case "tell-position":
@@ -175,8 +133,7 @@ export class ReplicaKeeper {
   end(): void {
     this.#role = "ended"
     clearTimeout(this.#timer)
-    this.#current?.cancel()
-    this.#wait?.cancel()
+    this.#cancel()
   }
 
   /** Whether the other resources of the service use the data directly, so that they end first. */
@@ -191,15 +148,14 @@ export class ReplicaKeeper {
    */
   async whileStopping<Result>(epoch: string, stopped: Promise<Result>): Promise<Result> {
     if (!this.isDisk) return stopped
-    const { runtimeDirectory, service } = this.#options
     const deadline = monotonicNow()
     let isOver = false
     const ended = stopped.finally(() => {
       isOver = true
     })
     while (!isOver) {
-      if (monotonicNow() >= rightUntil(runtimeDirectory, service.name, { epoch, deadline }))
-        await this.#replica.waitFor([]).outcome
+      if (monotonicNow() >= this.#context.rightUntil({ epoch, deadline }))
+        await failureOf(this.#replica.waitFor([], 0, new AbortController().signal))
       await Promise.race([ended, sleep(retryAfter, undefined, { ref: false })])
     }
     return ended
@@ -208,64 +164,57 @@ export class ReplicaKeeper {
   /** Sends the replicas what they lack, unless that takes too long. The runner stops the instance next. */
   async demote(): Promise<void> {
     if (this.#role !== "primary") return
-    const outcome = await this.#exclusively(() => this.#replica.demote())
-    if (outcome.kind === "failed") this.#printed(`demote: ${outcome.reason}`)
+    const failure = await failureOf(this.#exclusively((signal) => this.#replica.demote(signal)))
+    if (failure !== undefined) this.#context.log(`demote: ${failure}`)
   }
 
   /** The primary takes writes meanwhile. One that cannot prepare ends all the same. */
   async #prepare(): Promise<void> {
-    const outcome = await this.#replica.prepare?.().outcome
-    if (outcome?.kind === "failed") this.#printed(`prepare: ${outcome.reason}`)
+    const failure = await failureOf(this.#replica.prepare?.() ?? Promise.resolve())
+    if (failure !== undefined) this.#context.log(`prepare: ${failure}`)
     this.#tell({ kind: "prepared" })
   }
 
-  #start(epoch: string, deadline: AdjustedInstant): Action {
+  async #start(right: Right, signal: AbortSignal): Promise<void> {
     this.#role = "primary"
     this.#isOpen = false
     this.#waiting = undefined
     this.#overtake()
-    let isCancelled = false
-    const promoted = async (): Promise<string | undefined> => {
-      const stopped = await this.#started()
-      if (stopped !== undefined) return stopped
-      const unknown = await this.#waitBefore(() => isCancelled)
-      if (unknown !== undefined) return unknown
-      void this.#tellProgress(epoch)
-      if (isCancelled) return "cancelled"
-      const { runtimeDirectory, service } = this.#options
-      const until = (): AdjustedInstant => rightUntil(runtimeDirectory, service.name, { epoch, deadline })
-      const failure = failureIn("promote", await this.#exclusively(() => this.#replica.promote(epoch, until)))
-      this.#isOpen = failure === undefined
-      return failure
+    const cancel = (): void => this.#cancel()
+    signal.addEventListener("abort", cancel)
+    try {
+      await this.#started()
+      await this.#waitBefore(signal)
+      void this.#tellProgress(right.epoch)
+      await this.#exclusively((own) => {
+        // The start may have been cancelled while the promotion waited for its turn.
+        if (signal.aborted) throw new Error("cancelled")
+        return this.#replica.promote(right, own).catch(failedIn("promote"))
+      })
+      this.#isOpen = true
+    } finally {
+      signal.removeEventListener("abort", cancel)
     }
-    const cancel = (): void => {
-      isCancelled = true
-      this.#current?.cancel()
-      this.#wait?.cancel()
-    }
-    return { failure: promoted(), cancel }
   }
 
   /** The instance knows whom it waits for before it is promoted (SPEC RS8). */
-  async #waitBefore(isCancelled: () => boolean): Promise<string | undefined> {
+  async #waitBefore(signal: AbortSignal): Promise<void> {
     for (;;) {
       const order = this.#waited
-      if (order === undefined) return "not told whom to wait for"
-      const failure = failureIn("wait-for", await this.#exclusively(() => this.#waitFor(order)))
-      if (failure !== undefined) return failure
-      if (isCancelled()) return "cancelled"
+      if (order === undefined) throw new Error("not told whom to wait for")
+      await this.#exclusively((own) => this.#waitFor(order, own)).catch(failedIn("wait-for"))
+      if (signal.aborted) throw new Error("cancelled")
       this.#waiting = order
       this.#tell({ kind: "in-force", set: order.set })
-      if (order === this.#waited) return undefined
+      if (order === this.#waited) return
     }
   }
 
-  #waitFor({ nodes, epoch, missing = 0 }: WaitFor): Act {
+  async #waitFor({ nodes, epoch, missing = 0 }: WaitFor, signal: AbortSignal): Promise<void> {
     const peers = nodes.flatMap((id) => this.#peer(id, epoch) ?? [])
-    if (peers.length === nodes.length) return this.#replica.waitFor(peers, missing)
     // The configuration of this process is about to change. Fewer nodes than ordered must never count.
-    const outcome = Promise.resolve({ kind: "failed", reason: "a node is not known here yet" } as const)
-    return { outcome, cancel: () => undefined }
+    if (peers.length !== nodes.length) throw new Error("a node is not known here yet")
+    await this.#replica.waitFor(peers, missing, signal)
   }
 
   /**
@@ -276,14 +225,13 @@ export class ReplicaKeeper {
     if (this.#wait !== undefined) return
     while (this.#role === "primary" && this.#waited !== undefined && this.#waiting !== this.#waited) {
       const order = this.#waited
-      this.#wait = this.#waitFor(order)
-      const outcome = await this.#wait.outcome
-      const failure = failureOf(outcome) ?? (await this.#ended())
+      this.#wait = new AbortController()
+      const failure = (await failureOf(this.#waitFor(order, this.#wait.signal))) ?? (await this.#ended())
       if (failure === undefined) {
         this.#waiting = order
         this.#tell({ kind: "in-force", set: order.set })
       } else if (order === this.#waited && this.#role === "primary") {
-        this.#printed(`wait-for: ${failure}`)
+        this.#context.log(`wait-for: ${failure}`)
         await sleep(retryAfter)
       }
     }
@@ -292,28 +240,28 @@ export class ReplicaKeeper {
 
   async #ended(): Promise<string | undefined> {
     if (!this.#isOpen) return undefined
-    const found = await this.#replica.monitor().outcome
-    return found.kind === "done" && found.result.kind === "primary" ? undefined : "the primary has ended"
+    return (await this.#find()).kind === "primary" ? undefined : "the primary has ended"
   }
 
-  #stop(): Action {
+  #stop(): Promise<void> {
     if (this.#role !== "ended") this.#role = "stopped"
     this.#following = undefined
-    this.#current?.cancel()
-    this.#wait?.cancel()
-    const stopped = this.#exclusively(() => this.#replica.stop())
-    return { failure: stopped.then(failureOf), cancel: () => this.#current?.cancel() }
+    this.#cancel()
+    return this.#exclusively((signal) => this.#replica.stop(signal))
   }
 
-  #monitor(): Check {
-    const { outcome, cancel } = this.#replica.monitor()
-    const finding = outcome.then((answer): Finding => {
-      if (answer.kind === "failed") return answer
-      const { result } = answer
-      if (result.kind === "failed") return result
-      return { kind: result.kind === "primary" ? "running" : "stopped" }
-    })
-    return { finding, cancel }
+  async #monitor(signal: AbortSignal | undefined): Promise<Finding> {
+    const found = await this.#find(signal)
+    return found.kind === "failed" ? found : { kind: found.kind === "primary" ? "running" : "stopped" }
+  }
+
+  #find(signal?: AbortSignal): Promise<RoleFinding> {
+    return this.#replica.monitor(signal).catch(failedCheck)
+  }
+
+  #cancel(): void {
+    this.#current?.abort()
+    this.#wait?.abort()
   }
 
   /**
@@ -321,35 +269,32 @@ export class ReplicaKeeper {
    * second server would fail beside the first one.
    */
   #overtake(): void {
-    if (this.#current !== this.#startAct) this.#current?.cancel()
+    if (this.#current !== this.#startVerb) this.#current?.abort()
   }
 
-  /** Starts the instance as a replica, unless it runs. Returns why it does not run. */
-  async #started(): Promise<string | undefined> {
+  /** Starts the instance as a replica, unless it runs. */
+  async #started(): Promise<void> {
     if (this.#starting !== undefined) return await this.#starting
-    const found = await this.#replica.monitor().outcome
-    if (found.kind === "done" && found.result.kind === "replica") return undefined
+    const found = await this.#find()
+    if (found.kind === "replica") return
     this.#following = undefined
     this.#starting ??= this.#startAfter(found).finally(() => {
       this.#starting = undefined
     })
-    return await this.#starting
+    await this.#starting
   }
 
-  async #startAfter(found: Outcome<RoleFinding>): Promise<string | undefined> {
-    const asPartOfStart = (begin: () => Act): Promise<Outcome<undefined>> =>
-      this.#exclusively(() => {
-        this.#startAct = begin()
-        return this.#startAct
+  async #startAfter(found: RoleFinding): Promise<void> {
+    const asPartOfStart = (verb: "stop" | "start"): Promise<void> =>
+      this.#exclusively((signal) => {
+        this.#startVerb = this.#current
+        return this.#replica[verb](signal).catch(failedIn(verb))
       })
-    if (found.kind === "failed" || found.result.kind === "failed") {
-      const failure = failureIn("stop", await asPartOfStart(() => this.#replica.stop()))
-      if (failure !== undefined) return failure
-    }
-    const failure = failureIn("start", await asPartOfStart(() => this.#replica.start()))
-    // A person may have removed or replaced the data meanwhile.
-    if (this.#asked !== undefined) void this.#tellPosition(this.#asked)
-    return failure
+    if (found.kind === "failed") await asPartOfStart("stop")
+    await asPartOfStart("start").finally(() => {
+      // A person may have removed or replaced the data meanwhile.
+      if (this.#asked !== undefined) void this.#tellPosition(this.#asked)
+    })
   }
 
   #tendAfter(delay: number): void {
@@ -358,43 +303,42 @@ export class ReplicaKeeper {
     this.#timer = setTimeout(async () => {
       const order = this.#followed
       if (order === undefined || this.#role !== "replica") return
-      const failure = await this.#keep(order)
+      const failure = await failureOf(this.#keep(order))
       await this.#tellDetails()
-      if (failure !== undefined && order === this.#followed) this.#printed(failure)
+      if (failure !== undefined && order === this.#followed) this.#context.log(failure)
       // An order that came meanwhile has set the timer again.
       if (order === this.#followed) this.#tendAfter(failure === undefined ? this.#interval : retryAfter)
     }, delay)
   }
 
-  /** Returns what keeps the instance from following as it should. */
-  async #keep(order: Follow): Promise<string | undefined> {
+  /** Throws what keeps the instance from following as it should. */
+  async #keep(order: Follow): Promise<void> {
     const isOver = (): boolean => this.#role !== "replica" || order !== this.#followed
-    const found = await this.#replica.monitor().outcome
-    if (isOver()) return undefined
+    const found = await this.#find()
     // A primary without a right is found by the checks of the service, and stopped (SPEC S22).
-    if (found.kind === "done" && found.result.kind === "primary") return undefined
-    const stopped = await this.#started()
-    if (stopped !== undefined || isOver() || order === this.#following) return stopped
+    if (isOver() || found.kind === "primary") return
+    await this.#started()
+    if (isOver() || order === this.#following) return
     const primary = order.primary && this.#peer(order.primary.node, order.primary.epoch)
-    let followed = await this.#exclusively(() => this.#replica.follow(primary))
-    if (followed.kind === "done" && followed.result === "diverged") {
-      if (isOver() || !order.mayReplace || primary === undefined) return undefined
-      this.#printed(`its data are not those of ${primary.name}, and are replaced`)
-      const failure = failureIn("rejoin", await this.#exclusively(() => this.#replica.rejoin(primary)))
-      if (failure !== undefined || isOver()) return failure
-      followed = await this.#exclusively(() => this.#replica.follow(primary))
+    const follow = (): Promise<"following" | "diverged"> =>
+      this.#exclusively((signal) => this.#replica.follow(primary, signal)).catch(failedIn("follow"))
+    let followed = await follow()
+    if (followed === "diverged") {
+      if (isOver() || !order.mayReplace || primary === undefined) return
+      this.#context.log(`its data are not those of ${primary.name}, and are replaced`)
+      await this.#exclusively((signal) => this.#replica.rejoin(primary, signal)).catch(failedIn("rejoin"))
+      if (isOver()) return
+      followed = await follow()
     }
-    if (followed.kind === "failed") return `follow: ${followed.reason}`
-    if (followed.result === "following" && !isOver()) this.#following = order
-    return undefined
+    if (followed === "following" && !isOver()) this.#following = order
   }
 
   /** Until the instance is up and answers, or is asked for another set. */
   async #tellPosition(set: string): Promise<void> {
     while (this.#asked === set && this.#role === "replica") {
-      const outcome = await this.#replica.position().outcome
+      const position = await this.#replica.position().catch(() => undefined)
       if (this.#asked !== set || this.#role !== "replica") return
-      if (outcome.kind === "done") return this.#tell({ kind: "position", set, position: outcome.result })
+      if (position !== undefined) return this.#tell({ kind: "position", set, position })
       await sleep(retryAfter)
     }
   }
@@ -404,11 +348,11 @@ export class ReplicaKeeper {
     this.#promotions += 1
     const promotion = this.#promotions
     while (this.#role === "primary" && promotion === this.#promotions) {
-      const outcome = await this.#replica.progress(epoch).outcome
-      if (outcome.kind === "done" && this.#role === "primary") {
-        const { offset, replicas } = outcome.result
+      const progress = await this.#replica.progress(epoch).catch(() => undefined)
+      if (progress !== undefined && this.#role === "primary") {
+        const { offset, replicas } = progress
         const known = replicas.flatMap(({ name, offset: reached }) => {
-          const node = this.#options.nodes().find((each) => each.name === name)?.id
+          const node = this.#context.nodes().find((each) => each.name === name)?.id
           return node === undefined ? [] : [{ node, offset: reached }]
         })
         this.#tell({ kind: "progress", offset, replicas: known })
@@ -421,43 +365,35 @@ export class ReplicaKeeper {
   async #tellDetails(): Promise<void> {
     if (this.#replica.details === undefined || monotonicNow() < this.#nextDetails) return
     this.#nextDetails = after(monotonicNow(), this.#interval)
-    const outcome = await this.#replica.details().outcome
-    if (outcome.kind === "failed") return
-    const text = JSON.stringify(outcome.result)
-    if (text !== this.#toldDetails) this.#tell({ kind: "details", details: outcome.result })
+    const details = await this.#replica.details().catch(() => undefined)
+    if (details === undefined) return
+    const text = JSON.stringify(details)
+    if (text !== this.#toldDetails) this.#tell({ kind: "details", details })
     this.#toldDetails = text
   }
 
   #tell(told: ToldInstance): void {
-    this.#options.emit({ kind: "replica-told", service: this.#options.service.name, told })
+    this.#options.emit({ kind: "replica-told", service: this.#context.service, told })
   }
 
   #peer(id: NodeId, epoch: string): Peer | undefined {
-    const { site, nodes } = this.#options
-    const node = nodes().find((each) => each.id === id)
+    const { site } = this.#options
+    const node = this.#context.nodes().find((each) => each.id === id)
     const address = (node?.site === site ? node?.links[0] : node?.wan)?.host
     return node === undefined || address === undefined ? undefined : { name: node.name, address, epoch }
   }
 
-  async #exclusively<Result>(begin: () => Act<Result>): Promise<Outcome<Result>> {
-    const outcome = this.#last.then(async () => {
-      const act = begin()
-      this.#current = act
-      const result = await act.outcome
-      this.#current = undefined
-      return result
+  #exclusively<Result>(verb: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    const result = this.#last.then(async () => {
+      this.#current = new AbortController()
+      try {
+        return await verb(this.#current.signal)
+      } finally {
+        this.#current = undefined
+      }
     })
-    // The caller learns of a fault, and the next act begins all the same.
-    this.#last = outcome.catch(() => undefined)
-    return outcome
+    // The caller learns of a failure, and the next verb begins all the same.
+    this.#last = result.catch(() => undefined)
+    return result
   }
-}
-
-function failureOf(outcome: Outcome<unknown>): string | undefined {
-  return outcome.kind === "failed" ? outcome.reason : undefined
-}
-
-function failureIn(verb: string, outcome: Outcome<unknown>): string | undefined {
-  const reason = failureOf(outcome)
-  return reason === undefined ? undefined : `${verb}: ${reason}`
 }

@@ -15,7 +15,7 @@ import {
   type ServiceName,
 } from "../../../../protocol/units.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
-import type { Check, Finding, Resource } from "../../../resources/resource.ts"
+import { type Finding, failedCheck, type Resource } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { ControlEvent } from "../messages.ts"
 
@@ -57,7 +57,7 @@ interface Failure {
 export class Monitors {
   readonly #options: MonitorOptions
   readonly #timers = new Set<NodeJS.Timeout>()
-  readonly #checks = new Set<Check>()
+  readonly #checks = new Set<AbortController>()
   readonly #doubts = new Map<Resource, Doubt>()
 
   constructor(options: MonitorOptions) {
@@ -70,10 +70,15 @@ export class Monitors {
     for (const resource of this.#options.resources) this.#checkLater(resource)
   }
 
+  /** Checks a resource once. */
+  finding(resource: Resource, signal?: AbortSignal): Promise<Finding> {
+    return resource.monitor(this.#options.epoch(), signal).catch(failedCheck)
+  }
+
   /** Checks a resource that an earlier control process started, until the result is clear. */
   async clearFinding(resource: Resource): Promise<Finding> {
     for (;;) {
-      const finding = await resource.monitor(this.#options.epoch()).finding
+      const finding = await this.finding(resource)
       if (finding.kind === "running" || finding.kind === "stopped") return finding
       const failure = await this.#failureOf(resource, finding)
       if (failure !== undefined) return { kind: "failed", reason: failure.reason }
@@ -85,7 +90,7 @@ export class Monitors {
   end(): void {
     for (const timer of this.#timers) clearTimeout(timer)
     this.#timers.clear()
-    for (const check of this.#checks) check.cancel()
+    for (const check of this.#checks) check.abort()
     this.#checks.clear()
   }
 
@@ -105,10 +110,10 @@ export class Monitors {
   }
 
   async #check(resource: Resource): Promise<void> {
-    const { service, emit, epoch, expected } = this.#options
-    const check = resource.monitor(epoch())
+    const { service, emit, expected } = this.#options
+    const check = new AbortController()
     this.#checks.add(check)
-    const finding = await check.finding
+    const finding = await this.finding(resource, check.signal)
     const isExpected = finding.kind === expected()
     const failure =
       isExpected || expected() === "stopped" || !this.#checks.has(check)

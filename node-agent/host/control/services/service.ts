@@ -6,48 +6,41 @@
  * the resources it had started before it is reported. "Failed" therefore also means "stopped", unless the
  * reason begins with `not-stopped`.
  */
-import type { CloneConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { CloneConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../../../protocol/result.ts"
 import type { AdjustedInstant, Millis, ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import type { FoundService } from "../../../core/step/events.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
 import type { ReplicaOrder } from "../../../core/step/replica.ts"
-import { createResource } from "../../../resources/drivers.ts"
 import {
-  type Action,
-  type Finding,
-  neverStarted,
-  type Resource,
-  type ResourceContext,
-} from "../../../resources/resource.ts"
+  createContext,
+  type DriverContext,
+  type Right,
+  type ServiceContext,
+} from "../../../resources/context.ts"
+import { driverOf } from "../../../resources/drivers.ts"
+import { kindOf } from "../../../resources/kinds.ts"
+import { type Finding, failureOf, neverStarted, type Resource } from "../../../resources/resource.ts"
 import { isRenewed, rightUntil } from "../../files/lease.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import { endLeftoversOf, type Leftover } from "../../programs/leftovers.ts"
-import { hasNotBegun, operationsDirectory } from "../../programs/operation.ts"
+import { operationsDirectory } from "../../programs/operation.ts"
+import { NotBegun } from "../../programs/outcome.ts"
 import type { ControlEvent } from "../messages.ts"
 import { type ActivationPhase, readActivation, removeActivation, writeActivation } from "./activation-file.ts"
 import { inTurn } from "./first-checks.ts"
 import { createKeeper, type ReplicaKeeper } from "./keeper.ts"
 import { Monitors } from "./monitors.ts"
 
-export interface ServiceOptions extends Omit<ResourceContext, "service" | "printed"> {
+export interface ServiceOptions extends Omit<ServiceContext, "service" | "serviceNodes"> {
   readonly service: ServiceConfig | (CloneConfig & { readonly replicas?: undefined })
   /** That of this node. */
   readonly site: SiteId
-  /** The nodes of the cluster now. They change while agents run. */
-  readonly nodes: () => readonly NodeConfig[]
-  /** They change with the ring keys. */
-  readonly replicationPasswords: () => readonly string[]
   readonly printed: (service: ServiceName, resource: string, text: string) => void
   readonly emit: (event: ControlEvent) => void
   /** Shortest time between two checks of a stopped resource. `undefined` for 10 s. */
   readonly stoppedIntervalMin?: Millis
-}
-
-interface StartOrder {
-  readonly epoch: string
-  readonly deadline: AdjustedInstant
-  readonly from: string | undefined
 }
 
 interface StartFailure {
@@ -64,14 +57,14 @@ type Activity = "stopped" | "starting" | "running" | "stopping" | "unknown"
 export class ServiceRunner {
   readonly name: ServiceName
   readonly #options: ServiceOptions
-  readonly #resources: readonly Resource[]
+  readonly #resources: Resource[] = []
+  readonly #contexts: DriverContext[] = []
   #activity: Activity = "unknown"
   #epoch = neverStarted
   /** The last job. Each job starts when the previous one is done. */
   #last: Promise<void> = Promise.resolve()
-  /** Rises with each stop. A waiting start compares it to see that it was overtaken. */
-  #stops = 0
-  #starting: Action | undefined
+  /** Aborted and replaced by each stop, which so overtakes all starts that were ordered before it. */
+  #starts = new AbortController()
   readonly #monitors: Monitors
   /** Of a service with replicas: its instance on this node. */
   readonly #replica: ReplicaKeeper | undefined
@@ -80,16 +73,18 @@ export class ServiceRunner {
     const { service } = options
     this.name = service.name
     this.#options = options
-    const context: ResourceContext = {
-      ...options,
-      service: service.name,
-      printed: (from, text) => options.printed(service.name, from, text),
+    const shared = { ...options, service: service.name, serviceNodes: service.nodes }
+    for (const config of service.resources) {
+      const context = createContext(shared, config.name, (text) =>
+        options.printed(this.name, config.name, text),
+      )
+      this.#contexts.push(context)
+      // The first resource of the service is the one with replicas (SPEC C16).
+      if (service.replicas === true && this.#replica === undefined) {
+        this.#replica = createKeeper(options, config, context)
+        this.#resources.push(this.#replica.primary)
+      } else this.#resources.push(driverOf(config).create(config, context))
     }
-    this.#replica = service.replicas === true ? createKeeper(options, context) : undefined
-    const role = this.#replica?.primary
-    this.#resources = service.resources.map((config) =>
-      config === role?.config ? role : createResource(config, context),
-    )
     this.#monitors = new Monitors({
       service: service.name,
       resources: this.#resources,
@@ -114,9 +109,9 @@ export class ServiceRunner {
 
   /** With `from`, the service runs, and only this resource and those after it are started again. */
   start(operation: number, epoch: string, deadline: AdjustedInstant, from?: string): void {
-    const stopsBefore = this.#stops
+    const { signal } = this.#starts
     this.#enqueue(async () => {
-      const failure = await this.#start({ epoch, deadline, from }, () => this.#stops !== stopsBefore)
+      const failure = await this.#start({ epoch, deadline }, from, signal)
       const outcome = { operation, service: this.name }
       this.#options.emit(
         failure === undefined
@@ -175,7 +170,8 @@ export class ServiceRunner {
         else break
       }
       this.#monitors.end()
-      for (const resource of this.#resources) resource.close()
+      for (const resource of this.#resources) resource.close?.()
+      for (const context of this.#contexts) context.close()
     })
     await this.#last
   }
@@ -183,7 +179,7 @@ export class ServiceRunner {
   /** A change may repair the stop of a clone, so for a clone it is enough that its checks find nothing. */
   async #isEndedClone(): Promise<boolean> {
     if (this.#options.clone === undefined) return false
-    const findings = await Promise.all(this.#resources.map((each) => each.monitor(this.#epoch).finding))
+    const findings = await Promise.all(this.#resources.map((each) => this.#monitors.finding(each)))
     if (findings.some(({ kind }) => kind !== "stopped")) return false
     removeActivation(this.#options.runtimeDirectory, this.name)
     return true
@@ -199,7 +195,7 @@ export class ServiceRunner {
     const findings = await Promise.all(
       this.#resources.map((each) =>
         inTurn(() =>
-          activation === undefined ? each.monitor(this.#epoch).finding : this.#monitors.clearFinding(each),
+          activation === undefined ? this.#monitors.finding(each) : this.#monitors.clearFinding(each),
         ),
       ),
     )
@@ -222,17 +218,18 @@ export class ServiceRunner {
   }
 
   #overtakeStart(): void {
-    this.#stops += 1
-    this.#starting?.cancel()
+    this.#starts.abort()
+    this.#starts = new AbortController()
   }
 
   async #start(
-    { epoch, deadline, from }: StartOrder,
-    isOvertaken: () => boolean,
+    right: Right,
+    from: string | undefined,
+    signal: AbortSignal,
   ): Promise<StartFailure | undefined> {
-    if (isOvertaken()) return { reason: overtaken }
+    if (signal.aborted) return { reason: overtaken }
     this.#monitors.end()
-    this.#epoch = epoch
+    this.#epoch = right.epoch
     const unwritten = this.#note("starting")
     if (unwritten !== undefined) {
       this.#monitors.begin()
@@ -244,16 +241,20 @@ export class ServiceRunner {
       const unstopped = await this.#stopEach(this.#resources.slice(first))
       if (unstopped.length > 0) return await this.#failedStart(unstopped.join("; "), this.#resources)
     }
+    const until = (): AdjustedInstant => rightUntil(this.#options.runtimeDirectory, this.name, right)
     for (const [index, resource] of this.#resources.entries()) {
       if (index < first) continue
-      if (index > first) await isRenewed(() => this.#rightUntil(epoch, deadline), isOvertaken)
-      const failure = isOvertaken() ? overtaken : await this.#startOne(resource, epoch, deadline)
-      if (failure === undefined) continue
-      const reason = `start of ${resource.config.name}: ${failure}`
-      // The lease may have been renewed since the start was refused.
-      const isLate = hasNotBegun(failure) || monotonicNow() >= this.#rightUntil(epoch, deadline)
-      const obstacle = isLate ? tooLate : await this.#obstacleOf(resource)
-      return { ...(await this.#failedStart(reason, this.#resources.slice(0, index + 1))), obstacle }
+      if (index > first) await isRenewed(until, () => signal.aborted)
+      try {
+        if (signal.aborted) throw new Error(overtaken)
+        await resource.start(right, signal)
+      } catch (cause) {
+        const reason = `start of ${resource.config.name}: ${reasonOf(cause)}`
+        // The lease may have been renewed since the start was refused.
+        const isLate = cause instanceof NotBegun || monotonicNow() >= until()
+        const obstacle = isLate ? tooLate : await this.#obstacleOf(resource)
+        return { ...(await this.#failedStart(reason, this.#resources.slice(0, index + 1))), obstacle }
+      }
     }
     this.#activity = "running"
     this.#note("running")
@@ -264,18 +265,6 @@ export class ServiceRunner {
   async #failedStart(reason: string, started: readonly Resource[]): Promise<StartFailure> {
     const left = await this.#takeDown(started)
     return { reason: left === undefined ? reason : `not-stopped: ${reason}; ${left}` }
-  }
-
-  async #startOne(resource: Resource, epoch: string, deadline: AdjustedInstant): Promise<string | undefined> {
-    const action = resource.start(epoch, this.#rightUntil(epoch, deadline))
-    this.#starting = action
-    const failure = await action.failure
-    this.#starting = undefined
-    return failure
-  }
-
-  #rightUntil(epoch: string, deadline: AdjustedInstant): AdjustedInstant {
-    return rightUntil(this.#options.runtimeDirectory, this.name, { epoch, deadline })
   }
 
   /** What keeps this node from running a resource, apart from the resource itself. */
@@ -289,7 +278,7 @@ export class ServiceRunner {
    */
   #isVisible(resource: Resource): boolean {
     const earlier = this.#resources.slice(0, this.#resources.indexOf(resource))
-    return resource.config.kind === "ip" || earlier.every(({ config }) => config.kind === "ip")
+    return !kindOf(resource.config).needsFiles || !earlier.some(({ config }) => kindOf(config).providesFiles)
   }
 
   async #nextObstacle(): Promise<Obstacle | undefined> {
@@ -329,7 +318,7 @@ export class ServiceRunner {
   async #stopEach(resources: readonly Resource[]): Promise<string[]> {
     const failures: string[] = []
     for (const resource of this.#inOrderOfStop(resources)) {
-      const stopped = resource.stop(this.#epoch).failure
+      const stopped = failureOf(resource.stop(this.#epoch))
       const failure = await (this.#replica?.whileStopping(this.#epoch, stopped) ?? stopped)
       if (failure !== undefined) failures.push(`stop of ${resource.config.name}: ${failure}`)
     }

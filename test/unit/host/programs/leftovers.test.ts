@@ -19,7 +19,7 @@ import {
   pidPath,
   recordPath,
   revokeOperation,
-  startOperation,
+  runOperation,
   uptimeDeadline,
 } from "../../../../node-agent/host/programs/operation.ts"
 import { isProgramRunning, parseStat, readStat } from "../../../../node-agent/host/programs/processes.ts"
@@ -65,7 +65,7 @@ describe("operations that a previous control process left behind", () => {
     const { directory, begin } = operations()
     mkdirSync(directory)
     expect(revokeOperation(directory, "one")).toBe(true)
-    const { outcome } = begin("one", `touch ${directory}/ran`)
+    const outcome = begin("one", `touch ${directory}/ran`)
     expect(await outcome).toEqual({ kind: "not-begun", reason: "revoked" })
     expect(existsSync(join(directory, "ran"))).toBe(false)
   })
@@ -181,7 +181,7 @@ function operations() {
   const output = openSync("/dev/null", "w")
   onTestFinished(() => closeSync(output))
   const begin = (id: string, script: string) =>
-    startOperation({
+    runOperation({
       record: recordOf(id, bootId()),
       directory,
       program: ["/bin/sh", "-c", script],

@@ -1,21 +1,22 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { describe, expect, it, onTestFinished } from "vitest"
-import { createOcf } from "../../../../node-agent/resources/ocf/agent.ts"
-import { neverStarted } from "../../../../node-agent/resources/resource.ts"
-import { millis, serviceName } from "../../../../protocol/units.ts"
-import { inMilliseconds, temporaryDirectory } from "../../host/fixtures.ts"
+import { describe, expect, it } from "vitest"
+import { OcfAgent } from "../../../../node-agent/resources/ocf/agent.ts"
+import { failureOf, neverStarted } from "../../../../node-agent/resources/resource.ts"
+import { millis } from "../../../../protocol/units.ts"
+import { contextOf, rightOf, signal } from "../../../support/driver-context.ts"
+import { temporaryDirectory } from "../../host/fixtures.ts"
 
 describe("[H7] an OCF agent", () => {
   it("is probed with interval 0 until it was started, and again after its stop", async () => {
     const { resource, intervals } = agent({ start: 0, stop: 0, monitor: 0 })
-    await resource.start("1", soon()).failure
-    await resource.monitor("1").finding
-    await resource.stop("1").failure
-    await resource.monitor("1").finding
+    await failureOf(resource.start(rightOf("1"), signal))
+    await resource.monitor("1")
+    await failureOf(resource.stop("1"))
+    await resource.monitor("1")
     expect(intervals()).toEqual(["start 0", "monitor 60000", "stop 0", "monitor 0"])
     const first = agent({ start: 0, stop: 0, monitor: 7 })
-    expect(await first.resource.monitor(neverStarted).finding).toEqual({ kind: "stopped" })
+    expect(await first.resource.monitor(neverStarted)).toEqual({ kind: "stopped" })
     expect(first.intervals()).toEqual(["monitor 0"])
   })
 
@@ -26,37 +27,35 @@ describe("[H7] an OCF agent", () => {
     ["missing itself", undefined],
   ])("that is %s does not run, before and after an attempt to start it", async (_what, answers) => {
     const { resource } = agent(answers)
-    expect(await resource.monitor(neverStarted).finding).toEqual({ kind: "stopped" })
-    expect(await resource.stop(neverStarted).failure).toBeUndefined()
-    expect(await resource.start("1", soon()).failure).toBeDefined()
-    expect(await resource.stop("1").failure).toBeUndefined()
+    expect(await resource.monitor(neverStarted)).toEqual({ kind: "stopped" })
+    expect(await failureOf(resource.stop(neverStarted))).toBeUndefined()
+    expect(await failureOf(resource.start(rightOf("1"), signal))).toBeDefined()
+    expect(await failureOf(resource.stop("1"))).toBeUndefined()
   })
 
   it("whose program is gone after a start may still run", async () => {
     const { resource, answer } = agent({ start: 0, stop: 5, monitor: 5 })
     const notInstalled = "exit status 5, not installed"
-    expect(await resource.monitor(neverStarted).finding).toEqual({ kind: "stopped" })
-    expect(await resource.start("1", soon()).failure).toBeUndefined()
-    expect(await resource.monitor("1").finding).toEqual({
+    expect(await resource.monitor(neverStarted)).toEqual({ kind: "stopped" })
+    expect(await failureOf(resource.start(rightOf("1"), signal))).toBeUndefined()
+    expect(await resource.monitor("1")).toEqual({
       kind: "failed",
       reason: `monitor: ${notInstalled}`,
     })
-    expect(await resource.stop("1").failure).toBe(notInstalled)
+    expect(await failureOf(resource.stop("1"))).toBe(notInstalled)
     // A start that finds no program does not change what the first one started.
     answer({ start: 5, stop: 5, monitor: 5 })
-    expect(await resource.start("2", soon()).failure).toBe(notInstalled)
-    expect(await resource.stop("2").failure).toBe(notInstalled)
+    expect(await failureOf(resource.start(rightOf("2"), signal))).toBe(notInstalled)
+    expect(await failureOf(resource.stop("2"))).toBe(notInstalled)
   })
 
   it("whose start is recorded by an earlier control process may still run", async () => {
     const { resource, intervals } = agent({ start: 0, stop: 5, monitor: 5 })
-    expect(await resource.monitor("1").finding).toMatchObject({ kind: "failed" })
-    expect(await resource.stop("1").failure).toBe("exit status 5, not installed")
+    expect(await resource.monitor("1")).toMatchObject({ kind: "failed" })
+    expect(await failureOf(resource.stop("1"))).toBe("exit status 5, not installed")
     expect(intervals()).toEqual(["monitor 60000", "stop 0"])
   })
 })
-
-const soon = () => inMilliseconds(5_000)
 
 interface Answers {
   readonly start: number
@@ -80,7 +79,7 @@ case $1 in start) exit ${start} ;; stop) exit ${stop} ;; *) exit ${monitor} ;; e
   if (answers !== undefined) answer(answers)
   const limit = millis(5_000)
   const limits = { startTimeout: limit, stopTimeout: limit, monitorTimeout: limit }
-  const resource = createOcf(
+  const resource = new OcfAgent(
     {
       kind: "ocf",
       name: "db",
@@ -89,9 +88,8 @@ case $1 in start) exit ${start} ;; stop) exit ${stop} ;; *) exit ${monitor} ;; e
       ...limits,
       monitorInterval: millis(60_000),
     },
-    { service: serviceName("db"), runtimeDirectory: root, environment: {}, printed: () => undefined },
+    contextOf(root),
     root,
   )
-  onTestFinished(() => resource.close())
   return { resource, answer, intervals: () => readFileSync(notes, "utf8").trim().split("\n") }
 }

@@ -6,7 +6,7 @@ import { keepJournal, whatToKeep } from "../../../../node-agent/resources/postgr
 import type { Instance } from "../../../../node-agent/resources/postgresql/instance.ts"
 import type { AskedServer } from "../../../../node-agent/resources/postgresql/lineage.ts"
 import { Work } from "../../../../node-agent/resources/postgresql/work.ts"
-import { serviceName } from "../../../../protocol/units.ts"
+import { contextOf, signal } from "../../../support/driver-context.ts"
 import { temporaryDirectory } from "../../host/fixtures.ts"
 
 const diverged = { kind: "diverged", from: 1 } as const
@@ -42,12 +42,7 @@ it("[RS16] what cannot be kept takes no room, and neither does what an interrupt
   const server = {
     facts: { lineage: [{ timeline: 1, begin: 0, end: 48 }], segmentBytes: 16 },
   } as unknown as AskedServer
-  const work = new Work("data", {
-    service: serviceName("db"),
-    runtimeDirectory: directory,
-    printed: () => undefined,
-  })
-  const { signal } = new AbortController()
+  const work = new Work(contextOf(directory))
   await expect(keepJournal(instance, server, 16, work, signal)).rejects.toThrow("cp: ")
   expect(readdirSync(`${data}.diverged`)).toEqual([])
 })

@@ -7,9 +7,11 @@ import { expect, test } from "vitest"
 import type { ReplicaOrder, ToldInstance } from "../../../../../node-agent/core/step/replica.ts"
 import { ReplicaKeeper } from "../../../../../node-agent/host/control/services/keeper.ts"
 import { monotonicNow, nanosecondsOf } from "../../../../../node-agent/host/kernel/clock.ts"
-import type { Act, Outcome, ReplicaResource } from "../../../../../node-agent/resources/replica.ts"
+import type { ReplicaResource } from "../../../../../node-agent/resources/replica.ts"
+import { failureOf } from "../../../../../node-agent/resources/resource.ts"
 import { type AdjustedInstant, after, millis, nodeId, siteId } from "../../../../../protocol/units.ts"
 import { accepted, oneSite, parse, service } from "../../../../support/config-builder.ts"
+import { contextOf, signal } from "../../../../support/driver-context.ts"
 import { eventually } from "../../fixtures.ts"
 
 const config = accepted(parse({ ...oneSite(3), service: [service("db")] }))
@@ -27,57 +29,48 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
   let role: "stopped" | "replica" | "primary" = "stopped"
   /** Lets the last verb succeed. */
   let finish = (): void => undefined
-  const act = <Result>(verb: string, result: Result, change?: typeof role): Act<Result> => {
+  const act = <Result>(verb: string, signal: AbortSignal, result: Result, change?: typeof role) => {
     verbs.push(verb)
-    let cancel = (): void => undefined
-    const outcome = new Promise<Outcome<Result>>((resolve) => {
-      cancel = () => resolve({ kind: "failed", reason: "cancelled" })
+    return new Promise<Result>((resolve, reject) => {
+      signal.addEventListener("abort", () => reject(new Error("cancelled")))
       finish = () => {
         role = change ?? role
-        resolve({ kind: "done", result })
+        resolve(result)
       }
       if (!hanging.has(verb)) finish()
     })
-    return { outcome, cancel: () => cancel() }
   }
-  const quiet = <Result>(result: () => Result): Act<Result> => ({
-    outcome: Promise.resolve({ kind: "done", result: result() }),
-    cancel: () => undefined,
-  })
+  const context = contextOf(runtimeDirectory, { nodes: () => config.nodes })
   const replica: ReplicaResource = {
     ...more,
-    start: () => act("start", undefined, "replica"),
-    stop: () => act("stop", undefined, "stopped"),
-    monitor: () => quiet(() => ({ kind: role })),
-    follow: (primary) => {
+    start: (signal) => act("start", signal, undefined, "replica"),
+    stop: (signal) => act("stop", signal, undefined, "stopped"),
+    monitor: async () => ({ kind: role }),
+    follow: (primary, signal) => {
       const name = primary === undefined ? "nobody" : `${primary.name} ${primary.address} ${primary.epoch}`
-      return act(`follow ${name}`, diverged.delete(name) ? "diverged" : "following")
+      return act(`follow ${name}`, signal, diverged.delete(name) ? "diverged" : "following")
     },
-    rejoin: ({ name }) => act(`rejoin ${name}`, undefined),
-    position: () => quiet(() => ({ epoch: "0.0.1.2", offset: 7 })),
-    progress: () => quiet(() => ({ offset: 9, replicas: [{ name: "n2", offset: 8 }] })),
-    waitFor: (nodes) => act(`wait-for ${nodes.map(({ name }) => name)}`, undefined),
-    promote: (epoch, right) => {
-      rights.push(right())
-      return act(`promote ${epoch}`, undefined, "primary")
+    rejoin: ({ name }, signal) => act(`rejoin ${name}`, signal, undefined),
+    position: async () => ({ epoch: "0.0.1.2", offset: 7 }),
+    progress: async () => ({ offset: 9, replicas: [{ name: "n2", offset: 8 }] }),
+    waitFor: (nodes, _missing, signal) => act(`wait-for ${nodes.map(({ name }) => name)}`, signal, undefined),
+    promote: (right, signal) => {
+      rights.push(context.rightUntil(right))
+      return act(`promote ${right.epoch}`, signal, undefined, "primary")
     },
-    demote: () => act("demote", undefined),
+    demote: (signal) => act("demote", signal, undefined),
     obstacle: () => Promise.resolve(undefined),
     close: () => undefined,
   }
   if (resource === undefined) throw new Error("the service has a resource")
   const keeper = new ReplicaKeeper(
     {
-      service: config.services[0] ?? ({ ...service("db") } as never),
-      runtimeDirectory,
       site: siteId("north"),
-      nodes: () => config.nodes,
-      replicationPasswords: () => [],
       emit: (event) => event.kind === "replica-told" && told.push(event.told),
     },
     resource,
     replica,
-    () => undefined,
+    context,
   )
   const crash = (): void => {
     role = "stopped"
@@ -86,6 +79,7 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
 }
 
 const deadline = after(monotonicNow(), millis(60_000))
+const right = { epoch: "0.0.1.2", deadline }
 const primary = { node: nodeId(1), epoch: "0.0.1.2" }
 const follow = (mayReplace = false): ReplicaOrder => ({ kind: "follow", primary, mayReplace })
 const waitFor = (set: string, ...nodes: readonly number[]): ReplicaOrder => {
@@ -111,7 +105,7 @@ test.each(["follow", "promote"] as const)(
     keeper.beReplica()
     await eventually(() => verbs.length === 1 || undefined)
     keeper.follow(verb === "follow" ? follow() : waitFor("0.1.1"))
-    if (verb === "promote") keeper.primary.start("0.0.1.2", deadline)
+    if (verb === "promote") void failureOf(keeper.primary.start(right, signal))
     // After the keeper's own timer.
     await sleep(0)
     finish()
@@ -148,7 +142,7 @@ test("[H6] a promotion may begin after the deadline of its start, if the lease w
   const renewed = after(deadline, millis(60_000))
   writeFileSync(join(runtimeDirectory, "db.lease"), `${nanosecondsOf(renewed)}\n0.0.1.2\n`)
   keeper.follow(waitFor("0.1.1"))
-  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBeUndefined()
+  expect(await failureOf(keeper.primary.start(right, signal))).toBeUndefined()
   expect(Number(rights[0])).toBeCloseTo(Number(renewed), 3)
   keeper.end()
 })
@@ -170,7 +164,7 @@ test("[RS7] an instance that was started again tells its position again, because
 test("[RS8] a replica knows whom it waits for before it is promoted", async () => {
   const { keeper, verbs, told } = keeperOf()
   keeper.follow(waitFor("0.1.1", 2, 3))
-  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBeUndefined()
+  expect(await failureOf(keeper.primary.start(right, signal))).toBeUndefined()
   expect(verbs).toEqual(["start", "wait-for n2,n3", "promote 0.0.1.2"])
   expect(told[0]).toEqual({ kind: "in-force", set: "0.1.1" })
   await eventually(() => told.find(({ kind }) => kind === "progress"))
@@ -181,7 +175,7 @@ test("[RS8] a replica knows whom it waits for before it is promoted", async () =
 test("[RS4] a primary that has ended tells of no replica that it has everything", async () => {
   const { keeper, verbs, told, crash } = keeperOf()
   keeper.follow(waitFor("0.1.1", 2))
-  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBeUndefined()
+  expect(await failureOf(keeper.primary.start(right, signal))).toBeUndefined()
   crash()
   keeper.follow(waitFor("0.1.2", 2, 3))
   // The second time shows that the first one did not count.
@@ -192,7 +186,7 @@ test("[RS4] a primary that has ended tells of no replica that it has everything"
 
 test("nothing is promoted without an order whom to wait for", async () => {
   const { keeper, verbs } = keeperOf()
-  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBe("not told whom to wait for")
+  expect(await failureOf(keeper.primary.start(right, signal))).toBe("not told whom to wait for")
   expect(verbs).toEqual(["start"])
   keeper.end()
 })
@@ -201,7 +195,8 @@ test("[RS6] [RS9] a promotion that waits for a lost node goes on when a newer or
   const { keeper, verbs, told, hanging } = keeperOf()
   hanging.add("promote 0.0.1.2").add("wait-for n3")
   keeper.follow(waitFor("0.1.1", 2, 3))
-  const start = keeper.primary.start("0.0.1.2", deadline)
+  const stop = new AbortController()
+  const failure = failureOf(keeper.primary.start(right, stop.signal))
   await eventually(() => verbs.includes("promote 0.0.1.2") || undefined)
   // The first of these hangs, and is ended by the second.
   keeper.follow(waitFor("0.1.2", 3))
@@ -209,17 +204,17 @@ test("[RS6] [RS9] a promotion that waits for a lost node goes on when a newer or
   keeper.follow(waitFor("0.1.3"))
   await eventually(() => told.some((each) => each.kind === "in-force" && each.set === "0.1.3") || undefined)
   expect(told).not.toContainEqual({ kind: "in-force", set: "0.1.2" })
-  start.cancel()
-  expect(await start.failure).toBe("promote: cancelled")
+  stop.abort()
+  expect(await failure).toBe("promote: cancelled")
   keeper.end()
 })
 
 test("[RS14] a primary that is asked to end in order sends the rest before it is stopped", async () => {
   const { keeper, verbs } = keeperOf()
   keeper.follow(waitFor("0.1.1"))
-  await keeper.primary.start("0.0.1.2", deadline).failure
+  await failureOf(keeper.primary.start(right, signal))
   await keeper.demote()
-  expect(await keeper.primary.stop("0.0.1.2").failure).toBeUndefined()
+  expect(await failureOf(keeper.primary.stop("0.0.1.2"))).toBeUndefined()
   expect(verbs.slice(-2)).toEqual(["demote", "stop"])
   keeper.end()
 })
@@ -227,9 +222,7 @@ test("[RS14] a primary that is asked to end in order sends the rest before it is
 test("[RS4] an order that names an unknown node is not carried out for the others alone", async () => {
   const { keeper, verbs } = keeperOf()
   keeper.follow(waitFor("0.1.1", 2, 9))
-  expect(await keeper.primary.start("0.0.1.2", deadline).failure).toBe(
-    "wait-for: a node is not known here yet",
-  )
+  expect(await failureOf(keeper.primary.start(right, signal))).toBe("wait-for: a node is not known here yet")
   expect(verbs).toEqual(["start"])
   keeper.end()
 })

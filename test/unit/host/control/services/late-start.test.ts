@@ -22,9 +22,10 @@ it("[H6] the next resource waits a moment for a right that lapses while the firs
 it("[S23] is not the service's fault", async () => {
   const { runner, outcome } = serviceOf((directory) => {
     const resource = shellResource("one", { start: "exit 0" })
-    // The start asks for the program after it has read until when it may run.
+    // The start asks for the program, reads until when it may run and spawns, all in one step.
     const start = (): readonly string[] => {
-      writeFileSync(leaseFilePath(directory, ledger), `${nanosecondsOf(inMilliseconds(60_000))}\n1\n`)
+      const lease = `${nanosecondsOf(inMilliseconds(60_000))}\n1\n`
+      queueMicrotask(() => writeFileSync(leaseFilePath(directory, ledger), lease))
       return resource.start
     }
     return [Object.defineProperty({ ...resource }, "start", { get: start })]

@@ -12,8 +12,10 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import type { ControlEvent } from "../../../../../node-agent/host/control/messages.ts"
 import type { CommandResource } from "../../../../../node-agent/resources/command/description.ts"
+import { failureOf } from "../../../../../node-agent/resources/resource.ts"
 import { SystemdResource } from "../../../../../node-agent/resources/systemd/driver.ts"
-import { millis, serviceName } from "../../../../../protocol/units.ts"
+import { millis } from "../../../../../protocol/units.ts"
+import { contextOf, rightOf, signal } from "../../../../support/driver-context.ts"
 import { eventually, inMilliseconds, serviceOf, shellResource, temporaryDirectory } from "../../fixtures.ts"
 
 /** A running service whose monitor exits with the status in the file `status`, and counts its runs. */
@@ -162,7 +164,7 @@ describe("[H7] a unit while systemd executes itself again", () => {
     const limits = { startTimeout: limit, stopTimeout: limit, monitorTimeout: limit, monitorInterval: limit }
     return new SystemdResource(
       { kind: "systemd", name: "db", unit: "db.service", ...limits },
-      { service: serviceName("db"), runtimeDirectory: directory, environment: {}, printed: () => undefined },
+      contextOf(directory),
       { systemctl, controlGroups: join(directory, "cgroup") },
     )
   }
@@ -173,7 +175,6 @@ describe("[H7] a unit while systemd executes itself again", () => {
     ["was not started at all", ["inactive"], "systemctl: exit status 1"],
   ])("%s", async (_what, states, expected) => {
     const resource = unit(...states)
-    expect(await resource.start("1", inMilliseconds(5_000)).failure).toBe(expected)
-    resource.close()
+    expect(await failureOf(resource.start(rightOf("1"), signal))).toBe(expected)
   })
 })

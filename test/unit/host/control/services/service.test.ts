@@ -326,7 +326,7 @@ describe("a service", () => {
     runner.start(1, "1", inMilliseconds(5_000))
     await outcome(1)
     const died = await eventually(() => events.find((event) => event.kind === "service-died"))
-    expect(died).toMatchObject({ reason: "one: monitor exceeded its time limit" })
+    expect(died).toMatchObject({ reason: "one: monitor: time limit exceeded" })
   })
 
   it("[H7] logs the output of its programs", async () => {

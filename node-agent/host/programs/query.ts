@@ -1,0 +1,63 @@
+/**
+ * One run of a program that changes nothing, such as a monitor. Unlike an operation it needs no record, and
+ * its caller does not wait for processes that survive the time limit.
+ */
+import { spawn } from "node:child_process"
+import type { Readable } from "node:stream"
+import { type Limits, outcomeOf, statusOf } from "./outcome.ts"
+import type { ProgramOutput } from "./output-file.ts"
+import { endGroup } from "./processes.ts"
+
+export interface Query extends Limits {
+  readonly program: readonly string[]
+  /** Added to the environment of this process. */
+  readonly environment?: Readonly<Record<string, string>>
+  /** For programs of another user: inherits only PATH from this process, and runs in `/`. */
+  readonly isBare?: boolean
+  /** Output without a destination is returned in the answer. */
+  readonly stdout?: ProgramOutput | undefined
+  readonly stderr?: ProgramOutput | undefined
+}
+
+export interface Answer {
+  readonly status: number
+  readonly stdout: string
+  readonly stderr: string
+}
+
+/** Rejects if the program cannot be run, is killed, exceeds its time limit or is cancelled. */
+export async function ask(query: Query): Promise<Answer> {
+  const [name = "", ...parameters] = query.program
+  const inherited = query.isBare === true ? { PATH: process.env.PATH } : process.env
+  const child = spawn(name, parameters, {
+    detached: true,
+    stdio: ["ignore", query.stdout ?? "pipe", query.stderr ?? "pipe"],
+    env: { ...inherited, ...query.environment },
+    cwd: query.isBare === true ? "/" : undefined,
+  })
+  const stdout = collect(child.stdout)
+  const stderr = collect(child.stderr)
+  const outcome = await outcomeOf(child, query)
+  if (outcome.kind !== "exited" && child.pid !== undefined) void endGroup(child.pid)
+  // A process that has left the group may hold the pipes open.
+  child.stdout?.destroy()
+  child.stderr?.destroy()
+  return { status: statusOf(outcome), stdout: stdout(), stderr: stderr() }
+}
+
+/** The standard output of a program that has succeeded. Otherwise throws its status and error output. */
+export function outputOf({ status, stdout, stderr }: Answer): string {
+  if (status === 0) return stdout
+  throw new Error([`exit status ${status}`, stderr.trim()].filter((part) => part !== "").join(": "))
+}
+
+/** Characters that are kept of each stream. The largest answers are the meta-data of OCF agents. */
+const outputMax = 1 << 20
+
+function collect(stream: Readable | null): () => string {
+  let text = ""
+  stream?.setEncoding("utf8").on("data", (chunk: string) => {
+    if (text.length < outputMax) text += chunk
+  })
+  return () => text
+}

@@ -1,0 +1,147 @@
+/**
+ * Everything that a driver gets from the agent. Drivers run programs only through it, so each program has a
+ * time limit, each change is recorded for the next control process, and no start begins late (SPEC H6, H7).
+ */
+import { join } from "node:path"
+import type { NodeConfig } from "../../protocol/configuration/cluster.ts"
+import type { AdjustedInstant, NodeId, ServiceName } from "../../protocol/units.ts"
+import type { Obstacle } from "../core/step/obstacle.ts"
+import { rightUntil } from "../host/files/lease.ts"
+import type { NetworkInterface } from "../host/kernel/interface.ts"
+import {
+  bootId,
+  type OperationRecord,
+  operationsDirectory,
+  runOperation,
+} from "../host/programs/operation.ts"
+import { type Limits, statusOf } from "../host/programs/outcome.ts"
+import { OutputFile } from "../host/programs/output-file.ts"
+import { type Answer, ask } from "../host/programs/query.ts"
+
+/** The part of the context that all resources of a service share. */
+export interface ServiceContext {
+  readonly service: ServiceName
+  /** The nodes on which the service may run. */
+  readonly serviceNodes: readonly NodeId[]
+  readonly runtimeDirectory: string
+  /** QUORUMBEAT_CLUSTER, _NODE, _SITE, _SERVICE and _LEASE_FILE. */
+  readonly environment: Readonly<Record<string, string>>
+  /** The current nodes of the cluster. They change while agents run. */
+  readonly nodes: () => readonly NodeConfig[]
+  /** They change with the ring keys. */
+  readonly replicationPasswords: () => readonly string[]
+  /** Set if the service is a clone. */
+  readonly clone?: CloneInstance
+  /** Whether the service must leave this interface (SPEC G8.6). Left out where there are no virtual IPs. */
+  readonly isolation?: (on: NetworkInterface) => Obstacle | undefined
+}
+
+/** This node's place among the `count` nodes of a clone, from 0. */
+export interface CloneInstance {
+  readonly index: number
+  readonly count: number
+}
+
+export interface DriverContext extends ServiceContext {
+  /**
+   * Runs a program that changes something, as a recorded operation. Returns its exit status. Rejects if it
+   * has none, with `NotBegun` if it never ran. The output goes to the log.
+   */
+  run(change: Change): Promise<number>
+  /** Runs a program that changes nothing. Rejects if it has no exit status. */
+  ask(question: Question): Promise<Answer>
+  /** When the right ends, counting renewals so far. Do not `await` between this check and the act. */
+  rightUntil(right: Right): AdjustedInstant
+  /** Writes a line to the log, in the name of the resource. */
+  log(text: string): void
+  /** Called by the agent after the last verb. */
+  close(): void
+}
+
+/** The right to start a service. It lasts until `deadline`, or longer if the lease of `epoch` is renewed. */
+export interface Right {
+  readonly epoch: string
+  readonly deadline: AdjustedInstant
+}
+
+interface Invocation extends Limits {
+  /** The program finds it in QUORUMBEAT_ACTION. */
+  readonly verb: string
+  readonly program: readonly string[]
+  readonly environment?: Readonly<Record<string, string>>
+  /** Gets the lines that would go to the log while the program runs. */
+  readonly onLine?: (text: string) => void
+}
+
+/** A program that makes the service active needs the right, and does not begin after its end. */
+export type Change = Invocation &
+  (
+    | { readonly action: "start"; readonly right: Right }
+    | { readonly action: Exclude<OperationRecord["action"], "start"> }
+  )
+
+export interface Question extends Invocation {
+  /** Output that goes to the log. The rest is returned in the answer. */
+  readonly logged?: "stderr" | "all"
+}
+
+/** Makes the ids of operations unique within this process. */
+let operations = 0
+
+export function createContext(
+  shared: ServiceContext,
+  resource: string,
+  log: (text: string) => void,
+): DriverContext {
+  const { service, runtimeDirectory } = shared
+  let listener: Invocation["onLine"]
+  let file: OutputFile | undefined
+  /** Opened on first use, because some kinds run no programs. */
+  const output = (): OutputFile => {
+    const directory = join(runtimeDirectory, "output")
+    file ??= new OutputFile(directory, `${service}~${resource}`, (text) => (listener ?? log)(text))
+    return file
+  }
+  const listening = async <T>({ onLine }: Invocation, begin: () => Promise<T>): Promise<T> => {
+    if (onLine === undefined) return await begin()
+    // Earlier programs may have left lines.
+    output().drain()
+    listener = onLine
+    return await begin().finally(() => {
+      output().drain()
+      if (listener === onLine) listener = undefined
+    })
+  }
+  /** The variables of the agent override those that the configuration sets. */
+  const environmentOf = ({ environment, verb }: Invocation): Readonly<Record<string, string>> => {
+    return { ...environment, ...shared.environment, QUORUMBEAT_RESOURCE: resource, QUORUMBEAT_ACTION: verb }
+  }
+  const run = async (change: Change): Promise<number> => {
+    const { verb, action } = change
+    operations += 1
+    const id = `${service}.${resource}.${verb}.${process.pid}-${operations}`
+    const outcome = await runOperation({
+      ...change,
+      record: { id, service, resource, action, boot: bootId() },
+      directory: operationsDirectory(runtimeDirectory),
+      environment: environmentOf(change),
+      output: output().forProgram(),
+      deadline: change.action === "start" ? rightUntil(runtimeDirectory, service, change.right) : undefined,
+    })
+    output().drain()
+    return statusOf(outcome)
+  }
+  const query = (question: Question): Promise<Answer> => {
+    const stderr = question.logged === undefined ? undefined : output().forProgram()
+    const stdout = question.logged === "all" ? stderr : undefined
+    return ask({ ...question, environment: environmentOf(question), stdout, stderr })
+  }
+  return {
+    ...shared,
+    run: (change) => listening(change, () => run(change)),
+    ask: (question) => listening(question, () => query(question)),
+    rightUntil: (right) => rightUntil(runtimeDirectory, service, right),
+    log,
+    close: () => file?.close(),
+  }
+}
