@@ -5,10 +5,10 @@ import { elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { Peer, RoleFinding } from "../replica.ts"
 import { passwordStatement } from "./admission.ts"
-import { follow } from "./following.ts"
 import type { Instance } from "./instance.ts"
-import { isReplica, isToBeTakenOver, problemsOf } from "./promotion.ts"
+import { isReplica, isToBeTakenOver, problemsOf } from "./primary/promotion.ts"
 import { Refused } from "./session.ts"
+import { follow } from "./standby/following.ts"
 
 /** Time in ms between two checks whether new clients can connect. It takes a new process each time. */
 const clientInterval = 10_000

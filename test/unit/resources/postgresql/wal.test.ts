@@ -7,7 +7,7 @@ import {
   parsePosition,
   partBefore,
   recordAt,
-} from "../../../../node-agent/resources/postgresql/journal.ts"
+} from "../../../../node-agent/resources/postgresql/standby/wal.ts"
 
 const segment = 16 * 1024 * 1024
 const at = parsePosition

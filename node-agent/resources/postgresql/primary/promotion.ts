@@ -6,14 +6,14 @@
  * not even to a client on its own machine. It writes the epoch of its activation, and opens once all replicas
  * that it has to wait for have that.
  */
-import type { AdjustedInstant } from "../../../protocol/units.ts"
-import { monotonicNow } from "../../host/kernel/clock.ts"
-import { epochStatement } from "./admission.ts"
-import { missing } from "./agent-settings.ts"
-import type { Instance } from "./instance.ts"
-import type { Session } from "./session.ts"
-import { judged, unfit } from "./settings.ts"
-import { until } from "./until.ts"
+import type { AdjustedInstant } from "../../../../protocol/units.ts"
+import { monotonicNow } from "../../../host/kernel/clock.ts"
+import { epochStatement } from "../admission.ts"
+import { missing } from "../agent-settings.ts"
+import type { Instance } from "../instance.ts"
+import type { Session } from "../session.ts"
+import { judged, unfit } from "../settings.ts"
+import { until } from "../until.ts"
 import { haveAll, hold } from "./waiting.ts"
 
 export async function promote(

@@ -1,5 +1,6 @@
 /** Whether one server has only what another one has, too: then it can follow that one (SPEC PG3). */
-import { epochQuery } from "./admission.ts"
+import { epochQuery } from "../admission.ts"
+import type { Session } from "../session.ts"
 import {
   endOf,
   forkOf,
@@ -10,8 +11,7 @@ import {
   partBefore,
   recordAt,
   waitsForMore,
-} from "./journal.ts"
-import type { Session } from "./session.ts"
+} from "./wal.ts"
 
 export interface ServerFacts {
   /** Made with the data. Two databases never have the same. */

@@ -6,10 +6,10 @@
  * server waits for a replica that cannot exist, and a write is seen to wait. From then on nothing is
  * acknowledged until the server waits for exactly the right replicas.
  */
-import { missing } from "./agent-settings.ts"
-import type { Instance } from "./instance.ts"
-import { literal, type Session } from "./session.ts"
-import { until } from "./until.ts"
+import { missing } from "../agent-settings.ts"
+import type { Instance } from "../instance.ts"
+import { literal, type Session } from "../session.ts"
+import { until } from "../until.ts"
 
 /** A write that waits for replicas, and shows by its end that all of them have everything before it. */
 const probe = "SELECT pg_logical_emit_message(true, 'quorumbeat', '')"

@@ -1,10 +1,10 @@
 /**
- * Positions in PostgreSQL's journal (WAL), its timelines, and where two servers' data part. Pure.
+ * Positions in PostgreSQL's WAL, its timelines, and where two servers' data part. Pure.
  *
- * A server's *lineage* is the list of timelines that its data went through. Two servers have the same journal
+ * A server's *lineage* is the list of timelines that its data went through. Two servers have the same WAL
  * up to the point where their lineages part. Numbers of timelines are no proof: two servers that were both
  * promoted from timeline 1 may both be on a timeline 2. So whoever relies on a common lineage also compares
- * the journal itself (`lineage.ts`).
+ * the WAL itself (`lineage.ts`).
  */
 
 /** Time in ms that a replica gets to play what it has received, before it tells how far it is. */
@@ -14,7 +14,7 @@ export const replayPatience = 2_000
 export const waitsForMore = `EXISTS (SELECT FROM pg_stat_activity
   WHERE backend_type = 'startup' AND wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval'))`
 
-/** One timeline of a lineage. Positions are bytes since the beginning of the journal. */
+/** One timeline of a lineage. Positions are bytes since the beginning of the WAL. */
 export interface Stretch {
   readonly timeline: number
   readonly begin: number
@@ -37,7 +37,7 @@ export function formatPosition(position: number): string {
 }
 
 /**
- * The lineage of a server on `timeline` that has the journal up to `position`. `history` is the text of the
+ * The lineage of a server on `timeline` that has the WAL up to `position`. `history` is the text of the
  * timeline's history file, which is empty for timeline 1: a line for each former timeline with its number,
  * where it ended, and a reason.
  */
@@ -52,7 +52,7 @@ export function lineageOf(timeline: number, position: number, history: string): 
   }))
 }
 
-/** Up to where both have the same journal. 0 if they have no timeline in common. */
+/** Up to where both have the same WAL. 0 if they have no timeline in common. */
 export function forkOf(one: Lineage, other: Lineage): number {
   let fork = 0
   for (const [index, stretch] of one.entries()) {
@@ -69,8 +69,8 @@ export function endOf(lineage: Lineage): number {
   return lineage.at(-1)?.end ?? 0
 }
 
-/** A part of one file of the journal. */
-export interface JournalPart {
+/** A part of one file of the WAL. */
+export interface WalPart {
   readonly file: string
   readonly offset: number
   readonly length: number
@@ -88,7 +88,7 @@ export function partBefore(
   position: number,
   segmentBytes: number,
   length: number,
-): JournalPart | undefined {
+): WalPart | undefined {
   if (position === 0) return undefined
   const segment = Math.floor((position - 1) / segmentBytes)
   const newest = lineage.findLast(({ begin }) => Math.floor(begin / segmentBytes) <= segment)
@@ -98,7 +98,7 @@ export function partBefore(
   return { file: segmentFile(newest.timeline, segment, segmentBytes), offset, length: end - offset }
 }
 
-/** Each page of the journal begins with a header, which has its position after this many bytes. */
+/** Each page of the WAL begins with a header, which has its position after this many bytes. */
 const pageBytes = 8192
 const addressOffset = 8
 
@@ -110,7 +110,7 @@ export function recordAt(
   lineage: Lineage,
   position: number,
   segmentBytes: number,
-): { readonly length: JournalPart; readonly lastPage: JournalPart; readonly address: number } {
+): { readonly length: WalPart; readonly lastPage: WalPart; readonly address: number } {
   const segment = Math.floor(position / segmentBytes)
   const file = segmentFile(lineage.at(-1)?.timeline ?? 0, segment, segmentBytes)
   const lastPage = segmentBytes - pageBytes
@@ -121,7 +121,7 @@ export function recordAt(
   }
 }
 
-/** Names of the files with the journal from `from` to the end of the lineage. */
+/** Names of the files with the WAL from `from` to the end of the lineage. */
 export function filesSince(lineage: Lineage, from: number, segmentBytes: number): readonly string[] {
   const last = Math.floor(Math.max(0, endOf(lineage) - 1) / segmentBytes)
   const files: string[] = []

@@ -2,16 +2,16 @@
  * Makes the data of this node those of the primary (SPEC PG4): by a rewind to where both diverge, or by a
  * full copy where there are no data, or a rewind is not possible.
  */
-import type { Peer } from "../replica.ts"
-import { connectionString } from "./agent-settings.ts"
+import type { Peer } from "../../replica.ts"
+import { connectionString } from "../agent-settings.ts"
+import type { Instance, Source } from "../instance.ts"
+import { asOwner } from "../owner.ts"
+import { until } from "../until.ts"
+import type { Work } from "../work.ts"
 import { checkRoom, keepEverything, keepJournal, whatToKeep } from "./diverged.ts"
 import { compare, connectionOf } from "./following.ts"
-import type { Instance, Source } from "./instance.ts"
-import { parsePosition } from "./journal.ts"
 import { type AskedServer, relationOf } from "./lineage.ts"
-import { asOwner } from "./owner.ts"
-import { until } from "./until.ts"
-import type { Work } from "./work.ts"
+import { parsePosition } from "./wal.ts"
 
 /** Ends with a replica that receives from the primary. */
 export async function rejoin(

@@ -4,11 +4,11 @@
  * PostgreSQL would stay until every replica has confirmed and the archiver is done. Here only those of the
  * in-sync set are waited for, because one of them is the successor. The others may be slow or stand still.
  */
-import { readStat } from "../../host/programs/processes.ts"
-import type { Instance } from "./instance.ts"
-import { signalServer } from "./server.ts"
-import { literal } from "./session.ts"
-import { until } from "./until.ts"
+import { readStat } from "../../../host/programs/processes.ts"
+import type { Instance } from "../instance.ts"
+import { signalServer } from "../server.ts"
+import { literal } from "../session.ts"
+import { until } from "../until.ts"
 
 /**
  * Time in ms that the replicas have to confirm the rest. One that stands still must not hold up the others.

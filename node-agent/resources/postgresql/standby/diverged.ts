@@ -7,12 +7,12 @@
  */
 import { existsSync, readdirSync, statSync } from "node:fs"
 import { basename, join } from "node:path"
-import type { Diverged } from "../../core/step/replica.ts"
-import type { Instance } from "./instance.ts"
-import { endOf, filesSince, formatPosition } from "./journal.ts"
+import type { Diverged } from "../../../core/step/replica.ts"
+import type { Instance } from "../instance.ts"
+import { asOwner } from "../owner.ts"
+import type { Work } from "../work.ts"
 import type { AskedServer, Relation } from "./lineage.ts"
-import { asOwner } from "./owner.ts"
-import type { Work } from "./work.ts"
+import { endOf, filesSince, formatPosition } from "./wal.ts"
 
 export type Kept = "nothing" | "journal" | "everything"
 

@@ -1,10 +1,10 @@
 /** Lets a replica receive from the primary, if the primary has everything that the replica has (SPEC PG3). */
-import type { Peer } from "../replica.ts"
-import { connectionString } from "./agent-settings.ts"
-import type { Instance, Source } from "./instance.ts"
-import { replayPatience, waitsForMore } from "./journal.ts"
+import type { Peer } from "../../replica.ts"
+import { connectionString } from "../agent-settings.ts"
+import type { Instance, Source } from "../instance.ts"
+import { until } from "../until.ts"
 import { type AskedServer, askServer, type Relation, relationOf } from "./lineage.ts"
-import { until } from "./until.ts"
+import { replayPatience, waitsForMore } from "./wal.ts"
 
 /** Returns how the data relate to the primary's. The server follows if they are contained in those. */
 export async function follow(instance: Instance, primary: Peer, signal: AbortSignal): Promise<Relation> {
