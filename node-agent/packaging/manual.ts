@@ -4,8 +4,9 @@
  */
 
 import { fileOf } from "../../protocol/configuration/keys.ts"
+import { type DescribedTable, describeTables } from "../../protocol/configuration/lookup.ts"
 import { profiles } from "../../protocol/configuration/profiles.ts"
-import { type DescribedTable, describeTables, type Keys } from "../../protocol/configuration/schema.ts"
+import type { Keys } from "../../protocol/configuration/schema.ts"
 import type { Command } from "../cli/command.ts"
 import { commands } from "../cli/commands.ts"
 import { defaultPaths } from "../cli/paths.ts"

@@ -5,7 +5,7 @@
  */
 
 import { millis } from "../units.ts"
-import type { LinkThresholds, ProfileName, Timings } from "./cluster.ts"
+import type { ProfileName, Timings } from "./cluster.ts"
 
 /** Leases between sites and at the witness depend on the speed of the Internet, not on the ring. */
 const betweenSites = {
@@ -126,7 +126,7 @@ export const timingsOfNewClusters = {
 } as const
 
 /** Thresholds for alerts. No timing depends on them. */
-export const linkThresholds: LinkThresholds = {
+export const linkThresholds = {
   /** 5 ms: a switched network has tenths of a millisecond, and more means that frames queue somewhere. */
   jitter: millis(5),
   /** 10 ms: as long as the default profile allows for a whole pass (`pass_ms`). */

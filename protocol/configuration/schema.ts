@@ -23,7 +23,7 @@ interface Place {
   readonly errors: ConfigError[]
 }
 
-type Fields = Readonly<Record<string, unknown>>
+export type Fields = Readonly<Record<string, unknown>>
 
 /** A table of the file with its unread fields. */
 export interface Table extends Place {
@@ -71,9 +71,11 @@ export interface Key<Sound, Draft> extends Traits {
   readonly isRequired: boolean
   /** What counts if the key is left out, for people. */
   readonly default: string | undefined
+  /** The default, if the configuration has `undefined` in its place. */
+  readonly omitted?: unknown
   read(table: Table): Draft
   settle(draft: Draft): Sound
-  with(traits: Traits): Key<Sound, Draft>
+  with<const T extends Traits>(traits: T): Key<Sound, Draft> & T
 }
 
 /** By the name that the code uses for the value. */
@@ -84,10 +86,12 @@ export type DraftOf<K extends Keys> = { readonly table: Table } & {
 }
 export type SoundOf<K extends Keys> = [SpreadNames<K>] extends [never]
   ? ValuesOf<K>
-  : Omit<ValuesOf<K>, SpreadNames<K>> & ValuesOf<K>[SpreadNames<K>]
+  : Omit<ValuesOf<K>, SpreadNames<K>> & ValueOf<K[SpreadNames<K>]>
+/** A field that may be `undefined` may also be absent, so a new optional key changes no other code. */
 type ValuesOf<K extends Keys> = {
-  readonly [Name in keyof K]: K[Name] extends Key<infer Sound, infer _> ? Sound : never
-}
+  readonly [Name in keyof K as undefined extends ValueOf<K[Name]> ? never : Name]: ValueOf<K[Name]>
+} & { readonly [Name in keyof K as undefined extends ValueOf<K[Name]> ? Name : never]?: ValueOf<K[Name]> }
+export type ValueOf<Described> = Described extends { settle(draft: never): infer Sound } ? Sound : never
 type SpreadNames<K extends Keys> = {
   [Name in keyof K]: K[Name] extends { readonly isSpread: true } ? Name : never
 }[keyof K]
@@ -126,9 +130,11 @@ export function withDefault<Sound, Draft>(
   fallback: NoInfer<Draft>,
   about: string,
 ): Key<Sound, Draft> {
-  const isWritable = typeof fallback === "string" || typeof fallback === "number"
-  const text = isWritable ? JSON.stringify(fallback) : undefined
-  return key({ name, value, about, isRequired: false, default: text }, () => fallback)
+  return key({ name, value, about, isRequired: false, default: defaultText(fallback) }, () => fallback)
+}
+
+function defaultText(fallback: unknown): string | undefined {
+  return typeof fallback === "string" || typeof fallback === "number" ? JSON.stringify(fallback) : undefined
 }
 
 /**
@@ -143,7 +149,8 @@ export function withOmittedDefault<Sound extends string | number | boolean, cons
 ): Key<Except<Sound, Default> | undefined, Sound | undefined> {
   const settle = (draft: Sound | undefined) => (draft === fallback ? undefined : sure(draft))
   const omitting = { ...value, settle } as Value<Except<Sound, Default> | undefined, Sound | undefined>
-  return withDefault(name, omitting, fallback, about)
+  const parts = { name, about, isRequired: false, default: defaultText(fallback), omitted: fallback }
+  return key({ ...parts, value: omitting }, () => fallback)
 }
 
 type Except<Sound, Default> = Sound extends number ? Sound : Exclude<Sound, Default>
@@ -166,6 +173,7 @@ interface KeyParts<Sound, Draft> extends Traits {
   readonly about: string
   readonly isRequired: boolean
   readonly default?: string | undefined
+  readonly omitted?: unknown
 }
 
 function key<Sound, Draft>(
@@ -181,7 +189,7 @@ function key<Sound, Draft>(
         ? value.read(table.fields[name], { path: [...table.path, name], errors: table.errors })
         : whenLeftOut(table),
     settle: (draft) => value.settle(draft),
-    with: (traits) => key({ ...parts, ...traits }, whenLeftOut),
+    with: (traits) => ({ ...key({ ...parts, ...traits }, whenLeftOut), ...traits }),
   }
 }
 
@@ -250,6 +258,7 @@ export function list<T>(
         valueAt(index).read(element, below(at, index)),
       ),
     settle: (draft) => sure(draft).map(sure),
+    show: (all) => all.map((each, index) => valueAt(index).show?.(each) ?? String(each)).join(" "),
   }
 }
 
@@ -279,13 +288,15 @@ export function entries<T>(
   }
 }
 
-interface KeyGroup {
+export interface KeyGroup {
   /** The kind of table that has these keys beside the common ones. */
   readonly kind?: string
+  /** First protocol version whose agents know the kind. */
+  readonly since?: number
   readonly keys: Keys
 }
 
-interface TableGroups {
+export interface TableGroups {
   /** As the file spells it: `[[node]]`. */
   readonly heading: string
   readonly groups: readonly KeyGroup[]
@@ -316,13 +327,16 @@ type SoundOfKind<Common extends Keys> = { readonly kind: string } & SoundOf<Comm
 export function shapeByKind<Common extends Keys>(
   about: string,
   common: Common,
-  kinds: Readonly<Record<string, { readonly keys: Keys }>>,
+  kinds: Readonly<Record<string, { readonly keys: Keys; readonly since: number }>>,
 ): Shape<SoundOfKind<Common>, DraftOfKind<Common>> {
   const shared: Keys = { kind: required("kind", oneOf(...Object.keys(kinds)), about), ...common }
   const own = ({ kind }: Fields): Keys | undefined =>
     typeof kind === "string" && Object.hasOwn(kinds, kind) ? kinds[kind]?.keys : undefined
   return {
-    groups: [{ keys: shared }, ...Object.entries(kinds).map(([kind, { keys }]) => ({ kind, keys }))],
+    groups: [
+      { keys: shared },
+      ...Object.entries(kinds).map(([kind, { keys, since }]) => ({ kind, keys, since })),
+    ],
     // A table without a known kind may have the keys of any kind: the missing kind is its only error.
     allowed(fields) {
       const keys = own(fields)
@@ -365,25 +379,6 @@ export function tables<Sound, Draft>(
     },
     settle: (drafts) => drafts.map((draft) => content.settle(draft)),
   }
-}
-
-/** A table as people look it up: its heading, and its keys in the order of their description. */
-export interface DescribedTable {
-  readonly heading: string
-  readonly kind?: string
-  readonly keys: Keys
-}
-
-/**
- * All tables below `top` and `top` itself, each before those in it: for the reference and for completions.
- */
-export function describeTables(top: TableGroups): readonly DescribedTable[] {
-  return top.groups.flatMap((group) => [
-    { heading: top.heading, ...group },
-    ...Object.values(group.keys).flatMap(({ value }) =>
-      value.tables === undefined ? [] : describeTables(value.tables),
-    ),
-  ])
 }
 
 /**

@@ -1,10 +1,10 @@
 /** The kinds of single values in a cluster configuration, with their bounds and the reasons for them. */
 import { type Millis, millis } from "../units.ts"
-import { isGroup, isWildcard, parseAddress, parseUdpAddress } from "./address.ts"
+import { formatUdpAddress, isGroup, isWildcard, parseAddress, parseUdpAddress } from "./address.ts"
 import { bounds } from "./bounds.ts"
 import type { SpareLink, UdpAddress } from "./cluster.ts"
 import { either, entries, single, type Value } from "./schema.ts"
-import { isSpareText, parseSpareLink } from "./spare-links.ts"
+import { formatLink, isSpareText, parseSpareLink } from "./spare-links.ts"
 
 /** Part of host names, URLs and metrics labels. */
 export const clusterName = pattern(
@@ -115,7 +115,7 @@ export const witnessUrl: Value<string> = single(
 
 /** Where other nodes reach one node. */
 export function address(defaultPort: number): Value<UdpAddress> {
-  return single(
+  const value = single(
     `a literal IPv4 or IPv6 address of one host, for example 10.0.0.1:${defaultPort} or [fd00::1]:${defaultPort}`,
     (found) => {
       const read = typeof found === "string" ? parseUdpAddress(found, defaultPort) : undefined
@@ -124,6 +124,7 @@ export function address(defaultPort: number): Value<UdpAddress> {
     "address",
     meantIpv6,
   )
+  return { ...value, show: formatUdpAddress }
 }
 
 const spareLink: Value<SpareLink> = single(
@@ -133,7 +134,7 @@ const spareLink: Value<SpareLink> = single(
 
 /** What `links` has: networks, and spare links after them. */
 export function link(defaultPort: number): Value<UdpAddress | SpareLink> {
-  return either(address(defaultPort), spareLink, isSpareText)
+  return { ...either(address(defaultPort), spareLink, isSpareText), show: formatLink }
 }
 
 function meantIpv6Url(found: string): string | undefined {
@@ -152,7 +153,7 @@ function meantIpv6(found: string): string | undefined {
 
 /** Where a node listens. May be all addresses of the host (0.0.0.0, ::). */
 export function listenAddress(defaultPort: number): Value<UdpAddress> {
-  return single(
+  const value = single(
     `a literal IPv4 or IPv6 address, for example 10.0.0.1:${defaultPort} or 0.0.0.0:${defaultPort}`,
     (found) => {
       const read = typeof found === "string" ? parseUdpAddress(found, defaultPort) : undefined
@@ -161,12 +162,12 @@ export function listenAddress(defaultPort: number): Value<UdpAddress> {
     undefined,
     meantIpv6,
   )
+  return { ...value, show: formatUdpAddress }
 }
 
 /** Not a link-local address, which differs on every link, and not a loopback address, which each host has. */
-export const floatingAddress: Value<{ readonly address: string; readonly prefix: number }> = single(
-  "an IPv4 or IPv6 address with its prefix, for example 10.0.0.50/24 or fd00::50/64",
-  (found) => {
+export const floatingAddress: Value<{ readonly address: string; readonly prefix: number }> = {
+  ...single("an IPv4 or IPv6 address with its prefix, for example 10.0.0.50/24 or fd00::50/64", (found) => {
     const [text = "", digits = "", ...more] = typeof found === "string" ? found.split("/") : []
     const address = parseAddress(text)
     if (address === undefined || more.length > 0 || !/^[1-9]\d{0,2}$/.test(digits)) return undefined
@@ -175,8 +176,9 @@ export const floatingAddress: Value<{ readonly address: string; readonly prefix:
     const isLocal = /^(127\.|169\.254\.|fe[89ab].:|::1$)/.test(address)
     const isWide = prefix > (address.includes(":") ? 128 : 32)
     return isWide || isLocal || isWildcard(host) || isGroup(host) ? undefined : { address, prefix }
-  },
-)
+  }),
+  show: ({ address, prefix }) => `${address}/${prefix}`,
+}
 
 export function integer(min: number, max: number): Value<number> {
   return whole(min, max, (count) => count)
@@ -187,7 +189,7 @@ export function milliseconds(min: number, max: number): Value<Millis> {
 }
 
 export function seconds(min: number, max: number): Value<Millis> {
-  return whole(min, max, (count) => millis(1000 * count))
+  return { ...whole(min, max, (count) => millis(1000 * count)), show: (time) => String(time / 1000) }
 }
 
 /** For the actions of a resource or a fence device. */

@@ -98,7 +98,7 @@ async function changeIsNamed(agents: readonly Agent[]): Promise<void> {
     const what = `the change in the status of ${agent.name}`
     await waitFor({ what, limit: patience, interval: pace }, async () => {
       const named = (await agent.complaints()).filter((text) =>
-        text.includes("margin 60 in the file, 50 in the cluster"),
+        text.includes("self_lease_margin_ms 60 in the file, 50 in the cluster"),
       )
       return named.length === agents.length || undefined
     })

@@ -2,6 +2,7 @@
 
 import { dirname } from "node:path"
 import type { ConfigChange } from "../../../protocol/configuration/change/change.ts"
+import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { stoppedByOperator } from "../../core/service/coordinator/placement.ts"
@@ -154,7 +155,7 @@ async function checkRealTime(runtimeDirectory: string): Promise<void> {
 async function showStep(step: Step, runtimeDirectory: string, destroyed: readonly SiteId[]): Promise<void> {
   const { from, to, change } = step
   print(`cluster ${from.name}: version ${from.version} -> ${to.version}`)
-  for (const line of change.lines) print(line)
+  for (const line of changeLines(from, to, change)) print(line)
   if (change.refusals.length > 0) throw new CommandFailure(exitStatus.failed, change.refusals.join("\n"))
   const known = warningsOf(from)
   for (const warning of warningsOf(to)) if (!known.includes(warning)) print(`warning: ${warning}`)

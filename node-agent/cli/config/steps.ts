@@ -118,9 +118,9 @@ function chained(
   for (const file of files) {
     let step = add(file)
     // The later one of two files that mean the same has the comments that are to stay.
-    if (step?.change.lines.length === 0 && steps.pop() !== undefined) step = add(file)
+    if (step?.change.differences.length === 0 && steps.pop() !== undefined) step = add(file)
     if (step === undefined) return undefined
-    if (step.change.lines.length > 0) steps.push(step)
+    if (step.change.differences.length > 0) steps.push(step)
   }
   return steps
 }

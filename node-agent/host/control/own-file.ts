@@ -5,9 +5,10 @@
  * The file is read only after a change, and parsed only if its text is another one.
  */
 import { readFileSync, statSync } from "node:fs"
-import { differences } from "../../../protocol/configuration/change/differences.ts"
+import { fileDifferences } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { loadConfigFile } from "../files/toml-file.ts"
 
 export interface RunningConfiguration {
@@ -75,7 +76,7 @@ export class OwnFile {
     }
     const own = loadConfigFile(this.#path)
     return own.kind === "ok"
-      ? differences(own.value, config)
+      ? fileDifferences(own.value, config, kinds)
       : [`the agent would not start with it: ${own.error[0]}`]
   }
 }

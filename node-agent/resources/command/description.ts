@@ -31,7 +31,7 @@ export const command = describeKind({
       "replica",
       commandLine,
       "With `replicas = true`, required: program that gets the name of a replica's action and its arguments.",
-    ).with({ isSecret: true }),
+    ).with({ isSecret: true, since: 3 }),
     environment: withDefault(
       "environment",
       variables(argument),

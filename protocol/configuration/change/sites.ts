@@ -7,6 +7,7 @@
  */
 import type { SiteId, Ticket } from "../../units.ts"
 import type { ClusterConfig, TicketConfig } from "../cluster.ts"
+import type { Difference } from "./compare.ts"
 
 /**
  * Tickets that both configurations have, with other sites. Their order is no difference, and neither is a
@@ -27,10 +28,16 @@ export function ticketsWithOtherSites(
 }
 
 /** Whether every site has to be known to have the present configuration before the change (SPEC LC18). */
-export function needsAllSites(from: ClusterConfig, to: ClusterConfig): boolean {
-  const isAdded = to.tickets.some(({ name }) => ticketOf(from, name) === undefined)
+export function needsAllSites(
+  from: ClusterConfig,
+  to: ClusterConfig,
+  differences: readonly Difference[],
+): boolean {
+  const changesVoters = differences.some(
+    ({ table, kind }) => (table === "site" && kind !== "changed") || (table === "ticket" && kind === "added"),
+  )
   const comesOrGoes = (from.witness === undefined) !== (to.witness === undefined)
-  const isOther = isAdded || comesOrGoes || siteLines(from, to).length > 0
+  const isOther = changesVoters || comesOrGoes
   return from.sites.length > 1 && (isOther || ticketsWithOtherSites(from, to, []).length > 0)
 }
 
@@ -47,37 +54,9 @@ export function ticketRefusals(
 
 /** Sites that the cluster loses, with all their nodes. */
 export function sitesGone(from: ClusterConfig, to: ClusterConfig): readonly SiteId[] {
-  return missing(from.sites, to.sites)
-}
-
-export function siteLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
-  return [
-    ...missing(to.sites, from.sites).map((name) => `+ site ${name}`),
-    ...sitesGone(from, to).map((name) => `- site ${name}`),
-  ]
-}
-
-export function ticketLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
-  const described = ({ name, sites }: TicketConfig): string => `ticket ${name}: sites ${sites.join(" ")}`
-  const added = to.tickets.filter(({ name }) => ticketOf(from, name) === undefined)
-  const others = from.tickets.flatMap((ticket) => {
-    const next = ticketOf(to, ticket.name)
-    if (next === undefined) return [`- ticket ${ticket.name}`]
-    return next.sites.join() === ticket.sites.join()
-      ? []
-      : [`~ ${described(ticket)} -> ${next.sites.join(" ")}`]
-  })
-  return [...added.map((ticket) => `+ ${described(ticket)}`), ...others]
+  return from.sites.map(({ name }) => name).filter((name) => !to.sites.some((site) => site.name === name))
 }
 
 function ticketOf({ tickets }: ClusterConfig, name: Ticket): TicketConfig | undefined {
   return tickets.find((ticket) => ticket.name === name)
-}
-
-interface Named {
-  readonly name: SiteId
-}
-
-function missing(all: readonly Named[], from: readonly Named[]): readonly SiteId[] {
-  return all.map(({ name }) => name).filter((name) => !from.some((each) => each.name === name))
 }

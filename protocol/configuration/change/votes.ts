@@ -44,22 +44,3 @@ function disjointMajorities(a: VoteLayout, b: VoteLayout): boolean {
   }
   return [...best].some(([sum, rest]) => sum >= a.majority && rest >= b.majority)
 }
-
-/** One line for each difference, for people. */
-export function voteLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
-  return from.sites.flatMap((site) => {
-    const next = to.sites.find(({ name }) => name === site.name)
-    const [before, after] = [layoutOf(from, site.name), layoutOf(to, site.name)]
-    const name = (id: NodeId | undefined) => from.nodes.find((node) => node.id === id)?.name ?? "none"
-    const lines: string[] = []
-    if (next !== undefined && next.policy !== site.policy)
-      lines.push(`policy ${site.policy} -> ${next.policy}`)
-    if (next !== undefined && next.tieBreaker !== site.tieBreaker)
-      lines.push(`tie_breaker ${name(site.tieBreaker)} -> ${name(next.tieBreaker)}`)
-    if (before !== undefined && after !== undefined && changesVotes(from, to, site.name))
-      lines.push(
-        `majority ${before.majority} -> ${after.majority}, witness ${before.weight} -> ${after.weight}`,
-      )
-    return lines.map((line) => `~ site ${site.name}: ${line}`)
-  })
-}

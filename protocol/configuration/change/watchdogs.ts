@@ -3,19 +3,7 @@
  * a service over, so a device must never have a longer one than they wait for.
  */
 import type { ServiceName } from "../../units.ts"
-import type { ClusterConfig, NodeConfig } from "../cluster.ts"
-
-/** Watchdogs of nodes that stay, one line for each that differs. */
-export function watchdogLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
-  const described = ({ watchdog }: NodeConfig) =>
-    watchdog === undefined ? "none" : `${watchdog.device} ${watchdog.timeout / 1000} s`
-  return from.nodes.flatMap((node) => {
-    const next = to.nodes.find(({ id }) => id === node.id)
-    return next === undefined || described(next) === described(node)
-      ? []
-      : [`~ node ${node.name}: watchdog ${described(node)} -> ${described(next)}`]
-  })
-}
+import type { ClusterConfig } from "../cluster.ts"
 
 /**
  * Whether an owner of the service that missed the change would be reset later than others then expect: its

@@ -7,8 +7,10 @@ import { bounds } from "../bounds.ts"
 import { describe } from "../errors.ts"
 import { type Draft, timingKeys } from "../keys.ts"
 import { endsWithGate, type Kinds, kindNamedBy, kindsWhere } from "../kind.ts"
+import { keysFor } from "../lookup.ts"
 import { profiles } from "../profiles.ts"
-import { has, refuse } from "../schema.ts"
+import { has, type Keys, refuse } from "../schema.ts"
+import { serviceKeys } from "../services.ts"
 import { leaseTooShort, spareTimings } from "../spare-links.ts"
 import { checkAddresses } from "./reachability.ts"
 import { checkReferences, checkUnique, namesOf, nodesOfTicket, refuseRepeated } from "./references.ts"
@@ -166,7 +168,7 @@ function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
 }
 
 /** The first resource has the data. The others, for example an address, go with the primary. */
-function checkReplicas({ table, replicas, resources }: ServiceDraft, kinds: Kinds): void {
+function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kinds: Kinds): void {
   const [first, ...others] = resources
   const ownKeys = new Set(Object.values(kinds).flatMap((kind) => kind.replicas?.ownKeys ?? []))
   for (const each of replicas === true ? others : resources) {
@@ -177,6 +179,8 @@ function checkReplicas({ table, replicas, resources }: ServiceDraft, kinds: Kind
       refuse(each.table, "kind", `[C16] found "${each.kind}", ${expected}`)
   }
   if (replicas !== true) {
+    // In a clone, these keys have an error of their own.
+    if (clone === true) return
     for (const key of ["synchronous", "patience_ms", "alone", "other_sites"])
       if (has(table, key)) refuse(table, key, "[C16] found here, expected only with replicas = true")
     return
@@ -223,23 +227,21 @@ function checkOwnRules(draft: Draft, service: ServiceDraft, kinds: Kinds): void 
     })
 }
 
-/** Keys of a service that runs on one node at a time. */
-const singleKeys = [
-  ...["ticket", "mode", "proof", "self_lease_margin_ms", "migration_threshold", "failure_timeout_s"],
-  ...["anti_affinity", "after", "only_with", "failback_after_s", "replicas"],
-]
-
 function checkClone({ table, clone, resources }: ServiceDraft, kinds: Kinds): void {
   if (clone !== true) return
-  for (const key of singleKeys.filter((each) => has(table, each)))
-    refuse(table, key, "[C19] found with clone = true, which is for services that run on all their nodes")
+  const keys = serviceKeys(kinds)
+  for (const { name, inClones } of Object.values<Keys[string]>(keys))
+    if (!inClones && has(table, name))
+      refuse(table, name, "[C19] found with clone = true, which is for services that run on all their nodes")
   for (const resource of resources) {
     if (kindNamedBy(resource, kinds)?.mayBeCloned === false) {
       const expected = "expected another service for it, with the key only_with"
       refuse(resource.table, "kind", `[C19] found "${resource.kind}" in a clone, ${expected}`)
     }
-    if (has(resource.table, "restart_limit"))
-      refuse(resource.table, "restart_limit", "[C19] found in a clone, which always restarts where it failed")
+    const own = keysFor(keys.resources.value.tables?.groups ?? [], resource)
+    for (const { name, inClones = true } of Object.values(own))
+      if (!inClones && has(resource.table, name))
+        refuse(resource.table, name, "[C19] found in a clone, which always restarts where it failed")
   }
 }
 

@@ -4,7 +4,7 @@ import { completions } from "../../../node-agent/packaging/completions.ts"
 import { manualPages } from "../../../node-agent/packaging/manual.ts"
 import { kinds } from "../../../node-agent/resources/kinds.ts"
 import { fileOf } from "../../../protocol/configuration/keys.ts"
-import { describeTables } from "../../../protocol/configuration/schema.ts"
+import { describeTables } from "../../../protocol/configuration/lookup.ts"
 
 describe("the manual", async () => {
   const pages = await manualPages("1.2.3")

@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest"
 import { stepsTo } from "../../../../node-agent/cli/config/steps.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
+import { changeLines } from "../../../../protocol/configuration/change/texts.ts"
 import { siteId } from "../../../../protocol/units.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
 
@@ -20,11 +21,11 @@ const read = (text: string) => accepted(readConfigText(text, sha256Hex))
 
 function stepsOf(former: string, next: string) {
   const steps = stepsTo(read(former), read(next), next, former)
-  return steps.map(({ text, to, change: { lines, refusals } }) => ({
+  return steps.map(({ text, from, to, change }) => ({
     text,
     version: to.version,
-    lines,
-    refusals,
+    lines: changeLines(from, to, change),
+    refusals: change.refusals,
   }))
 }
 

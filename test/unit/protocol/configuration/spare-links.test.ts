@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import { configChange } from "../../../../protocol/configuration/change/change.ts"
+import { changeLines } from "../../../../protocol/configuration/change/texts.ts"
 import { timingProofs } from "../../../../protocol/configuration/checks/timings.ts"
 import { formatLink, linksOf, spareTimings } from "../../../../protocol/configuration/spare-links.ts"
 import { accepted, errorsOf, node, oneSite, type Plain, parse } from "../../../support/config-builder.ts"
@@ -121,13 +122,16 @@ describe("serial lines and disks", () => {
   it("[LC9] are added and removed while agents run", () => {
     const plain = accepted(parse(oneSite(2)))
     const next = accepted(parse(withSpares([[serial], [serial]], { version: 2 })))
-    expect(configChange(plain, next, kinds)).toMatchObject({
+    const change = configChange(plain, next, kinds)
+    expect(change).toMatchObject({
       refusals: [],
-      needsUpgrade: true,
+      neededVersion: 3,
       site: "north",
       losesLinks: false,
-      lines: [1, 2].map((id) => `~ node n${id}: links 10.0.0.${id}:5405 -> 10.0.0.${id}:5405 ${serial}`),
     })
+    expect(changeLines(plain, next, change)).toEqual(
+      [1, 2].map((id) => `~ node n${id}: links 10.0.0.${id}:5405 -> 10.0.0.${id}:5405 ${serial}`),
+    )
     const back = accepted(parse({ ...oneSite(2), version: 3 }))
     expect(configChange(next, back, kinds)).toMatchObject({
       refusals: [],

@@ -1,0 +1,50 @@
+/** Finds keys in the descriptions of tables (`schema.ts`): those of one table, of one file, or all. */
+import { isTable } from "./errors.ts"
+import type { Fields, KeyGroup, Keys, TableGroups } from "./schema.ts"
+
+/** The keys that apply to a table with these fields. */
+export function keysFor(groups: readonly KeyGroup[], fields: Fields): Keys {
+  return Object.assign({}, ...groupsFor(groups, fields).map(({ keys }) => keys))
+}
+
+function groupsFor(groups: readonly KeyGroup[], fields: Fields): readonly KeyGroup[] {
+  return groups.filter(({ kind }) => kind === undefined || kind === fields.kind)
+}
+
+/** A key or a kind, with the first protocol version whose agents can read it. */
+export interface Addition {
+  readonly name: string
+  readonly since: number
+}
+
+/** The keys and kinds with a `since` that are written in an unread table or array of tables, or below it. */
+export function additionsIn(groups: readonly KeyGroup[], found: unknown): readonly Addition[] {
+  if (Array.isArray(found)) return found.flatMap((each) => additionsIn(groups, each))
+  if (!isTable(found)) return []
+  return groupsFor(groups, found).flatMap(({ kind, since, keys }) => [
+    ...(since === undefined ? [] : [{ name: `kind = "${kind}"`, since }]),
+    ...Object.values(keys)
+      .filter(({ name }) => Object.hasOwn(found, name))
+      .flatMap(({ name, since, value }) => [
+        ...(since === undefined ? [] : [{ name, since }]),
+        ...(value.tables === undefined ? [] : additionsIn(value.tables.groups, found[name])),
+      ]),
+  ])
+}
+
+/** A table as people look it up: its heading, and its keys in the order of their description. */
+export interface DescribedTable extends KeyGroup {
+  readonly heading: string
+}
+
+/**
+ * All tables below `top` and `top` itself, each before those in it: for the reference and for completions.
+ */
+export function describeTables(top: TableGroups): readonly DescribedTable[] {
+  return top.groups.flatMap((group) => [
+    { heading: top.heading, ...group },
+    ...Object.values(group.keys).flatMap(({ value }) =>
+      value.tables === undefined ? [] : describeTables(value.tables),
+    ),
+  ])
+}
