@@ -1,36 +1,32 @@
 /** `quorumbeat check`: a plugin for Nagios, Icinga and others that use the same interface. */
+
 import { accessSync, constants } from "node:fs"
 import { printable } from "../../protocol/printable.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import { apiSocketPath, type StatusAnswer } from "../host/control/api/local-api.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
-import { type Command, parseOptions, print } from "./command.ts"
-import { optionTable } from "./help.ts"
+import { print } from "./command.ts"
+import { command } from "./command-line/parse.ts"
 import { judge, reasonsOf } from "./status/verdict.ts"
 
 const results = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const
 type Result = (typeof results)[number]
 
-const help = `Usage: quorumbeat check [--runtime-dir DIR]
-
-A plugin for Nagios, Icinga, Naemon, Checkmk and Sensu. Prints one line with performance data, then the reasons. Runs as the
-agent's user (sudo).
-
-${optionTable(agentOption)}
-
-Exit status: 0 OK; 1 WARNING, the services run and something is wrong; 2 CRITICAL, a service does not run, the node has no
-quorum, or no agent answers; 3 UNKNOWN, this user may not ask the agent.`
-
-export const check: Command = {
+export const check = command("check", {
   summary: "report the status to Nagios or Icinga",
-  help,
+  about: `A plugin for Nagios, Icinga, Naemon, Checkmk and Sensu. Prints one line with performance data, then the reasons. Runs as the
+agent's user (sudo).`,
   options: agentOption,
-  async run(parameters) {
-    const { result, lines } = await findings(parameters)
-    print(`QUORUMBEAT ${result} - ${lines[0]}`)
-    for (const line of lines.slice(1)) print(line)
-    return results.indexOf(result)
-  },
+  exitStatus: `0 OK; 1 WARNING, the services run and something is wrong; 2 CRITICAL, a service does not run, the node has no
+quorum, or no agent answers; 3 UNKNOWN, this user may not ask the agent.`,
+  run: async ({ values }) => report(await findings(values["runtime-dir"])),
+  onWrongUse: (message) => report({ result: "UNKNOWN", lines: [message] }),
+})
+
+function report({ result, lines }: Findings): number {
+  print(`QUORUMBEAT ${result} - ${lines[0]}`)
+  for (const line of lines.slice(1)) print(line)
+  return results.indexOf(result)
 }
 
 interface Findings {
@@ -39,19 +35,13 @@ interface Findings {
 }
 
 /** Never throws, because Nagios gives every exit status a meaning. */
-async function findings(parameters: readonly string[]): Promise<Findings> {
+async function findings(directory: string): Promise<Findings> {
+  if (!mayAsk(apiSocketPath(directory)))
+    return { result: "UNKNOWN", lines: ["this user has no permission to ask the agent"] }
   try {
-    const { values } = parseOptions(parameters, agentOption)
-    const directory = values["runtime-dir"]
-    if (!mayAsk(apiSocketPath(directory)))
-      return { result: "UNKNOWN", lines: ["this user has no permission to ask the agent"] }
-    try {
-      return findingsIn(await fetchStatus(directory))
-    } catch (cause) {
-      return { result: "CRITICAL", lines: [printable(reasonOf(cause))] }
-    }
+    return findingsIn(await fetchStatus(directory))
   } catch (cause) {
-    return { result: "UNKNOWN", lines: [printable(reasonOf(cause))] }
+    return { result: "CRITICAL", lines: [printable(reasonOf(cause))] }
   }
 }
 

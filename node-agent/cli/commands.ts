@@ -2,9 +2,9 @@
  * Every command by its name. A command's module is loaded only when the command runs, which keeps the
  * real-time process small.
  */
-import type { Command } from "./command.ts"
+import { type Command, unknownWord } from "./command-line/parse.ts"
 
-export const commands: Readonly<Record<string, () => Promise<Command>>> = {
+const commands: Readonly<Record<string, () => Promise<Command>>> = {
   init: async () => (await import("./joining/init.ts")).init,
   invite: async () => (await import("./joining/invite.ts")).invite,
   discover: async () => (await import("./joining/discover.ts")).discover,
@@ -34,4 +34,14 @@ export const commands: Readonly<Record<string, () => Promise<Command>>> = {
   doctor: async () => (await import("./doctor/doctor.ts")).doctor,
   blackbox: async () => (await import("./blackbox/blackbox.ts")).blackbox,
   version: async () => (await import("./version.ts")).version,
+}
+
+export function loadCommand(name: string): Promise<Command> {
+  const load = Object.hasOwn(commands, name) ? commands[name] : undefined
+  if (load === undefined) throw unknownWord("quorumbeat", "command", name, Object.keys(commands))
+  return load()
+}
+
+export function loadCommands(): Promise<readonly (readonly [name: string, command: Command])[]> {
+  return Promise.all(Object.entries(commands).map(async ([name, load]) => [name, await load()] as const))
 }

@@ -1,56 +1,35 @@
 /** `quorumbeat guard`: checks the fencing token for programs that do not know it. */
+
 import { accessSync, constants } from "node:fs"
 import { delimiter, join } from "node:path"
 import { recordEpoch } from "../host/files/epoch.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  usageFailure,
-} from "./command.ts"
-import { optionTable } from "./help.ts"
-
-const options = {
-  epoch: {
-    type: "string",
-    value: "EPOCH",
-    about: "epoch to check (default: the variable QUORUMBEAT_EPOCH, which services get)",
-  },
-} as const satisfies Options
-
-const help = `Usage: quorumbeat guard [--epoch EPOCH] FILE -- COMMAND [ARGUMENT...]
-
-Runs COMMAND only if no higher epoch has acted on a shared resource. A node that was frozen and wakes up late therefore
-cannot change what another node has taken over. FILE holds the highest epoch so far. It belongs on the storage that
-COMMAND changes and is shared by all nodes. FILE.lock next to it is used as a lock (flock).
-
-The check happens once, before COMMAND starts. A COMMAND that already runs is not stopped when a higher epoch acts, so
-a long-running program should call this command before each change.
-
-${optionTable(options)}
-
-Example: quorumbeat guard /mnt/shared/epoch -- rsync -a /srv/data/ /mnt/shared/data/
-
-Exit status: that of COMMAND; or, if COMMAND was not run: 77 a higher epoch has acted; 1 FILE cannot be read, locked or
-written, or COMMAND was not found; 2 wrong options.`
+import { CommandFailure, exitStatus, usageFailure } from "./command.ts"
+import { command } from "./command-line/parse.ts"
 
 /** EX_NOPERM of sysexits(3). */
 const overStatus = 77
 
-export const guard: Command = {
+export const guard = command("guard", {
   summary: "run a command only under the newest epoch",
-  help,
-  options,
-  run(parameters) {
-    const { values, positionals } = parseOptions(parameters, options, {
-      words: ["FILE", "COMMAND"],
-      max: Number.POSITIVE_INFINITY,
-    })
-    const [file = "", name = "", ...rest] = positionals
+  about: `Runs COMMAND only if no higher epoch has acted on a shared resource. A node that was frozen and wakes up late therefore
+cannot change what another node has taken over. FILE holds the highest epoch so far. It belongs on the storage that
+COMMAND changes and is shared by all nodes. FILE.lock next to it is used as a lock (flock).
+
+The check happens once, before COMMAND starts. A COMMAND that already runs is not stopped when a higher epoch acts, so
+a long-running program should call this command before each change.`,
+  words: ["FILE", "-- COMMAND", "[ARGUMENT]..."],
+  options: {
+    epoch: {
+      value: "EPOCH",
+      about: "epoch to check (default: the variable QUORUMBEAT_EPOCH, which services get)",
+    },
+  },
+  examples: ["guard /mnt/shared/epoch -- rsync -a /srv/data/ /mnt/shared/data/"],
+  exitStatus: `that of COMMAND; or, if COMMAND was not run: 77 a higher epoch has acted; 1 FILE cannot be read, locked or
+written, or COMMAND was not found; 2 wrong options.`,
+  run({ words: [file, name, ...rest], values }) {
     const epoch = values.epoch ?? process.env.QUORUMBEAT_EPOCH
-    if (epoch === undefined) throw usageFailure("QUORUMBEAT_EPOCH is not set; see --help")
+    if (epoch === undefined) throw usageFailure("QUORUMBEAT_EPOCH is not set; see `quorumbeat guard --help`")
     const program = find(name)
     const outcome = recordEpoch(file, epoch)
     if (outcome.kind === "failed") throw new CommandFailure(exitStatus.failed, outcome.reason)
@@ -61,7 +40,7 @@ export const guard: Command = {
       )
     return become(program, [name, ...rest])
   },
-}
+})
 
 /** Finds a program as a shell does: a name with a slash is a path, other names are searched in PATH. */
 function find(name: string): string {

@@ -1,17 +1,9 @@
-/**
- * Options and files that a command cannot do without. Each failure is a `CommandFailure` with the status for
- * wrong use.
- */
+/** Files that a command needs. Each failure is a `CommandFailure` with the status for wrong use. */
 import { reasonOf } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
 import { decodeLeniently, decodeText } from "../host/files/text.ts"
 import { usageFailure, warn } from "./command.ts"
-
-export function required(option: string, value: string | undefined): string {
-  if (value === undefined) throw usageFailure(`${option} is missing; see --help`)
-  return value
-}
 
 export function readInput(path: string): string {
   const text = decodeText(readBytes(path))

@@ -1,4 +1,6 @@
-/** Default paths. */
+/** Default paths, and the options that several commands have for them. */
+import type { Options } from "./command-line/description.ts"
+
 export const defaultPaths = {
   config: "/etc/quorumbeat/cluster.toml",
   nodeKey: "/etc/quorumbeat/node.key",
@@ -13,3 +15,11 @@ export const defaultPaths = {
   /** Where corosync-qnetd-tool asks. */
   qnetdSocket: "/run/corosync-qnetd/corosync-qnetd.sock",
 } as const
+
+export const configOption = {
+  config: { value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
+} as const satisfies Options
+
+export const nodeOption = {
+  node: { value: "NAME", about: "name of this node in the configuration (default: the host name)" },
+} as const satisfies Options

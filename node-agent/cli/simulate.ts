@@ -2,88 +2,66 @@
  * `quorumbeat simulate`: shows what this cluster does when parts of it fail. Only this command loads the
  * simulation, so the agent does not carry it.
  */
+
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import type { Outcome, Part, ServiceOutcome, WhatIfOptions } from "../simulation/what-if.ts"
+import type { Outcome, Part, WhatIfOptions } from "../simulation/what-if.ts"
 import { outcomeWords, partName, readPart } from "../simulation/what-if-words.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  usageFailure,
-} from "./command.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "./command.ts"
+import { command } from "./command-line/parse.ts"
 import { readConfiguration } from "./config/this-node.ts"
-import { optionTable } from "./help.ts"
+import { aligned } from "./table.ts"
 
-const options = {
-  down: {
-    type: "string",
-    value: "PARTS",
-    about:
-      "let these parts fail together: the name of a node, site:NAME, witness, wan (all connections between " +
-      "sites) or wan:SITE (the connections of one site)",
-  },
-  "all-single": { type: "boolean", default: false, about: "let each part fail alone (the default)" },
-  "all-double": {
-    type: "boolean",
-    default: false,
-    about: "let each pair of parts fail: together, and one after the other in both orders",
-  },
-  tries: {
-    type: "string",
-    value: "N",
-    about:
-      "number of moments and clock errors to try per failure; the worst result counts " +
-      "(default: 6, and fewer with more than 9 nodes)",
-  },
-  seed: { type: "string", value: "N", default: "1", about: "seed for random choices" },
-  "wan-ms": { type: "string", value: "N", default: "10", about: "delay between sites in ms, one way" },
-  "witness-ms": {
-    type: "string",
-    value: "N",
-    default: "30",
-    about: "time in ms between a request to the witness and its answer",
-  },
-} as const satisfies Options
-
-const help = `Usage: quorumbeat simulate FILE [--down PART,PART...] [--all-single] [--all-double] [options]
-
-Shows what a cluster does when parts of it fail permanently. It runs the configuration in virtual time, with the core
-and the witness of this program. For each service it prints the node that runs it afterwards, and the longest time
-without one.
-
-${optionTable(options)}
-
-Example: quorumbeat simulate cluster.toml --down site:north
-
-The time that a service itself needs to start is not included, nor the time that writes wait for a lost replica, which
-\`quorumbeat config check\` shows. Services in mode manual are left out, because the cluster does not start them.
-
-Exit status: 0 done; 1 an invariant was broken (please report it), or the cluster does not form; 2 wrong options or
-configuration.`
-
-export const simulate: Command = {
+export const simulate = command("simulate", {
   summary: "show what a cluster does when parts of it fail",
-  help,
-  options,
-  async run(parameters) {
-    const { values, positionals } = parseOptions(parameters, options, { words: ["FILE"], max: 1 })
+  about: `Shows what a cluster does when parts of it fail permanently. It runs the configuration in virtual time, with the core
+and the witness of this program. For each service it prints the node that runs it afterwards, and the longest time
+without one.`,
+  words: ["FILE"],
+  options: {
+    down: {
+      value: "PARTS",
+      about:
+        "let these parts fail together: the name of a node, site:NAME, witness, wan (all connections between " +
+        "sites) or wan:SITE (the connections of one site)",
+    },
+    "all-single": { about: "let each part fail alone (the default)" },
+    "all-double": { about: "let each pair of parts fail: together, and one after the other in both orders" },
+    tries: {
+      value: "N",
+      range: [1, 1_000],
+      about:
+        "number of moments and clock errors to try per failure; the worst result counts " +
+        "(default: 6, and fewer with more than 9 nodes)",
+    },
+    seed: { value: "N", range: [0, 1_000_000_000], default: "1", about: "seed for random choices" },
+    "wan-ms": { value: "N", range: [1, 10_000], default: "10", about: "delay between sites in ms, one way" },
+    "witness-ms": {
+      value: "N",
+      range: [1, 10_000],
+      default: "30",
+      about: "time in ms between a request to the witness and its answer",
+    },
+  },
+  examples: ["simulate cluster.toml --down site:north"],
+  notes: `The time that a service itself needs to start is not included, nor the time that writes wait for a lost replica, which
+\`quorumbeat config check\` shows. Services in mode manual are left out, because the cluster does not start them.`,
+  exitStatus: `0 done; 1 an invariant was broken (please report it), or the cluster does not form; 2 wrong options or
+configuration.`,
+  async run({ words: [file], values }) {
     const settings: WhatIfOptions = {
-      tries: values.tries === undefined ? undefined : wholeNumber("--tries", values.tries, 1, 1000),
-      seed: wholeNumber("--seed", values.seed, 0, 1_000_000_000),
-      wanDelay: wholeNumber("--wan-ms", values["wan-ms"], 1, 10_000),
-      witnessDelay: wholeNumber("--witness-ms", values["witness-ms"], 1, 10_000) / 2,
+      tries: values.tries,
+      seed: values.seed,
+      wanDelay: values["wan-ms"],
+      witnessDelay: values["witness-ms"] / 2,
     }
-    const config = readConfiguration(positionals[0] ?? "")
+    const config = readConfiguration(file)
     const down = values.down === undefined ? undefined : readParts(config, values.down)
     if (config.services.every(({ mode }) => mode === "manual"))
       throw usageFailure("the cluster has no service in mode automatic, so there is nothing to show")
     const single = values["all-single"] || (down === undefined && !values["all-double"])
     return printOutcomes(config, { down, single, double: values["all-double"] }, settings)
   },
-}
+})
 
 interface Wanted {
   readonly down: readonly Part[] | undefined
@@ -104,7 +82,8 @@ async function printOutcomes(
     ...(double ? pairsOf(config, parts) : []),
   ]
   const widths = columnWidths(config, faults)
-  print(row(widths, "LOST", "SERVICE", "ACTIVE", "WITHOUT"))
+  const printRow = (...cells: readonly string[]): void => print(aligned([cells], widths).join())
+  printRow("LOST", "SERVICE", "ACTIVE", "WITHOUT")
   const stopped: { readonly fault: string; readonly isAll: boolean; readonly isDouble: boolean }[] = []
   const violations: string[] = []
   for (const [index, fault] of faults.entries()) {
@@ -120,7 +99,7 @@ async function printOutcomes(
     } finally {
       showProgress("")
     }
-    for (const service of outcome.services) print(lineOf(config, widths, name, service))
+    for (const service of outcome.services) printRow(name, service.service, ...outcomeWords(config, service))
     const isAway = outcome.services.flatMap(({ before, after }) =>
       before.length === 0 ? [] : [after.length === 0],
     )
@@ -175,15 +154,6 @@ function nameOf(config: ClusterConfig, parts: readonly Part[]): string {
   return parts.map((part) => partName(config, part)).join(" + ")
 }
 
-function lineOf(
-  config: ClusterConfig,
-  widths: readonly number[],
-  fault: string,
-  outcome: ServiceOutcome,
-): string {
-  return row(widths, fault, outcome.service, ...outcomeWords(config, outcome))
-}
-
 function columnWidths(config: ClusterConfig, faults: readonly (readonly Part[])[]): readonly number[] {
   const longest = (texts: readonly string[]) => Math.max(...texts.map((text) => text.length))
   return [
@@ -193,20 +163,6 @@ function columnWidths(config: ClusterConfig, faults: readonly (readonly Part[])[
   ]
 }
 
-function row(widths: readonly number[], ...cells: readonly string[]): string {
-  return cells
-    .map((cell, index) => cell.padEnd(widths[index] ?? 0))
-    .join("  ")
-    .trimEnd()
-}
-
 function listOf(faults: readonly { readonly fault: string }[]): string {
   return faults.length === 0 ? "none" : faults.map(({ fault }) => fault).join("; ")
-}
-
-function wholeNumber(option: string, text: string, min: number, max: number): number {
-  const value = Number(text)
-  if (!Number.isInteger(value) || value < min || value > max)
-    throw usageFailure(`${option} ${text}: expected a whole number from ${min} to ${max}`)
-  return value
 }

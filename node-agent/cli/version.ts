@@ -1,14 +1,18 @@
 /** `quorumbeat version`. */
-import packageJson from "../../package.json" with { type: "json" }
-import { type Command, exitStatus, parseOptions, print } from "./command.ts"
 
-export const version: Command = {
+import packageJson from "../../package.json" with { type: "json" }
+import { exitStatus } from "./command.ts"
+import { command } from "./command-line/parse.ts"
+
+export const version = command("version", {
   summary: "print the version",
-  help: "Usage: quorumbeat version\n\nPrints the version of this program and of the Node it runs on.",
-  options: {},
-  async run(parameters) {
-    parseOptions(parameters, {})
-    print(`quorumbeat ${packageJson.version} (Node ${process.versions.node})`)
+  about: "Prints the version of this program and of the Node it runs on.",
+  json: "document",
+  exitStatus: "0 done; 2 wrong use.",
+  run({ show }) {
+    const { version } = packageJson
+    const { node } = process.versions
+    show({ version, node }, () => `quorumbeat ${version} (Node ${node})`)
     return exitStatus.done
   },
-}
+})

@@ -1,12 +1,13 @@
 /** The option `--witness-ca` of all commands that speak to the witness. */
+
 import { existsSync } from "node:fs"
 import { readAuthorities } from "../host/files/authorities.ts"
-import { type Options, usageFailure } from "./command.ts"
+import { usageFailure } from "./command.ts"
+import type { Options } from "./command-line/description.ts"
 import { defaultPaths } from "./paths.ts"
 
 export const authorityOption = {
   "witness-ca": {
-    type: "string",
     value: "FILE",
     about:
       "certificates of the private authority that issued the witness's certificate, as PEM " +

@@ -1,58 +1,88 @@
-/** Completions for bash, zsh and fish, from the descriptions that the command line and `--help` use. */
-import type { Command, Option } from "../cli/command.ts"
-import { commands } from "../cli/commands.ts"
+/**
+ * Completions for bash, zsh and fish, from the descriptions of the commands. Each script first finds the
+ * command or action that has been typed so far, then offers its actions and options.
+ */
+import {
+  type Entry,
+  entriesOf,
+  type Option,
+  optionsBelow,
+  optionsOf,
+  placeholderOf,
+} from "../cli/command-line/description.ts"
+import { loadCommands } from "../cli/commands.ts"
 
-type Named = readonly [name: string, command: Command]
+/** What can be typed after `path`. */
+interface Choices {
+  readonly path: string
+  readonly actions: readonly (readonly [name: string, summary: string])[]
+  readonly options: readonly (readonly [name: string, option: Option])[]
+}
 
 /** By the name of the shell. */
 export async function completions(): Promise<Readonly<Record<"bash" | "zsh" | "fish", string>>> {
-  const all = await Promise.all(
-    Object.entries(commands).map(async ([name, load]): Promise<Named> => [name, await load()]),
-  )
+  const commands = await loadCommands()
+  const all: readonly Choices[] = [
+    {
+      path: "quorumbeat",
+      actions: commands.map(([name, { description }]) => [name, description.summary]),
+      options: [help],
+    },
+    ...commands.flatMap(([, command]) => entriesOf(command)).map(choicesOf),
+  ]
   return { bash: bash(all), zsh: zsh(all), fish: fish(all) }
+}
+
+const help = ["help", { about: "show what the command does" }] as const
+
+function choicesOf(entry: Entry): Choices {
+  const { path, description } = entry
+  const options = description.run === undefined ? optionsBelow(entry) : optionsOf(description)
+  const actions = Object.entries(description.actions ?? {})
+  return {
+    path,
+    actions: actions.map(([name, { summary }]) => [name, summary]),
+    options: [...Object.entries(options), help],
+  }
 }
 
 /** What can follow an option. */
 type Value = "none" | "file" | "directory" | "other" | readonly string[]
 
-function valueAfter({ value }: Option): Value {
+function valueAfter(option: Option): Value {
+  const value = placeholderOf(option)
   if (value === undefined) return "none"
   if (value.includes("|")) return value.split("|")
   if (value === "DIR") return "directory"
   return value === "FILE" || value === "PROGRAM" ? "file" : "other"
 }
 
-function bash(all: readonly Named[]): string {
-  const cases = all.map(([name, { options, actions = {} }]) => {
-    const values = Object.entries(options).flatMap(([option, description]) => {
-      const value = valueAfter(description)
-      if (value === "none") return []
-      return `        --${option}) ${bashValue(value)} ;;`
+function bash(all: readonly Choices[]): string {
+  const cases = all.map(({ path, actions, options }) => {
+    const values = options.flatMap(([name, option]) => {
+      const value = valueAfter(option)
+      return value === "none" ? [] : `        --${name}) ${bashValue(value)} ;;\n`
     })
-    const names = Object.keys(options).map((option) => `--${option}`)
-    return `    ${name})
-      actions="${Object.keys(actions).join(" ")}"
-      options="${[...names, "--help"].join(" ")}"
+    return `    ${quoted(path)})
+      actions="${actions.map(([name]) => name).join(" ")}"
+      options="${options.map(([name]) => `--${name}`).join(" ")}"
       case $before in
-${values.join("\n")}
-      esac
+${values.join("")}      esac
       ;;`
   })
   return `# Completions of quorumbeat for bash.
 _quorumbeat() {
-  local word=\${COMP_WORDS[COMP_CWORD]} before=\${COMP_WORDS[COMP_CWORD - 1]} actions options
+  local word=\${COMP_WORDS[COMP_CWORD]} before=\${COMP_WORDS[COMP_CWORD - 1]} at=quorumbeat typed actions options
   COMPREPLY=()
-  if [ "$COMP_CWORD" -eq 1 ]; then
-    COMPREPLY=($(compgen -W "${all.map(([name]) => name).join(" ")}" -- "$word"))
-    return
-  fi
-  case \${COMP_WORDS[1]} in
+  for typed in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
+    case "$at $typed" in ${pathsOf(all).join("|")}) at+=" $typed" ;; esac
+  done
+  case $at in
 ${cases.join("\n")}
-    *) return ;;
   esac
   if [[ $word == -* ]]; then
     COMPREPLY=($(compgen -W "$options" -- "$word"))
-  elif [ "$COMP_CWORD" -eq 2 ] && [ -n "$actions" ]; then
+  else
     COMPREPLY=($(compgen -W "$actions" -- "$word"))
   fi
 }
@@ -68,42 +98,31 @@ function bashValue(value: Exclude<Value, "none">): string {
   return `COMPREPLY=($(compgen -W "${value.join(" ")}" -- "$word")); return`
 }
 
-function zsh(all: readonly Named[]): string {
-  const cases = all.map(([name, { options, actions }]) => {
-    const first = actions === undefined ? [] : ["'1:action:->action'"]
-    const described = Object.entries(options).map(([option, each]) => zshOption(option, each))
-    return `      ${name})
-        actions=(${zshList(actions ?? {})})
-        _arguments -C ${[...described, "'--help[show what the command does]'", ...first, "'*:file:_files'"].join(" \\\n          ")}
-        ;;`
+function zsh(all: readonly Choices[]): string {
+  const cases = all.map(({ path, actions, options }) => {
+    const words = actions.length === 0 ? "'*:file:_files'" : "'1:action:{_describe action actions}'"
+    return `    ${quoted(path)})
+      actions=(${actions.map(([name, summary]) => quoted(`${name}:${summary}`)).join(" ")})
+      _arguments ${[...options.map(([name, option]) => zshOption(name, option)), words].join(" \\\n        ")}
+      ;;`
   })
-  const summaries = Object.fromEntries(all.map(([name, { summary }]) => [name, summary]))
   return `#compdef quorumbeat
 # Completions of quorumbeat for zsh.
 _quorumbeat() {
-  local context state state_descr line
-  local -a commands actions
-  typeset -A opt_args
-  commands=(${zshList(summaries)})
-  _arguments -C '1:command:->command' '*::argument:->argument'
-  case $state in
-    command) _describe command commands ;;
-    argument)
-      case $words[1] in
+  local at=quorumbeat index=2
+  local -a actions
+  while (( index < CURRENT )); do
+    case "$at $words[index]" in
+      ${pathsOf(all).join("|")}) at+=" $words[index]"; words[index]=(); (( CURRENT-- )) ;;
+      *) (( index++ )) ;;
+    esac
+  done
+  case $at in
 ${cases.join("\n")}
-      esac
-      if [[ $state == action ]]; then _describe action actions; fi
-      ;;
   esac
 }
 _quorumbeat "$@"
 `
-}
-
-function zshList(rows: Readonly<Record<string, string>>): string {
-  return Object.entries(rows)
-    .map(([name, about]) => quoted(`${name}:${about}`))
-    .join(" ")
 }
 
 function zshOption(name: string, option: Option): string {
@@ -122,24 +141,27 @@ function zshOption(name: string, option: Option): string {
   return quoted(`${repeated}--${name}=[${about}]:value:${action}`)
 }
 
-function fish(all: readonly Named[]): string {
-  const isFirst = quoted("__fish_use_subcommand")
-  const lines = all.flatMap(([name, { summary, options, actions = {} }]) => {
-    const inCommand = `__fish_seen_subcommand_from ${name}`
-    const words = Object.keys(actions).join(" ")
-    const condition = quoted(`${inCommand}; and not __fish_seen_subcommand_from ${words}`)
+function fish(all: readonly Choices[]): string {
+  const lines = all.flatMap(({ path, actions, options }) => {
+    const complete = `complete -c quorumbeat -n ${quoted(`__quorumbeat_at "${path}"`)}`
     return [
-      `complete -c quorumbeat -n ${isFirst} -f -a ${name} -d ${quoted(summary)}`,
-      ...Object.entries(actions).map(
-        ([action, about]) => `complete -c quorumbeat -n ${condition} -f -a ${action} -d ${quoted(about)}`,
-      ),
-      ...Object.entries(options).map(
-        ([option, description]) =>
-          `complete -c quorumbeat -n ${quoted(inCommand)} -l ${option}${fishValue(valueAfter(description))} -d ${quoted(description.about)}`,
+      ...actions.map(([name, summary]) => `${complete} -f -a ${name} -d ${quoted(summary)}`),
+      ...options.map(
+        ([name, option]) =>
+          `${complete} -l ${name}${fishValue(valueAfter(option))} -d ${quoted(option.about)}`,
       ),
     ]
   })
-  return `# Completions of quorumbeat for fish.\n${lines.join("\n")}\n`
+  return `# Completions of quorumbeat for fish.
+function __quorumbeat_at
+  set -l at quorumbeat
+  for typed in (commandline -opc)[2..]
+    contains -- "$at $typed" ${pathsOf(all).join(" ")}; and set at "$at $typed"
+  end
+  test $at = $argv[1]
+end
+${lines.join("\n")}
+`
 }
 
 function fishValue(value: Value): string {
@@ -147,6 +169,10 @@ function fishValue(value: Value): string {
   if (value === "file") return " -r -F"
   if (value === "directory") return " -x -a '(__fish_complete_directories)'"
   return value === "other" ? " -x" : ` -x -a ${quoted(value.join(" "))}`
+}
+
+function pathsOf(all: readonly Choices[]): readonly string[] {
+  return all.map(({ path }) => quoted(path))
 }
 
 /** One word for each of the three shells. */

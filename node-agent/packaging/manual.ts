@@ -7,16 +7,15 @@ import { fileOf } from "../../protocol/configuration/keys.ts"
 import { type DescribedTable, describeTables } from "../../protocol/configuration/lookup.ts"
 import { profiles } from "../../protocol/configuration/profiles.ts"
 import type { Keys } from "../../protocol/configuration/schema.ts"
-import type { Command } from "../cli/command.ts"
-import { commands } from "../cli/commands.ts"
+import { type Entry, entriesOf } from "../cli/command-line/description.ts"
+import { type Block, blocksOf } from "../cli/command-line/help.ts"
+import { loadCommands } from "../cli/commands.ts"
 import { defaultPaths } from "../cli/paths.ts"
 import { kinds } from "../resources/kinds.ts"
 
 /** By the name of the file, for example `quorumbeat-agent.1`. */
 export async function manualPages(version: string): Promise<ReadonlyMap<string, string>> {
-  const loaded = await Promise.all(
-    Object.entries(commands).map(async ([name, load]) => [name, await load()] as const),
-  )
+  const loaded = await loadCommands()
   return new Map([
     ["quorumbeat.1", overview(version, loaded)],
     ...loaded.map(
@@ -26,15 +25,15 @@ export async function manualPages(version: string): Promise<ReadonlyMap<string, 
   ])
 }
 
-function overview(version: string, loaded: readonly (readonly [string, Command])[]): string {
+function overview(version: string, loaded: readonly (readonly [string, Entry])[]): string {
   return page(version, "quorumbeat", 1, "high-availability cluster", [
     ...section("SYNOPSIS", [".B quorumbeat", ".I COMMAND", "[options]"]),
     ...section("DESCRIPTION", [
       plain("Keeps services running on exactly one of several machines."),
-      ...loaded.flatMap(([name, { summary }]) => [
+      ...loaded.flatMap(([name, { description }]) => [
         ".TP",
         `.BR ${plain(`quorumbeat-${name}`)} (1)`,
-        plain(summary),
+        plain(description.summary),
       ]),
     ]),
     ...section("FILES", [
@@ -46,35 +45,45 @@ function overview(version: string, loaded: readonly (readonly [string, Command])
   ])
 }
 
-function commandPage(version: string, name: string, { summary, help }: Command): string {
-  const [usage = "", ...blocks] = help.split("\n\n")
-  return page(version, `quorumbeat-${name}`, 1, summary, [
-    ...section("SYNOPSIS", [
-      ".nf",
-      ...usage.split("\n").map((line) => plain(line.slice("Usage: ".length))),
-      ".fi",
-    ]),
-    ".SH DESCRIPTION",
-    ...blocks.flatMap(blockLines),
+/** The help of the command, followed by the help of each of its actions. */
+function commandPage(version: string, name: string, command: Entry): string {
+  const [, ...actions] = entriesOf(command)
+  const [usage, ...rest] = blocksOf(command)
+  return page(version, `quorumbeat-${name}`, 1, command.description.summary, [
+    ...section("SYNOPSIS", usage === undefined ? [] : bodyOf(usage)),
+    ...section(
+      "DESCRIPTION",
+      rest.flatMap((block) => titled(block.title?.toUpperCase(), ".SH", block)),
+    ),
+    ...actions.flatMap((action) =>
+      section(
+        action.path.toUpperCase(),
+        blocksOf(action).flatMap((block) => titled(block.title, ".SS", block)),
+      ),
+    ),
     ...section("SEE ALSO", [".BR quorumbeat (1),", ".BR quorumbeat (5)"]),
   ])
 }
 
-/** A paragraph or a table of `--help`, in which some beginnings make a section of their own. */
-function blockLines(block: string): readonly string[] {
-  const [, title, rest = ""] = /^(Exit status|Example): (.*)$/s.exec(block) ?? []
-  if (title !== undefined) return section(title.toUpperCase(), [plain(rest)])
-  const lines = block.split("\n")
-  return lines.every((line) => line.startsWith("  ")) ? tableLines(lines) : [".PP", plain(block)]
+function titled(title: string | undefined, macro: string, block: Block): readonly string[] {
+  return [...(title === undefined ? [] : [`${macro} "${plain(title)}"`]), ...bodyOf(block)]
 }
 
-/** Rows begin after two spaces, and what continues them is indented further. */
-function tableLines(lines: readonly string[]): readonly string[] {
-  return lines.flatMap((line) => {
-    if (line.startsWith("   ")) return [plain(line.trim())]
-    const [left = "", ...about] = line.trim().split(/ {2,}|(?<=^\d\.) /)
-    return entry(left, about.join(" "))
-  })
+function bodyOf(block: Block): readonly string[] {
+  switch (block.kind) {
+    case "text":
+      return block.text
+        .split("\n\n")
+        .flatMap((text) => (/^ {2}/m.test(text) ? verbatim(text) : [".PP", plain(text)]))
+    case "lines":
+      return verbatim(block.lines.join("\n"))
+    case "table":
+      return block.rows.flatMap(([term, about]) => entry(term, about))
+  }
+}
+
+function verbatim(text: string): readonly string[] {
+  return [".PP", ".nf", plain(text), ".fi"]
 }
 
 function configurationPage(version: string): string {

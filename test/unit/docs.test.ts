@@ -6,7 +6,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join, posix } from "node:path"
 import { beforeAll, describe, expect, it } from "vitest"
-import { commands } from "../../node-agent/cli/commands.ts"
+import { helpOf } from "../../node-agent/cli/command-line/help.ts"
+import { loadCommands } from "../../node-agent/cli/commands.ts"
 import { newClusterText, withAddress, withNode } from "../../node-agent/cli/config/text/cluster-text.ts"
 import { loadState, stateFileName } from "../../node-agent/host/files/state.ts"
 import { plainOfText, readConfigText } from "../../node-agent/host/files/toml-file.ts"
@@ -53,7 +54,7 @@ describe("configurations on the pages", () => {
 describe("commands on the pages", () => {
   const help = new Map<string, string>()
   beforeAll(async () => {
-    for (const [name, load] of Object.entries(commands)) help.set(name, (await load()).help)
+    for (const [name, command] of await loadCommands()) help.set(name, helpOf(command))
   })
 
   /** What of a command is not in the program's help. */

@@ -1,9 +1,11 @@
 /** `quorumbeat alerts dry-run`: fetches past events from the witness and replays them here. */
+
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { elapsed } from "../../../protocol/units.ts"
 import { monotonicNow, wallNow } from "../../host/kernel/clock.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { type DryRun, dryRun, type EventAnswer, type SilenceAnswer } from "../../paging/dry-run.ts"
+import { checkRules } from "./rules-file.ts"
 
 /**
  * The notifications that would have been sent, the number of events, and the duration of the replay in ms.
@@ -20,11 +22,7 @@ const eventsPerPage = 250
 
 /** `text` contains the rules. The witness checks first whether it would accept them. */
 export async function rehearseFile(api: WitnessApi, text: string): Promise<Result<Rehearsal, string>> {
-  const checked = await callWitness(api, {
-    method: "POST",
-    path: "/alerts/rules/check",
-    body: { type: "toml", text },
-  })
+  const checked = await checkRules(api, text)
   if (checked.kind === "error") return checked
   const events = await allEvents(api)
   if (events.kind === "error") return events

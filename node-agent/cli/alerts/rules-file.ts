@@ -1,4 +1,6 @@
 /** A file with alert rules on its way to the witness. */
+import type { Result } from "../../../protocol/result.ts"
+import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { rulesBytesMax } from "../../paging/page.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { readInputLeniently } from "../input.ts"
@@ -11,6 +13,15 @@ export function readRulesFile(path: string): string {
     exitStatus.failed,
     `${path}: found ${bytes} bytes, expected at most ${rulesBytesMax} for alert rules`,
   )
+}
+
+/** Asks whether the witness would accept the rules. */
+export function checkRules(api: WitnessApi, text: string): Promise<Result<unknown, string>> {
+  return callWitness(api, { method: "POST", path: "/alerts/rules/check", body: { type: "toml", text } })
+}
+
+export function putRules(api: WitnessApi, text: string): Promise<Result<unknown, string>> {
+  return callWitness(api, { method: "PUT", path: "/alerts/rules", body: { type: "toml", text } })
 }
 
 /** Writes each `LINE:COLUMN:` of the witness's answer as `FILE:LINE:COLUMN:`, on a line of its own. */

@@ -155,10 +155,6 @@ export function rehearsal({ events, notifications, isCut, milliseconds, warnings
   ].join("\n")
 }
 
-export function json(answer: unknown): string {
-  return JSON.stringify(answer, null, 2)
-}
-
 function line({
   id,
   state,

@@ -1,64 +1,53 @@
 /** `quorumbeat blackbox`: keeps, shows and replays the last minutes of this node. */
+
 import { readFileSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.ts"
 import { replay } from "../../host/flight/replay.ts"
-import { agentOption, keepRecord } from "../agent-client.ts"
-import { type Command, CommandFailure, exitStatus, parseOptions, print, usageFailure } from "../command.ts"
-import { optionTable, table } from "../help.ts"
+import { agentOption, keepRecordAt } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { action, type Description } from "../command-line/description.ts"
+import { command } from "../command-line/parse.ts"
 import { differenceLines, flightLines } from "./screen.ts"
 import { recordedTrace } from "./trace.ts"
 
-const actions = {
-  keep: "write a record now and print its path",
-  show: "print a record step by step",
-  trace: "print a record as `quorumbeat agent --trace` writes it, for check-trace",
-  replay: "give the recorded events to this program's core and compare the effects",
-} as const
-
-const help = `Usage: quorumbeat blackbox keep [--runtime-dir DIR]
-       quorumbeat blackbox show FILE
-       quorumbeat blackbox trace FILE
-       quorumbeat blackbox replay FILE
-
-The agent remembers the last minutes of its work: events, messages between nodes, and effects. It writes them to a
-file in <state directory>/blackbox when it loses a right or fails, or when you ask for it.
-
-${table([
-  ["keep", actions.keep],
-  ["show FILE", actions.show],
-  ["trace FILE", actions.trace],
-  ["replay FILE", actions.replay],
-])}
-
-A record contains no keys, but it does contain the configuration and the messages between the nodes.
-
-${optionTable(agentOption)}
-
-Example: quorumbeat blackbox show /var/lib/quorumbeat/blackbox/2026-12-01T08-00-00.000Z-asked.flight
-
-Exit status: 0 done; 1 failed, or the replay differs; 2 wrong use; 3 no agent answers.`
-
-export const blackbox: Command = {
+export const blackbox = command("blackbox", {
   summary: "keep, read and replay the last minutes of this node",
-  help,
-  options: agentOption,
-  actions,
-  async run(parameters) {
-    const { values, positionals } = parseOptions(parameters, agentOption, { words: ["ACTION"], max: 2 })
-    const [action, file] = positionals
-    if (action === "keep" && file === undefined) return keepRecord(values["runtime-dir"])
-    if (action !== "show" && action !== "trace" && action !== "replay")
-      throw usageFailure(
-        `blackbox ${positionals.join(" ")}: expected keep, show FILE, trace FILE or replay FILE`,
-      )
-    if (file === undefined) throw usageFailure(`blackbox ${action}: the file is missing; see --help`)
-    const record = readRecord(file)
-    if (action === "replay") return report(file, record)
-    const lines = action === "trace" ? recordedTrace(record) : flightLines(record)
-    for (const line of lines) print(line)
-    return exitStatus.done
+  about: `The agent remembers the last minutes of its work: events, messages between nodes, and effects. It writes them to a
+file in <state directory>/blackbox when it loses a right or fails, or when you ask for it.`,
+  examples: ["blackbox show /var/lib/quorumbeat/blackbox/2026-12-01T08-00-00.000Z-asked.flight"],
+  notes:
+    "A record contains no keys, but it does contain the configuration and the messages between the nodes.",
+  exitStatus: "0 done; 1 failed, or the replay differs; 2 wrong use; 3 no agent answers.",
+  ignoresOtherOptions: true,
+  actions: {
+    keep: action({
+      summary: "write a record now and print its path",
+      options: agentOption,
+      async run({ values }) {
+        print(await keepRecordAt(values["runtime-dir"]))
+        return exitStatus.done
+      },
+    }),
+    show: printing("print a record step by step", flightLines),
+    trace: printing("print a record as `quorumbeat agent --trace` writes it, for check-trace", recordedTrace),
+    replay: action({
+      summary: "give the recorded events to this program's core and compare the effects",
+      words: ["FILE"],
+      run: ({ words: [file] }) => report(file, readRecord(file)),
+    }),
   },
+})
+
+function printing(summary: string, linesOf: (record: FlightRecord) => Iterable<string>): Description {
+  return action({
+    summary,
+    words: ["FILE"],
+    run({ words: [file] }) {
+      for (const line of linesOf(readRecord(file))) print(line)
+      return exitStatus.done
+    },
+  })
 }
 
 function report(file: string, record: FlightRecord): number {

@@ -1,4 +1,5 @@
 /** `quorumbeat config`: checks a configuration, and makes it that of the running cluster. */
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
@@ -7,19 +8,11 @@ import { fenceProblemsHere } from "../../host/control/fence/installed.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { driverOf } from "../../resources/drivers.ts"
-import { fetchConfigurationText } from "../agent-client.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  usageFailure,
-} from "../command.ts"
-import { optionTable } from "../help.ts"
+import { agentOption, fetchConfigurationText } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { action } from "../command-line/description.ts"
+import { command } from "../command-line/parse.ts"
 import { readInput } from "../input.ts"
-import { defaultPaths } from "../paths.ts"
 import { applyConfiguration, resumeChange } from "./apply.ts"
 import { proofSheet } from "./proof-sheet.ts"
 import { siteLossLines } from "./site-loss.ts"
@@ -27,93 +20,77 @@ import { spareLines } from "./spare-lines.ts"
 import { readConfiguration } from "./this-node.ts"
 import { warningsOf } from "./warnings.ts"
 
-const options = {
-  yes: { type: "boolean", default: false, about: "apply: make the change" },
-  destroyed: {
-    type: "string",
-    multiple: true,
-    value: "SITE",
-    about:
-      "apply: you have made sure that no machine of this site runs any more, and that none will start again with " +
-      "its present state. The cluster goes on without waiting for the site. Can be repeated",
-  },
-  "runtime-dir": {
-    type: "string",
-    value: "DIR",
-    default: defaultPaths.runtime,
-    about: "apply, resume, fetch: runtime directory of the agent",
-  },
-  resources: {
-    type: "boolean",
-    default: false,
-    about:
-      "check: also check whether this machine can run each resource and fence agent: programs, OCF agents " +
-      "with their parameters and limits, systemd units. Exit status 1 if it cannot",
-  },
-} as const satisfies Options
-
-const help = `Usage: quorumbeat config check FILE [--resources]
-       quorumbeat config apply FILE [--destroyed SITE]... [--yes]
-       quorumbeat config resume
-       quorumbeat config fetch FILE
-
-check reads the configuration and prints what it means, with its checksum, which must be the same on every node. The proof
-sheet below shows every inequality with its numbers, the longest time without each service after each kind of fault, and
-what the witness costs. Lines that begin with "warning:" name what is allowed but probably not intended. If the file has errors,
-check prints them all, with line and key.
-Exit status: 0 usable, also with warnings; 2 not usable.
-
-apply changes the configuration of the running cluster to FILE. It checks the file and shows the difference. With --yes it
-also orders the change through the ring of this node's site, and waits until the change is active. FILE has the next
-version. What cannot change at once is changed in several versions. If the command is interrupted, the cluster finishes the
-change or gives it up, and starts the services again. You can repeat the command at any time.
-Exit status: 0 active, or without --yes: can be applied; 1 refused, with the reason; 2 not usable; 3 no agent answers.
-
-resume makes the steps that are left of a change in several versions, or says what they wait for. Exit status: as of apply.
-
-fetch writes the configuration of the running cluster to FILE, with its comments. Use it to get a copy to edit, or to drop a
-change of cluster.toml that the cluster has not accepted.
-Exit status: 0 written; 1 not written; 3 no agent answers.
-
-${optionTable(options)}`
-
-export const config: Command = {
+export const config = command("config", {
   summary: "check a configuration, or change that of the running cluster",
-  help,
-  options,
+  exitStatus:
+    "0 done; 1 refused or failed, with the reason; 2 wrong use, or FILE is not usable; 3 no agent answers.",
+  ignoresOtherOptions: true,
   actions: {
-    check: "check a configuration",
-    apply: "change the configuration of the running cluster",
-    resume: "make the steps that are left of an unfinished change",
-    fetch: "write the configuration of the running cluster to a file",
+    check: action({
+      summary: "check a configuration",
+      about: `Reads the configuration and prints what it means, with its checksum, which must be the same on every node. The proof
+sheet below shows every inequality with its numbers, the longest outage of each service after each kind of fault, and
+what the witness costs. Lines that begin with "warning:" name what is allowed but probably not intended. If the file has
+errors, the command prints them all, with line and key.`,
+      words: ["FILE"],
+      options: {
+        resources: {
+          about:
+            "also check whether this machine can run each resource and fence agent: programs, OCF agents " +
+            "with their parameters and limits, systemd units",
+        },
+      },
+      exitStatus:
+        "0 usable, also with warnings; 1 with --resources, this machine lacks something; 2 not usable.",
+      run({ words: [file], values }) {
+        const configuration = readConfiguration(file)
+        print(describe(configuration))
+        print(proofSheet(configuration))
+        const tooLong = tooLongToApply(readInput(file))
+        for (const warning of [...warningsOf(configuration), ...(tooLong === undefined ? [] : [tooLong])])
+          print(`warning: ${warning}`)
+        return values.resources ? checkResources(configuration) : exitStatus.done
+      },
+    }),
+    apply: action({
+      summary: "change the configuration of the running cluster",
+      about: `Changes the configuration of the running cluster to FILE. Checks the file and shows the difference. With --yes it also
+orders the change through the ring of this node's site, and waits until the change is active. FILE has the next version.
+What cannot change at once is changed in several versions. If the command is interrupted, the cluster finishes the change
+or gives it up, and starts the services again. You can repeat the command at any time.`,
+      words: ["FILE"],
+      options: {
+        yes: { about: "make the change" },
+        destroyed: {
+          value: "SITE",
+          multiple: true,
+          about:
+            "you have made sure that no machine of this site still runs, and that none will start again with " +
+            "its current state. The cluster continues without waiting for the site. Can be repeated",
+        },
+        ...agentOption,
+      },
+      exitStatus:
+        "0 active, or without --yes: can be applied; 1 refused, with the reason; 2 not usable; 3 no agent answers.",
+      run: ({ words: [file], values: { yes, destroyed, "runtime-dir": directory } }) =>
+        applyConfiguration(file, directory, { yes, destroyed: destroyed.map(siteId) }),
+    }),
+    resume: action({
+      summary: "make the remaining steps of an unfinished change, or say what they wait for",
+      options: agentOption,
+      run: ({ values }) => resumeChange(values["runtime-dir"]),
+    }),
+    fetch: action({
+      summary: "write the configuration of the running cluster to a file",
+      about: `Writes the configuration of the running cluster to FILE, with its comments. Use it to get a copy to edit, or to drop a
+change of cluster.toml that the cluster has not accepted.`,
+      words: ["FILE"],
+      options: agentOption,
+      exitStatus: "0 written; 1 not written; 2 wrong use; 3 no agent answers.",
+      run: ({ words: [file], values }) => fetchTo(file, values["runtime-dir"]),
+    }),
   },
-  async run(parameters) {
-    const { positionals, values } = parseOptions(parameters, options, {
-      words: ["check, apply, resume or fetch"],
-      max: 2,
-    })
-    const [action, file] = positionals
-    if (action === "resume") {
-      if (file !== undefined) throw usageFailure(`unexpected \`${file}\`; see --help`)
-      return await resumeChange(values["runtime-dir"])
-    }
-    if (file === undefined) throw usageFailure("FILE is missing; see --help")
-    if (action === "apply")
-      return await applyConfiguration(file, values["runtime-dir"], {
-        yes: values.yes,
-        destroyed: (values.destroyed ?? []).map(siteId),
-      })
-    if (action === "fetch") return await fetchTo(file, values["runtime-dir"])
-    if (action !== "check") throw usageFailure(`config ${action}: expected check, apply, resume or fetch`)
-    const configuration = readConfiguration(file)
-    print(describe(configuration))
-    print(proofSheet(configuration))
-    const tooLong = tooLongToApply(readInput(file))
-    for (const warning of [...warningsOf(configuration), ...(tooLong === undefined ? [] : [tooLong])])
-      print(`warning: ${warning}`)
-    return values.resources ? checkResources(configuration) : exitStatus.done
-  },
-}
+})
 
 async function fetchTo(file: string, runtimeDirectory: string): Promise<number> {
   const text = await fetchConfigurationText(runtimeDirectory)

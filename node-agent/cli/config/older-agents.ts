@@ -11,7 +11,7 @@ import { type ServiceName, serviceName } from "../../../protocol/units.ts"
 import { stoppedByOperator } from "../../core/service/coordinator/placement.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { commandAgent, Refusal } from "../agent-client.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
 import { awaitQuorum, freshStatus, type Order, orderStep } from "./ordering.ts"
 import { stoppable } from "./steps.ts"
@@ -88,7 +88,8 @@ async function stopServices(
   const { steps = [], stopped: noted = [] } = readNote(runtimeDirectory, checksum) ?? {}
   signal?.throwIfAborted()
   writeNote(runtimeDirectory, { checksum, steps, stopped: [...new Set([...noted, ...wanted])] })
-  for (const service of wanted) await commandAgent(runtimeDirectory, { kind: "service-stop", service })
+  for (const service of wanted)
+    print((await commandAgent(runtimeDirectory, { kind: "service-stop", service })).message)
   // A stop that is under way ends by the timeouts of its resources.
   let deadline = performance.now() + ringTimeout
   for (let left = await open(); left.length > 0; left = await open()) {
@@ -127,7 +128,7 @@ async function start(runtimeDirectory: string, service: ServiceName): Promise<vo
   const deadline = performance.now() + ringTimeout
   for (;;) {
     try {
-      await commandAgent(runtimeDirectory, { kind: "service-start", service })
+      print((await commandAgent(runtimeDirectory, { kind: "service-start", service })).message)
       return
     } catch (cause) {
       if (!(cause instanceof Refusal && cause.reason === "no-quorum") || performance.now() > deadline)

@@ -21,6 +21,7 @@ import {
   witnessCost,
 } from "../../../protocol/proof-sheet/workers-plan.ts"
 import { type Millis, stretched } from "../../../protocol/units.ts"
+import { aligned } from "../table.ts"
 
 export function proofSheet(config: ClusterConfig): string {
   return [
@@ -88,12 +89,12 @@ function proof(config: ClusterConfig, service: ServiceConfig): readonly string[]
 }
 
 function faults(config: ClusterConfig, service: ServiceConfig): readonly string[] {
-  const bounds = faultBounds(config, service)
-  const width = Math.max(...bounds.map(({ fault }) => fault.length))
-  return bounds.flatMap((bound) => {
-    const line = `${bound.fault.padEnd(width)}  ${worst(bound).padStart(9)}  ${bound.outcome}`
-    return bound.figures === "" ? [line] : [line, `${" ".repeat(width + 13)}= ${bound.figures}`]
-  })
+  return aligned(
+    faultBounds(config, service).flatMap((bound) => [
+      [bound.fault, worst(bound).padStart(9), bound.outcome],
+      ...(bound.figures === "" ? [] : [["", "", `= ${bound.figures}`]]),
+    ]),
+  )
 }
 
 function worst({ worst: wait, outcome }: FaultBound): string {

@@ -1,4 +1,5 @@
 /** `quorumbeat dashboard`: serves pages about this cluster to a browser. */
+
 import { readFileSync } from "node:fs"
 import type { Server } from "node:http"
 import { join } from "node:path"
@@ -8,53 +9,32 @@ import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { agentOption, fetchConfiguration } from "../agent-client.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  usageFailure,
-} from "../command.ts"
-import { optionTable } from "../help.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
 import { Operations } from "./operations.ts"
 import { createDashboard } from "./server.ts"
 import { Sessions } from "./sessions.ts"
 import { Views } from "./views.ts"
 
-const options = {
-  listen: {
-    type: "string",
-    value: "HOST:PORT",
-    default: "127.0.0.1:9406",
-    about: "address for browsers. Any but a loopback address needs a certificate",
-  },
-  "tls-cert": { type: "string", value: "FILE", about: "certificate with its chain, as PEM" },
-  "tls-key": { type: "string", value: "FILE", about: "key of the certificate, as PEM" },
-  ...agentOption,
-} as const satisfies Options
-
-const help = `Usage: quorumbeat dashboard [--listen HOST:PORT --tls-cert FILE --tls-key FILE] [--runtime-dir DIR]
-
-Serves pages that show this cluster live and operate it, until the command is interrupted. Prints a link for your browser.
-Each link works once. Press Enter for another one, or type a person's name first: the history says who did what.
-
-${optionTable(options)}
-
-Example: quorumbeat dashboard
-
-From your own computer, forward the port first: ssh -L 9406:127.0.0.1:9406 NODE
-
-Exit status: 0 interrupted; 1 the address cannot be used; 2 wrong use; 3 no agent answers.`
-
-export const dashboard: Command = {
+export const dashboard = command("dashboard", {
   summary: "show and operate the cluster in a browser",
-  help,
-  options,
-  async run(parameters) {
-    const { values } = parseOptions(parameters, options)
+  about: `Serves pages that show this cluster live and operate it, until the command is interrupted. Prints a link for your browser.
+Each link works once. Press Enter for another one, or type a person's name first: the history says who did what.`,
+  options: {
+    listen: {
+      value: "HOST:PORT",
+      default: "127.0.0.1:9406",
+      about: "address for browsers. Any but a loopback address needs a certificate",
+    },
+    "tls-cert": { value: "FILE", about: "certificate with its chain, as PEM" },
+    "tls-key": { value: "FILE", about: "key of the certificate, as PEM" },
+    ...agentOption,
+  },
+  examples: ["dashboard"],
+  notes: `From your own computer, forward the port first: ssh -L 9406:127.0.0.1:9406 NODE`,
+  exitStatus: "0 interrupted; 1 the address cannot be used; 2 wrong use; 3 no agent answers.",
+  async run({ values }) {
     const address = parseUdpAddress(values.listen, 9406)
     if (address === undefined)
       throw usageFailure(`--listen ${values.listen}: expected an address and a port, such as 127.0.0.1:9406`)
@@ -81,7 +61,7 @@ export const dashboard: Command = {
       createInterface({ input: process.stdin }).on("line", (name) => invite(name.trim() || operatorName()))
     return interrupted(server)
   },
-}
+})
 
 function isLoopback({ host }: UdpAddress): boolean {
   return host === "::1" || host.startsWith("127.")

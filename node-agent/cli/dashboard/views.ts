@@ -7,7 +7,7 @@ import { whatIfOf } from "../../../worker/dashboard/what-if.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
 import { fetchConfiguration, fetchHistory, fetchStatus } from "../agent-client.ts"
 import { gatherHistory } from "../history/gather.ts"
-import { instantOf } from "../history/instant.ts"
+import { readPastTime } from "../time.ts"
 import { happeningsOf } from "./happenings.ts"
 import { pictureOf } from "./picture.ts"
 
@@ -67,7 +67,7 @@ export class Views {
   async #timeline(since: string): Promise<Page> {
     await this.#configuration()
     const until = this.#now()
-    const from = instantOf(since)
+    const from = readPastTime("since", since)
     const { sources, gaps } = await gatherHistory(this.#runtimeDirectory, from, undefined)
     const happenings = happeningsOf(sources[0]?.name ?? "", sources)
     return { kind: "timeline", data: { from, until, happenings, gaps } }
@@ -76,7 +76,10 @@ export class Views {
   /** Commands that this node's agent took, newest first. */
   async #changes(): Promise<Page> {
     await this.#configuration()
-    const entries: readonly HistoryEntry[] = await fetchHistory(this.#runtimeDirectory, instantOf("90d"))
+    const entries: readonly HistoryEntry[] = await fetchHistory(
+      this.#runtimeDirectory,
+      readPastTime("since", "90d"),
+    )
     const rows = entries.flatMap((entry) =>
       entry.kind === "command" ? [{ at: entry.at_ms, ...entry.command }] : [],
     )

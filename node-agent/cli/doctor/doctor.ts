@@ -1,67 +1,17 @@
-/** `quorumbeat doctor`: looks for what delays heartbeats, loses frames or spoils the next takeover. */
+/** `quorumbeat doctor`: looks for what delays heartbeats, loses frames or spoils the next failover. */
+
 import { existsSync } from "node:fs"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  printJson,
-  usageFailure,
-} from "../command.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import type { Show } from "../command-line/description.ts"
+import { command, unknownWord } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
-import { optionTable, table } from "../help.ts"
 import { defaultPaths } from "../paths.ts"
+import { aligned, definitions } from "../table.ts"
 import type { Check, Finding } from "./check.ts"
 import { checks, groups } from "./checks.ts"
 import { type Machine, machineAt } from "./machine.ts"
 import { differencesBetween, findingsOfOthers, type NodeFindings } from "./other-nodes.ts"
-
-const options = {
-  "before-join": {
-    type: "boolean",
-    default: false,
-    about: "the machine is no node yet: check all its network interfaces",
-  },
-  all: {
-    type: "boolean",
-    default: false,
-    about: "also let the other nodes check themselves; print what fails, and what differs between nodes",
-  },
-  only: { type: "string", multiple: true, value: "ID", about: "run this check alone; can be repeated" },
-  json: { type: "boolean", default: false, about: "print the findings as JSON" },
-  config: {
-    type: "string",
-    value: "FILE",
-    default: defaultPaths.config,
-    about: "configuration of the cluster",
-  },
-  node: { type: "string", value: "NAME", about: "this node, if its name is not that of the host" },
-  "state-dir": {
-    type: "string",
-    value: "DIR",
-    default: defaultPaths.state,
-    about: "state directory of the agent",
-  },
-  ...agentOption,
-} as const satisfies Options
-
-const help = `Usage: quorumbeat doctor [--before-join | --all] [--only ID]... [--json] [--config FILE] [--node NAME]
-                         [--state-dir DIR] [--runtime-dir DIR]
-
-Checks this machine and its cluster for what delays heartbeats, loses frames or spoils the next takeover. Each finding says
-why it matters and which command helps. Checks that do not apply to this machine say nothing. Run it as root, or it sees less.
-
-${optionTable(options)}
-
-Checks:
-${table(Object.entries(groups).map(([group, all]) => [group, all.map(({ id }) => id).join(", ")]))}
-
-Example: quorumbeat doctor --only firewall --only links
-
-Exit status: 0 no check fails; 1 one fails; 2 wrong use or configuration; 3 with --all, no agent answers.`
 
 /** What `--json` prints for each finding. */
 export interface Row extends Finding {
@@ -69,13 +19,28 @@ export interface Row extends Finding {
   readonly why: string
 }
 
-export const doctor: Command = {
-  summary: "check this machine and its cluster for what spoils a takeover",
-  help,
-  options,
-  async run(parameters) {
-    const { values } = parseOptions(parameters, options)
-    const chosen = chosenChecks(values.only ?? [])
+export const doctor = command("doctor", {
+  summary: "check this machine and its cluster for what spoils a failover",
+  about: `Checks this machine and its cluster for what delays heartbeats, loses frames or spoils the next failover. Each finding says
+why it matters and which command helps. Checks that do not apply to this machine say nothing. Run it as root, or it sees less.`,
+  options: {
+    "before-join": { about: "the machine is no node yet: check all its network interfaces" },
+    all: {
+      about: "also let the other nodes check themselves; print what fails, and what differs between nodes",
+    },
+    only: { multiple: true, value: "ID", about: "run this check alone; can be repeated" },
+    config: { value: "FILE", default: defaultPaths.config, about: "configuration of the cluster" },
+    node: { value: "NAME", about: "this node, if its name is not that of the host" },
+    "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory of the agent" },
+    ...agentOption,
+  },
+  json: "document",
+  examples: ["doctor --only firewall --only links"],
+  notes: `Checks:
+${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id }) => id).join(", ")]))}`,
+  exitStatus: "0 no check fails; 1 one fails; 2 wrong use or configuration; 3 with --all, no agent answers.",
+  async run({ values, show }) {
+    const chosen = chosenChecks(values.only)
     const node = values["before-join"] ? undefined : nodeIn(values.config, values.node)
     const answer = await fetchStatus(values["runtime-dir"]).catch(agentFailure)
     const agent = answer instanceof CommandFailure ? undefined : answer
@@ -93,30 +58,28 @@ export const doctor: Command = {
       return printAll(
         [
           { node: answer.status.node.name, rows },
-          ...(await findingsOfOthers(values["runtime-dir"], answer, values.only ?? [])),
+          ...(await findingsOfOthers(values["runtime-dir"], answer, values.only)),
         ],
-        values.json,
+        show,
       )
     }
-    if (values.json) printJson(rows, 2)
-    else for (const line of linesOf(rows)) print(line)
+    show(rows, () => linesOf(rows))
     return rows.some(({ verdict }) => verdict === "fail") ? exitStatus.failed : exitStatus.done
   },
-}
+})
 
 /** A node that does not answer counts as a check that fails. */
-function printAll(all: readonly NodeFindings[], isJson: boolean): number {
+function printAll(all: readonly NodeFindings[], show: Show): number {
   const differences = differencesBetween(all)
-  if (isJson) printJson({ nodes: all, differences }, 2)
-  else {
-    for (const { node, rows } of all) {
-      print(`${node}:`)
-      for (const line of typeof rows === "string" ? [`FAIL  ${rows}`] : linesOf(rows, "faults")) print(line)
-      print("")
-    }
-    print(differences.length === 0 ? "No check differs between the nodes." : "Differences between nodes:")
-    for (const difference of differences) print(`  ${difference}`)
-  }
+  show({ nodes: all, differences }, () => [
+    ...all.flatMap(({ node, rows }) => [
+      `${node}:`,
+      ...(typeof rows === "string" ? [`FAIL  ${rows}`] : linesOf(rows, "faults")),
+      "",
+    ]),
+    differences.length === 0 ? "No check differs between the nodes." : "Differences between nodes:",
+    ...differences.map((difference) => `  ${difference}`),
+  ])
   const isWell = ({ rows }: NodeFindings): boolean =>
     typeof rows !== "string" && rows.every(({ verdict }) => verdict !== "fail")
   return all.every(isWell) ? exitStatus.done : exitStatus.failed
@@ -136,8 +99,9 @@ function nodeIn(path: string, name: string | undefined): Machine["node"] {
 }
 
 function chosenChecks(ids: readonly string[]): readonly Check[] {
-  const unknown = ids.find((id) => !checks.some((check) => check.id === id))
-  if (unknown !== undefined) throw usageFailure(`--only ${unknown}: there is no such check; see --help`)
+  const known = checks.map(({ id }) => id)
+  const unknown = ids.find((id) => !known.includes(id))
+  if (unknown !== undefined) throw unknownWord("quorumbeat doctor", "check", unknown, known)
   return ids.length === 0 ? checks : checks.filter(({ id }) => ids.includes(id))
 }
 
@@ -151,14 +115,14 @@ export async function rowsOf(chosen: readonly Check[], machine: Machine): Promis
 
 function linesOf(rows: readonly Row[], which: "all" | "faults" = "all"): readonly string[] {
   const shown = rows.filter(({ verdict }) => which === "all" || verdict !== "pass")
-  const width = Math.max(0, ...shown.map(({ id }) => id.length))
   const count = (wanted: string): number => rows.filter(({ verdict }) => verdict === wanted).length
   return [
-    ...shown.flatMap(({ id, verdict, found, fix, why }) => {
-      const lead = `${verdict === "pass" ? "pass" : verdict.toUpperCase()}  ${id.padEnd(width)}  `
-      const below = " ".repeat(lead.length)
-      return [`${lead}${found}`, ...(fix === undefined ? [] : [`${below}${why}`, `${below}-> ${fix}`])]
-    }),
+    ...aligned(
+      shown.flatMap(({ id, verdict, found, fix, why }) => [
+        [verdict === "pass" ? "pass" : verdict.toUpperCase(), id, found],
+        ...(fix === undefined ? [] : [why, `-> ${fix}`].map((advice) => ["", "", advice])),
+      ]),
+    ),
     ...(shown.length === 0 ? [] : [""]),
     `${count("pass")} passed, ${count("warn")} with a warning, ${count("fail")} failed`,
   ]

@@ -1,11 +1,12 @@
 /** `quorumbeat explain`: what a short reason in the status, the log or an alert means, and what to do. */
+
 import { nearest } from "../../../protocol/configuration/errors.ts"
 import { catalogue } from "../../../protocol/events/catalogue.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
-import { type Command, CommandFailure, exitStatus, type Options, parseOptions, print } from "../command.ts"
-import { optionTable } from "../help.ts"
-import { instantOf } from "../history/instant.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { command } from "../command-line/parse.ts"
 import { defaultPaths } from "../paths.ts"
+import { readPastTime } from "../time.ts"
 import { wordOf } from "./advice.ts"
 import { messages } from "./messages.ts"
 import { claims, dropped, type Explanation, nothing, refusals, unable, witness } from "./reasons.ts"
@@ -46,51 +47,37 @@ function explainedEvents(): Readonly<Record<string, Explanation>> {
   )
 }
 
-const options = {
-  at: {
-    type: "string",
-    value: "TIME",
-    about: "explain the last takeover before this time, for example 2026-12-01T03:12:00Z or 2h",
-  },
-  "state-dir": {
-    type: "string",
-    value: "DIR",
-    default: defaultPaths.state,
-    about: "state directory of the agent, with the flight records of takeovers",
-  },
-  ...agentOption,
-} as const satisfies Options
-
-const help = `Usage: quorumbeat explain SERVICE [--at TIME]
-       quorumbeat explain [REASON]
-
-SERVICE: says why the service runs where it runs, or why it does not, and how it got there: what went silent, the new
+export const explain = command("explain", {
+  summary: "say why a service runs where it runs, or what a short reason means",
+  about: `SERVICE: says why the service runs where it runs, or why it does not, and how it got there: what went silent, the new
 membership, what had to be waited for, and what would have made it faster. The agent's core decides it all again from its
 flight record.
 
 REASON: says what a short reason means that \`quorumbeat status\`, the log or an alert shows, and what to do about it. Also
-explains messages of Corosync and Pacemaker, such as "Token has not been received". Without REASON it lists all of them.
-
-${optionTable(options)}
-
-Examples: quorumbeat explain web
-          quorumbeat explain refused:unknown-cluster
-
-Exit status: 0 done; 1 no such service or reason; 2 wrong use; 3 no agent answers.`
-
-export const explain: Command = {
-  summary: "say why a service runs where it runs, or what a short reason means",
-  help,
-  options,
-  async run(parameters) {
-    const { values, positionals } = parseOptions(parameters, options, { words: [], max: wordsMax })
-    const lines = positionals.length === 1 ? await serviceLines(positionals[0] ?? "", values) : undefined
+explains messages of Corosync and Pacemaker, such as "Token has not been received". Without REASON it lists all of them.`,
+  words: ["[SERVICE|REASON]..."],
+  options: {
+    at: {
+      value: "TIME",
+      about: "explain the last failover before this time, for example 2026-12-01T03:12:00Z or 2h",
+    },
+    "state-dir": {
+      value: "DIR",
+      default: defaultPaths.state,
+      about: "state directory of the agent, with the flight records of failovers",
+    },
+    ...agentOption,
+  },
+  examples: ["explain web", "explain refused:unknown-cluster"],
+  exitStatus: "0 done; 1 no such service or reason; 2 wrong use; 3 no agent answers.",
+  async run({ words, values }) {
+    const lines = words.length === 1 ? await serviceLines(words[0] ?? "", values) : undefined
     if (lines !== undefined) print(lines.join("\n"))
-    else if (positionals.length === 0) print(chapters.map(listed).join("\n\n"))
-    else print(explanationOf(positionals.flatMap((each) => each.split(" "))).join("\n\n"))
+    else if (words.length === 0) print(chapters.map(listed).join("\n\n"))
+    else print(explanationOf(words.flatMap((each) => each.split(" "))).join("\n\n"))
     return exitStatus.done
   },
-}
+})
 
 /** Undefined if the cluster here has no such service, or if no agent runs here. */
 async function serviceLines(
@@ -112,12 +99,9 @@ async function serviceLines(
     answer.status,
     service,
     where,
-    values.at === undefined ? undefined : instantOf(values.at, "--at"),
+    values.at === undefined ? undefined : readPastTime("--at", values.at),
   )
 }
-
-/** People may paste a whole line of a log. */
-const wordsMax = 100
 
 function listed({ about, reasons }: Chapter): string {
   const lines = Object.entries(reasons).map(([reason, text]) => `  ${reason}: ${text.means} ${text.advice}`)

@@ -8,8 +8,8 @@ import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.t
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
 import { keepRecordAt } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
-import { timeText } from "../history/instant.ts"
 import { duration } from "../status/words.ts"
+import { timeText } from "../time.ts"
 
 type Service = NodeStatus["services"][number]
 

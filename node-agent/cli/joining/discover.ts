@@ -1,37 +1,11 @@
 /** `quorumbeat discover`: shows which machines on the local network may be found. */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { type Answer, discoveryPort } from "../../host/joining/discovery/messages.ts"
 import { devicesWithoutCarrier } from "../../host/joining/discovery/networks.ts"
 import { Search } from "../../host/joining/discovery/search.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  printJson,
-  usageFailure,
-} from "../command.ts"
-import { optionTable } from "../help.ts"
-
-const options = {
-  seconds: { type: "string", value: "N", default: "3", about: "how long to ask, 1 to 60" },
-  json: { type: "boolean", default: false, about: "print JSON" },
-} as const satisfies Options
-
-const help = `Usage: quorumbeat discover [options]
-
-Asks all machines on the networks of this one, by IPv4 broadcast and IPv6 multicast, and shows which of them answer:
-machines that wait in \`quorumbeat join\`, and agents that were started with --discoverable. All others are silent.
-
-Anybody on the network can answer, so an answer proves nothing. To let a machine join, read the code on the machine itself.
-
-${optionTable(options)}
-
-Example: quorumbeat discover
-
-Exit status: 0 a machine was found; 1 none was, with what may be the reason; 2 wrong options.`
+import { CommandFailure, exitStatus } from "../command.ts"
+import { command } from "../command-line/parse.ts"
 
 interface Machine {
   readonly addresses: readonly string[]
@@ -41,18 +15,22 @@ interface Machine {
   readonly cluster?: string | undefined
 }
 
-export const discover: Command = {
+export const discover = command("discover", {
   summary: "find agents and machines that are ready to join, on the local network",
-  help,
-  options,
-  async run(parameters) {
-    const { values } = parseOptions(parameters, options)
-    const seconds = Number(values.seconds)
-    if (!Number.isInteger(seconds) || seconds < 1 || seconds > 60)
-      throw usageFailure(`--seconds ${values.seconds}: expected a whole number from 1 to 60`)
+  about: `Asks all machines on the networks of this one, by IPv4 broadcast and IPv6 multicast, and shows which of them answer:
+machines that wait in \`quorumbeat join\`, and agents that were started with --discoverable. All others are silent.
+
+Anybody on the network can answer, so an answer proves nothing. To let a machine join, read the code on the machine itself.`,
+  options: {
+    seconds: { value: "N", range: [1, 60], default: "3", about: "how long to ask, 1 to 60" },
+  },
+  json: "document",
+  examples: ["discover"],
+  exitStatus: "0 a machine was found; 1 none was, with what may be the reason; 2 wrong options.",
+  async run({ values, show }) {
     const found = new Map<string, Machine>()
     const search = new Search(undefined, (answer, address) => note(found, answer, address))
-    for (let second = 0; second < seconds; second += 1) {
+    for (let second = 0; second < values.seconds; second += 1) {
       search.ask()
       await sleep(1_000)
     }
@@ -65,12 +43,11 @@ export const discover: Command = {
       ),
       ...devicesWithoutCarrier().map((device) => `${device}: no carrier`),
     ]
-    if (values.json) printJson({ machines, problems }, 2)
-    else for (const machine of machines) print(lineOf(machine))
+    show({ machines, problems }, () => machines.map(lineOf))
     if (machines.length > 0) return exitStatus.done
     throw new CommandFailure(exitStatus.failed, [noAnswer(search.asked), ...problems].join("\n"))
   },
-}
+})
 
 /** So many that a person can read them. Strangers can answer as often as they like. */
 const machinesMax = 200

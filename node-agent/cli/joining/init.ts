@@ -10,37 +10,29 @@ import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/
 import { createFileNow } from "../../host/files/replace.ts"
 import { conflictsHere, hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { kinds } from "../../resources/kinds.ts"
-import { type Command, exitStatus, type Options, parseOptions, print, usageFailure } from "../command.ts"
+import { exitStatus, print, usageFailure } from "../command.ts"
+import type { Options, Values } from "../command-line/description.ts"
+import { command } from "../command-line/parse.ts"
 import { exampleConfig } from "../config/example.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
-import { optionTable } from "../help.ts"
-import { defaultPaths } from "../paths.ts"
+import { configOption, defaultPaths, nodeOption } from "../paths.ts"
 import { admitOne, inviteDefaults } from "./invite.ts"
 import { createCluster } from "./new-cluster.ts"
 import { prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
 import { type Answers, askOnTerminal } from "./questions.ts"
 
 const options = {
-  config: { type: "string", value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
-  node: {
-    type: "string",
-    value: "NAME",
-    about: "name of this node in the configuration (default: the host name)",
-  },
-  key: { type: "string", value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
-  "ring-key": {
-    type: "string",
-    value: "FILE",
-    default: defaultPaths.ringKey,
-    about: "ring key that all nodes share",
-  },
-  "new-ring-key": { type: "boolean", default: false, about: "make the ring key if it is missing" },
-  "state-dir": { type: "string", value: "DIR", default: defaultPaths.state, about: "state directory" },
+  ...configOption,
+  ...nodeOption,
+  key: { value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
+  "ring-key": { value: "FILE", default: defaultPaths.ringKey, about: "ring key that all nodes share" },
+  "new-ring-key": { about: "make the ring key if it is missing" },
+  "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
 } as const satisfies Options
 
-const help = `Usage: quorumbeat init [options]
-
-On a terminal, on a machine without any of the files below, asks for what a new cluster needs, makes its first node, and
+export const init = command("init", {
+  summary: "prepare this machine as a node of a new cluster",
+  about: `On a terminal, on a machine without any of the files below, asks for what a new cluster needs, makes its first node, and
 prints the command for the second. Otherwise prepares this machine as a node of a NEW cluster. Creates what is missing and
 changes nothing that exists:
 
@@ -50,20 +42,11 @@ changes nothing that exists:
   4. the state directory, marked as new, because a new cluster has no earlier votes
 
 Do NOT run this command on a node that has lost its state directory. Start its agent with an empty one instead. The agent
-then does not vote until everything that it may have promised has expired.
-
-${optionTable(options)}
-
-Example: quorumbeat init --node a1 --new-ring-key
-
-Exit status: 0 ready to start; 1 something is left to do, as printed; 2 wrong options or configuration.`
-
-export const init: Command = {
-  summary: "prepare this machine as a node of a new cluster",
-  help,
+then does not vote until everything that it may have promised has expired.`,
   options,
-  async run(parameters) {
-    const { values } = parseOptions(parameters, options)
+  examples: ["init --node a1 --new-ring-key"],
+  exitStatus: "0 ready to start; 1 something is left to do, as printed; 2 wrong options or configuration.",
+  async run({ values }) {
     if (mayAsk(values)) {
       const answers = await askOnTerminal()
       if (answers !== undefined) return beginCluster(answers, values)
@@ -95,7 +78,7 @@ export const init: Command = {
     if (config.nodes.length === 1) print("to add the second node: quorumbeat invite")
     return exitStatus.done
   },
-}
+})
 
 /** Addresses that this machine should have and lacks, and those that it has and should not. */
 async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise<readonly string[]> {
@@ -112,10 +95,8 @@ async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise
   ]
 }
 
-type Values = ReturnType<typeof parseOptions<typeof options>>["values"]
-
 /** Questions are for people at the first node, and only while there is nothing yet. */
-function mayAsk(values: Values): boolean {
+function mayAsk(values: Values<typeof options>): boolean {
   const isTerminal = process.stdin.isTTY && process.stdout.isTTY
   return (
     isTerminal && !values["new-ring-key"] && !existsSync(values.config) && !existsSync(values["ring-key"])
@@ -123,7 +104,7 @@ function mayAsk(values: Values): boolean {
 }
 
 /** Makes the first node, then waits for the second. */
-async function beginCluster(answers: Answers, values: Values): Promise<number> {
+async function beginCluster(answers: Answers, values: Values<typeof options>): Promise<number> {
   const name = values.node ?? hostname().split(".")[0] ?? "a1"
   const publicKey = prepareNodeKey(values.key)
   const changed = await createCluster(answers, { name, publicKey, configFile: values.config })

@@ -11,62 +11,20 @@ import { writeToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
-import {
-  type Command,
-  CommandFailure,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  usageFailure,
-} from "../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { command } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
-import { optionTable } from "../help.ts"
 import { confirmed } from "../operator/action.ts"
-import { defaultPaths } from "../paths.ts"
+import { configOption, defaultPaths, nodeOption } from "../paths.ts"
 import { type ClusterFiles, NewCluster, RunningCluster } from "./clusters.ts"
 import { CodeEntry, canType } from "./code-entry.ts"
 import { refusalOfReplacement } from "./replacement.ts"
 
 export const inviteDefaults = { port: 5408, minutes: 30 } as const
 
-const options = {
-  config: { type: "string", value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
-  node: {
-    type: "string",
-    value: "NAME",
-    about: "name of this node in the configuration (default: the host name)",
-  },
-  "ring-key": {
-    type: "string",
-    value: "FILE",
-    default: defaultPaths.ringKey,
-    about: "ring key that all nodes share",
-  },
-  port: {
-    type: "string",
-    value: "N",
-    default: String(inviteDefaults.port),
-    about: "TCP port for the new node, open only while this command runs",
-  },
-  minutes: {
-    type: "string",
-    value: "N",
-    default: String(inviteDefaults.minutes),
-    about: "time until the token expires",
-  },
-  replace: {
-    type: "string",
-    value: "NODE",
-    about: "let the new machine take the place of this node, whose machine is lost",
-  },
-  yes: { type: "boolean", default: false, about: "with --replace: confirm that the lost machine is off" },
-  ...agentOption,
-} as const satisfies Options
-
-const help = `Usage: quorumbeat invite [CODE] [options]
-
-Lets one more node join this cluster: prints the command to run there, and waits until the node has joined. The command
+export const invite = command("invite", {
+  summary: "let one more node join this cluster",
+  about: `Lets one more node join this cluster: prints the command to run there, and waits until the node has joined. The command
 contains a token, which works once. Both nodes recognize each other by it, and the ring key is sent encrypted.
 
 If nothing can be copied to the new machine, run \`quorumbeat join\` there without a token, and give its CODE here. The
@@ -75,21 +33,34 @@ machines then find each other, if they are on one network.
 With --replace, the new machine takes the name, the addresses and the votes of a node that is away. Its former machine must
 never start again with its present disk.
 
-If an agent runs here, the node is added to the running cluster. Otherwise this has to be the only node of a new cluster.
-
-${optionTable(options)}
-
-Example: quorumbeat invite
-
-Exit status: 0 a node has joined; 1 none has, with the reason; 2 wrong options or configuration.`
-
-export const invite: Command = {
-  summary: "let one more node join this cluster",
-  help,
-  options,
-  async run(parameters) {
-    const { values, positionals } = parseOptions(parameters, options, { words: [], max: 1 })
-    const [code] = positionals
+If an agent runs here, the node is added to the running cluster. Otherwise this has to be the only node of a new cluster.`,
+  words: ["[CODE]"],
+  options: {
+    ...configOption,
+    ...nodeOption,
+    "ring-key": { value: "FILE", default: defaultPaths.ringKey, about: "ring key that all nodes share" },
+    port: {
+      value: "N",
+      range: [1, 65_535],
+      default: String(inviteDefaults.port),
+      about: "TCP port for the new node, open only while this command runs",
+    },
+    minutes: {
+      value: "N",
+      range: [1, 1_440],
+      default: String(inviteDefaults.minutes),
+      about: "time until the token expires",
+    },
+    replace: {
+      value: "NODE",
+      about: "let the new machine take the place of this node, whose machine is lost",
+    },
+    yes: { about: "with --replace: confirm that the lost machine is off" },
+    ...agentOption,
+  },
+  examples: ["invite"],
+  exitStatus: "0 a node has joined; 1 none has, with the reason; 2 wrong options or configuration.",
+  async run({ words: [code], values }) {
     const keys = code === undefined ? undefined : readCode(code)
     if (keys?.kind === "error") throw usageFailure(keys.error)
     const self = findSelf(readConfiguration(values.config), values.node)
@@ -101,13 +72,13 @@ export const invite: Command = {
       ringKeyFile: values["ring-key"],
       runtimeDirectory: values["runtime-dir"],
       replaced: values.replace,
-      port: numberIn(values.port, "--port", 65_535),
-      minutes: numberIn(values.minutes, "--minutes", 1_440),
+      port: values.port,
+      minutes: values.minutes,
       changed: async () => undefined,
       code: keys?.value,
     })
   },
-}
+})
 
 async function confirmReplacement(
   name: string,
@@ -203,10 +174,4 @@ async function doesAgentRun(runtimeDirectory: string): Promise<boolean> {
     if (isAway && !(cause instanceof Forbidden)) return false
     throw cause
   }
-}
-
-function numberIn(text: string, option: string, max: number): number {
-  const value = Number(text)
-  if (Number.isInteger(value) && value >= 1 && value <= max) return value
-  throw usageFailure(`${option} ${text}: expected a whole number from 1 to ${max}`)
 }

@@ -1,4 +1,5 @@
 /** `quorumbeat join TOKEN`: checks that this machine can be a node of the cluster, and makes it one. */
+
 import { existsSync, mkdirSync } from "node:fs"
 import { hostname } from "node:os"
 import { dirname, resolve } from "node:path"
@@ -12,70 +13,50 @@ import { Caller } from "../../host/joining/caller.ts"
 import type { Admission, Welcome } from "../../host/joining/door.ts"
 import { type Invitation, readToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { type Command, exitStatus, type Options, parseOptions, print, usageFailure } from "../command.ts"
+import { exitStatus, print, usageFailure } from "../command.ts"
+import { command } from "../command-line/parse.ts"
 import { findSelf, nodeOfHost, readConfiguration } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
-import { optionTable } from "../help.ts"
 import { defaultPaths } from "../paths.ts"
 import { beInvited } from "./be-invited.ts"
 import { prepareNodeKey, prepareState } from "./node-files.ts"
 import { failure, testedLinks, valueFrom } from "./reachability.ts"
-
-const options = {
-  node: { type: "string", value: "NAME", about: "name of this node (default: the host name)" },
-  site: { type: "string", value: "SITE", about: "site of this node (default: that of the inviting node)" },
-  link: {
-    type: "string",
-    value: "ADDRESS",
-    multiple: true,
-    default: [] as string[],
-    about:
-      "address of this node for the ring. Can be repeated, in the order of the other nodes' links (default: the " +
-      "address from which this node reaches the inviting one)",
-  },
-  wan: { type: "string", value: "ADDRESS", about: "address for other sites, in clusters with several sites" },
-  config: {
-    type: "string",
-    value: "FILE",
-    default: defaultPaths.config,
-    about: "cluster configuration to write",
-  },
-  key: { type: "string", value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
-  "ring-key": { type: "string", value: "FILE", default: defaultPaths.ringKey, about: "ring key to write" },
-  "state-dir": { type: "string", value: "DIR", default: defaultPaths.state, about: "state directory" },
-  "show-name": {
-    type: "boolean",
-    default: false,
-    about: "without TOKEN: let `quorumbeat discover` show the name of this machine",
-  },
-} as const satisfies Options
-
-const help = `Usage: quorumbeat join [TOKEN] [options]
-
-Makes this machine a node of the cluster that invited it. \`quorumbeat invite\` on a node of the cluster prints the token.
-
-Without TOKEN, the command shows a code to type on a node of the cluster, and finds that node on the local network. Until
-then, \`quorumbeat discover\` finds this machine.
-
-Before anything changes, the command checks versions, names and clocks, that this machine has the addresses of --link and
---wan and none of the cluster's virtual IPs, and that datagrams of full size arrive in both directions over each link.
-
-${optionTable(options)}
-
-Exit status: 0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 wrong options.`
 
 /** In ms. A larger difference between two clocks makes logs and alerts hard to read. */
 const clockDifferenceMax = 1_000
 /** In ms. */
 const clockBehindMax = 60_000
 
-export const join: Command = {
+export const join = command("join", {
   summary: "make this machine a node of a cluster",
-  help,
-  options,
-  async run(parameters) {
-    const { values, positionals } = parseOptions(parameters, options, { words: [], max: 1 })
-    const [token] = positionals
+  about: `Makes this machine a node of the cluster that invited it. \`quorumbeat invite\` on a node of the cluster prints the token.
+
+Without TOKEN, the command shows a code to type on a node of the cluster, and finds that node on the local network. Until
+then, \`quorumbeat discover\` finds this machine.
+
+Before anything changes, the command checks versions, names and clocks, that this machine has the addresses of --link and
+--wan and none of the cluster's virtual IPs, and that datagrams of full size arrive in both directions over each link.`,
+  words: ["[TOKEN]"],
+  options: {
+    node: { value: "NAME", about: "name of this node (default: the host name)" },
+    site: { value: "SITE", about: "site of this node (default: that of the inviting node)" },
+    link: {
+      value: "ADDRESS",
+      multiple: true,
+      about:
+        "address of this node for the ring. Can be repeated, in the order of the other nodes' links (default: the " +
+        "address from which this node reaches the inviting one)",
+    },
+    wan: { value: "ADDRESS", about: "address for other sites, in clusters with several sites" },
+    config: { value: "FILE", default: defaultPaths.config, about: "cluster configuration to write" },
+    key: { value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
+    "ring-key": { value: "FILE", default: defaultPaths.ringKey, about: "ring key to write" },
+    "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
+    "show-name": { about: "without TOKEN: let `quorumbeat discover` show the name of this machine" },
+  },
+  exitStatus:
+    "0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 wrong options.",
+  async run({ words: [token], values }) {
     const invitation = token === undefined ? undefined : invitationOf(token)
     refuseFormerFiles([
       values.config,
@@ -109,7 +90,7 @@ export const join: Command = {
     )
     return exitStatus.done
   },
-}
+})
 
 /** With the state of a former node, this one would take up its promises, or not start. */
 function refuseFormerFiles(paths: readonly string[]): void {

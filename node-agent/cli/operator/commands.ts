@@ -2,6 +2,7 @@
  * The commands by which operators change what the cluster does: `service`, `node`, `maintenance`, `ticket`,
  * `fence`.
  */
+
 import {
   type NodeId,
   nodeId,
@@ -13,7 +14,9 @@ import {
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { usageFailure } from "../command.ts"
-import { type Action, type Actions, operatorCommand } from "./action.ts"
+import type { Description } from "../command-line/description.ts"
+import { command } from "../command-line/parse.ts"
+import { agentAction, coreAction } from "./action.ts"
 import { addAddress, removeService } from "./services.ts"
 
 const untilAllMembers = "The command returns when all members of the site have received it."
@@ -23,183 +26,146 @@ type OnService = Exclude<
   { to: NodeId } | { node: NodeId }
 >
 
-function onService(kind: OnService["kind"], ...help: readonly string[]): Action {
-  return { words: ["SERVICE"], help, command: ([name = ""]) => ({ kind, service: serviceName(name) }) }
+function onService(kind: OnService["kind"], summary: string): Description {
+  return coreAction({
+    summary,
+    words: ["SERVICE"],
+    command: ([name]) => ({ kind, service: serviceName(name) }),
+  })
 }
 
-export const service = operatorCommand(
-  "service",
-  {
-    summary: "start, stop or move a service, or change its mode",
-    about: "Starts, stops and moves services, and decides whether the cluster may do so by itself.",
-    example: "move ledger a2",
-    notes: untilAllMembers,
-  },
-  {
+export const service = command("service", {
+  summary: "start, stop or move a service, or change its mode",
+  about: "Starts, stops and moves services, and decides whether the cluster manages them automatically.",
+  notes: untilAllMembers,
+  actions: {
     start: onService("service-start", "start the service on the node that the configuration prefers"),
     stop: onService("service-stop", "stop the service and keep it stopped"),
-    auto: onService("service-automatic", "let the cluster start and move the service"),
+    auto: onService("service-automatic", "let the cluster start the service and fail it over"),
     manual: onService("service-manual", "leave the service as it is until an operator starts or stops it"),
     cleanup: onService("service-cleanup", "forget the service's failures and try again"),
-    move: {
+    move: coreAction({
+      summary: "switchover: stop the service, then start it on another node of the same site",
+      about: `Stops the service, then starts it on another node of the same site (switchover). The service fails back to that node
+whenever the node can run it, unless you give --once.`,
       words: ["SERVICE", "NODE"],
-      help: [
-        "stop the service, then start it on another node of the same site.",
-        "It returns to that node whenever the node can run it, unless the move is made with --once",
-      ],
-      once: (command) => (command.kind === "service-move" ? { ...command, once: true } : command),
-      command: async ([name = "", target = ""], status) => ({
+      options: { once: { about: "move only now; the service does not fail back to NODE later" } },
+      examples: ["service move ledger a2"],
+      command: async ([name, target], status, { once }) => ({
         kind: "service-move",
         service: serviceName(name),
         to: findTarget(await status(), name, target),
+        ...(once && { once }),
       }),
-    },
-    "accept-loss": {
+    }),
+    "accept-loss": coreAction({
+      summary: "continue with the data of NODE, which lacks writes, because no in-sync replica will return",
       words: ["SERVICE", "NODE"],
-      help: [
-        "of a service with replicas whose in-sync nodes do not come back:",
-        "continue with the data of NODE, although writes are missing there",
-      ],
       risk: ([name, target]) =>
         `writes to ${name} that clients were told of and ${target} does not have are lost`,
-      command: async ([name = "", target = ""], status) => ({
+      command: async ([name, target], status) => ({
         kind: "service-accept-loss",
         service: serviceName(name),
         node: findTarget(await status(), name, target),
       }),
-    },
-    add: {
+    }),
+    add: agentAction({
+      summary: "add a virtual IP to the running cluster, for example 10.0.0.50/24",
       words: ["ip", "ADDRESS", "[NAME]"],
-      help: ["add a service to the running cluster: a floating address, for example 10.0.0.50/24"],
       run: addAddress,
-    },
-    remove: {
+    }),
+    remove: agentAction({
+      summary: "stop the service, then remove it from the configuration of the running cluster",
       words: ["SERVICE"],
-      help: ["stop the service, then remove it from the configuration of the running cluster"],
       risk: ([name]) => `service ${name} stops, and its part of the configuration is deleted`,
       run: removeService,
-    },
+    }),
   },
-)
+})
 
-function onNode(kind: "node-standby" | "node-online", ...help: readonly string[]): Action {
-  return {
+function onNode(kind: "node-standby" | "node-online", summary: string): Description {
+  return coreAction({
+    summary,
     words: ["NODE"],
-    help,
-    command: async ([name = ""], status) => ({ kind, node: findNode(await status(), name) }),
-  }
+    command: async ([name], status) => ({ kind, node: findNode(await status(), name) }),
+  })
 }
 
-export const node = operatorCommand(
-  "node",
-  {
-    summary: "keep services off a node, let them come back, or move it to new hardware",
-    about: "Decides whether a node may run services. NODE belongs to the site of the agent on this machine.",
-    example: "standby a2",
-    notes: `A node stays in standby when its agent restarts. Standby ends when all agents of the site have been stopped.
+export const node = command("node", {
+  summary: "put a node in standby, bring it back online, or move it to new hardware",
+  about: "Decides whether a node may run services. NODE belongs to the site of the agent on this machine.",
+  examples: ["node standby a2"],
+  notes: `A node stays in standby when its agent restarts. Standby ends when all agents of the site have been stopped.
 ${untilAllMembers}`,
-  },
-  {
+  actions: {
     standby: onNode(
       "node-standby",
-      "run no services on the node; its services stop and then start elsewhere.",
-      "The node still votes",
+      "move all services off the node and keep them off; it still votes for quorum",
     ),
-    online: onNode("node-online", "let the node run services again; this alone moves no service back"),
-    adopt: {
-      words: [],
-      help: [
-        "make this machine the node whose state it has, after its disk was moved to new hardware.",
+    online: onNode("node-online", "let the node run services again; this alone causes no failback"),
+    adopt: coreAction({
+      summary:
+        "make this machine the node whose state it has, after its disk was moved to new hardware. " +
         "If the state comes from a backup, stop the agent and remove state.json first",
-      ],
-      command: () => ({ kind: "machine-adopt" }),
       risk: () => "if the former machine of this node runs, now or later, services can run twice",
-    },
+      command: () => ({ kind: "machine-adopt" }),
+    }),
   },
-)
+})
 
-function onMaintenance(kind: "maintenance-on" | "maintenance-off", ...help: readonly string[]): Action {
-  return {
+function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: string): Description {
+  return coreAction({
+    summary,
     words: ["[SERVICE]"],
-    help,
     command: ([name]) => ({ kind, service: name === undefined ? undefined : serviceName(name) }),
-  }
+  })
 }
 
-export const maintenance = operatorCommand(
-  "maintenance",
-  {
-    summary: "make the cluster leave services alone, or act again",
-    about: `Keeps the cluster from acting while people work on the services themselves. Without SERVICE the action applies to the
+export const maintenance = command("maintenance", {
+  summary: "make the cluster leave services alone, or act again",
+  about: `Keeps the cluster from acting while people work on the services themselves. Without SERVICE the action applies to the
 whole site; with SERVICE it applies to one service and leaves the setting of the site as it is.`,
-    example: "on ledger",
-    notes: `Rights still end as usual. If a node loses its rights or its agent stops, its services stop, and they start nowhere
-until maintenance ends. Each site has its own setting: if another site gets the ticket, the services start there.
+  examples: ["maintenance on ledger"],
+  notes: `Leases still expire as usual. If a node loses quorum or the ticket, or its agent stops, its services stop, and they start
+nowhere until maintenance ends. Each site has its own setting: if another site gets the ticket, the services start there.
 ${untilAllMembers}`,
-  },
-  {
-    on: onMaintenance(
-      "maintenance-on",
-      "start, stop and move nothing, even if monitors report failures or nodes fail",
-    ),
+  actions: {
+    on: onMaintenance("maintenance-on", "start, stop and fail over nothing, even if monitors or nodes fail"),
     off: onMaintenance("maintenance-off", "let the cluster act again"),
   },
-)
+})
 
-export const ticket = operatorCommand(
-  "ticket",
-  {
-    summary: "hand a ticket and its services to another site",
-    about: "Moves a ticket, and with it all services that need the ticket, to another site.",
-    example: "move main south",
-    notes: "The services stop here before the other site gets the ticket.",
-  },
-  {
-    move: {
+export const ticket = command("ticket", {
+  summary: "hand a ticket and its services to another site",
+  about: "Moves a ticket, and with it all services that need the ticket, to another site (site switchover).",
+  notes: "The services stop here before the other site gets the ticket.",
+  actions: {
+    move: coreAction({
+      summary: "hand the ticket to the site",
       words: ["TICKET", "SITE"],
-      help: ["hand the ticket to the site"],
-      command: ([name = "", site = ""]) => ({
-        kind: "ticket-move",
-        ticket: ticketName(name),
-        to: siteId(site),
-      }),
-    },
+      examples: ["ticket move main south"],
+      command: ([name, site]) => ({ kind: "ticket-move", ticket: ticketName(name), to: siteId(site) }),
+    }),
   },
-)
+})
 
-export const fence = operatorCommand(
-  "fence",
-  {
-    summary: "confirm that an absent node no longer acts",
-    about: `Tells the cluster that a node runs no services any more, because it is switched off or because you have seen that its
-services are stopped. Services that are blocked until then start on other nodes.`,
-    example: "confirm a2 --yes",
-    notes: `The cluster cannot check this. If the node does run its services, they run twice. The confirmation holds for the
-present start of the node's agent and not for later ones.`,
-  },
-  {
-    confirm: {
+export const fence = command("fence", {
+  summary: "confirm that an absent node is down (manual fencing)",
+  about: `Tells the cluster that a node no longer runs any service, because it is powered off or because you have seen that its
+services are stopped. Services that wait for the node to be fenced then fail over.`,
+  notes: `The cluster cannot check this. If the node does run its services, they run twice (split brain). A confirmation ends with
+the current membership: if a node joins or leaves before the failover, confirm again. It covers neither a later start of
+the node's agent nor a later grant of the ticket.`,
+  actions: {
+    confirm: coreAction({
+      summary: "confirm that the node runs no services",
       words: ["NODE"],
-      help: ["confirm that the node runs no services"],
-      command: async ([name = ""], status) => ({
-        kind: "fence-confirm",
-        node: findNode(await status(), name),
-      }),
+      examples: ["fence confirm a2 --yes"],
       risk: ([name]) => `if ${name} still runs a service, that service will run twice`,
-    },
+      command: async ([name], status) => ({ kind: "fence-confirm", node: findNode(await status(), name) }),
+    }),
   },
-)
-
-/** Part of `quorumbeat witness`. */
-export const witnessActions: Actions = {
-  accept: { words: [], help: [], command: () => ({ kind: "witness-accept" }) },
-  reclaim: {
-    words: [],
-    help: [],
-    command: () => ({ kind: "witness-reclaim" }),
-    risk: () => "if another copy of this node still runs, services will run twice",
-  },
-}
+})
 
 export function findNode(status: NodeStatus, nameOrId: string): NodeId {
   const found = nodeIn(status, nameOrId)

@@ -1,62 +1,64 @@
 /** `quorumbeat key`: replaces the ring key while agents run (SPEC KR). */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
-import { commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
+import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
+import { action } from "../command-line/description.ts"
+import { command } from "../command-line/parse.ts"
 import { defaultPaths } from "../paths.ts"
-import { operatorCommand } from "./action.ts"
+import { agentAction, coreAction } from "./action.ts"
 import { findNode } from "./commands.ts"
 import { rotateNodeKey } from "./node-key.ts"
 import { rotateWitnessKey } from "./witness-key.ts"
 
-export const key = operatorCommand(
-  "key",
-  {
-    summary: "replace the ring key, or the key of a node or of the witness, while the cluster runs",
-    about: `Replaces the ring key on all nodes. Each node accepts the new key beside the former one, then seals with it, and then
-accepts the former one no more. It takes each step when all nodes have taken the one before.`,
-    example: "rotate",
-    notes: `Services, membership and leases do not notice. The agents do this by themselves, so you can interrupt the command and run
-it again. While a node is away, the others keep the former key, and the node gets the new one when it returns.`,
-  },
-  {
-    rotate: {
-      words: [],
-      help: ["make a new ring key, or go on with the change that is under way, and show how far it is"],
+export const key = command("key", {
+  summary: "rotate the ring key, or the key of a node or of the witness, while the cluster runs",
+  actions: {
+    rotate: agentAction({
+      summary: "make a new ring key, or continue the rotation that is under way, and show its progress",
+      about: `Replaces the ring key on all nodes. Each node accepts the new key beside the old one, then encrypts with it, and then
+drops the old one. It takes each step when all nodes have taken the one before.
+
+Services, membership and leases are not affected. The agents do this on their own, so you can interrupt the command and
+run it again. While a node is away, the others keep the old key, and the node gets the new one when it returns.`,
+      examples: ["key rotate"],
       run: rotate,
-    },
-    "rotate-node": {
+    }),
+    "rotate-node": agentAction({
+      summary: `make a new key for this node to sign its requests to the witness; FILE is the agent's key file (default ${defaultPaths.nodeKey})`,
       words: ["[FILE]"],
-      help: [
-        "make a new key for this node, with which it signs for the witness;",
-        `FILE: where the agent has it (default ${defaultPaths.nodeKey})`,
-      ],
       run: rotateNodeKey,
-    },
-    "rotate-witness": {
-      words: [],
-      help: ["take the next key of the witness, which its operator has given to it"],
+    }),
+    "rotate-witness": agentAction({
+      summary: "switch to the next key of the witness, which its operator has installed there",
       run: rotateWitnessKey,
-    },
-    status: { words: [], help: ["show which nodes have the new key"], run: showStatus },
-    "leave-out": {
+    }),
+    status: action({
+      summary: "show which nodes have the new ring key",
+      options: agentOption,
+      json: "document",
+      async run({ values, show }) {
+        const status = await ringKeyOf(values["runtime-dir"])
+        show(status, () => statusLines(status))
+        return exitStatus.done
+      },
+    }),
+    "leave-out": coreAction({
+      summary: "do not wait for a node that is away and will not return",
       words: ["NODE"],
-      help: ["do not wait for a node that is away and will not return"],
       risk: ([name]) => `if ${name} returns, it is locked out until you copy the new ring key to it`,
-      command: async ([name = ""], status) => ({
-        kind: "key-leave-out",
-        node: findNode(await status(), name),
-      }),
-    },
+      command: async ([name], status) => ({ kind: "key-leave-out", node: findNode(await status(), name) }),
+    }),
   },
-)
+})
 
 /** Times in ms. A step takes a second or two. */
 const lookEvery = 300
 const patience = 15_000
 
 async function rotate(_words: readonly string[], runtimeDirectory: string): Promise<number> {
-  await commandAgent(runtimeDirectory, { kind: "key-rotate" })
+  print((await commandAgent(runtimeDirectory, { kind: "key-rotate" })).message)
   const from = performance.now()
   let shown = ""
   let changedAt = from
@@ -79,12 +81,9 @@ async function rotate(_words: readonly string[], runtimeDirectory: string): Prom
   }
 }
 
-async function showStatus(_words: readonly string[], runtimeDirectory: string): Promise<number> {
-  const status = await ringKeyOf(runtimeDirectory)
-  print(progressOf(status))
-  if (status.step !== "settled")
-    for (const { node, state } of status.nodes) print(`  ${node}: ${stateWords[state]}`)
-  return exitStatus.done
+function statusLines(status: RingKeyStatus): readonly string[] {
+  const nodes = status.step === "settled" ? [] : status.nodes
+  return [progressOf(status), ...nodes.map(({ node, state }) => `  ${node}: ${stateWords[state]}`)]
 }
 
 /** As it is after `from`. The agent gives its status once a second. */

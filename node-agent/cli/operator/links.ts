@@ -1,4 +1,5 @@
 /** `quorumbeat link`: adds, changes and removes links between nodes of a site while agents run (SPEC LC9). */
+
 import { existsSync } from "node:fs"
 import { isDeepStrictEqual } from "node:util"
 import { parseUdpAddress } from "../../../protocol/configuration/address.ts"
@@ -14,42 +15,40 @@ import { bracketed } from "../../host/joining/new-node.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { usageFailure } from "../command.ts"
+import { command } from "../command-line/parse.ts"
 import { withLinks } from "../config/text/cluster-text.ts"
-import { operatorCommand } from "./action.ts"
+import { agentAction } from "./action.ts"
 import { applyFile, currentFile, refuseUnfinished } from "./services.ts"
 
 const addressWords = "NODE=ADDRESS..."
 
-export const link = operatorCommand(
-  "link",
-  {
-    summary: "add, change or remove a link between the nodes of a site",
-    about: `Changes the networks over which the nodes of this site hear each other, on all of them at once. LINK is the number that
+export const link = command("link", {
+  summary: "add, change or remove a link between the nodes of a site",
+  about: `Changes the networks over which the nodes of this site hear each other, on all of them at once. LINK is the number that
 \`quorumbeat status\` shows. An address without a port gets the default one: 5405 on link 1, 5406 on link 2. A serial line is written
 as a1=serial:/dev/ttyS0, and a shared disk as a1=disk:/dev/disk/by-id/wwn-0x5000c500a1b2c3d4.`,
-    example: "add a1=10.1.0.1 a2=10.1.0.2",
-    notes: `Services keep running. A link is removed only if another one is known to work. Set up the addresses on the machines first.`,
-  },
-  {
-    add: {
+  examples: ["link add a1=10.1.0.1 a2=10.1.0.2"],
+  notes: `Services keep running. A link is removed only if another one is known to work. Set up the addresses on the machines first.`,
+  actions: {
+    add: agentAction({
+      summary: "add a link; name each node of the site with its address there",
       words: [addressWords],
-      help: ["add a link; name each node of the site with its address there"],
       run: addLink,
-    },
-    change: {
+    }),
+    change: agentAction({
+      summary: "give nodes other addresses on a link",
       words: ["LINK", addressWords],
-      help: ["give nodes other addresses on a link"],
       risk: ([number]) => `this takes the former addresses away from link ${number}`,
       run: changeLink,
-    },
-    remove: {
+    }),
+    remove: agentAction({
+      summary: "remove a link",
       words: ["LINK"],
-      help: ["remove a link"],
       risk: ([number]) => `this removes link ${number}, so the nodes will not hear each other over it`,
       run: removeLink,
-    },
+    }),
   },
-)
+})
 
 async function addLink(words: readonly string[], runtimeDirectory: string): Promise<number> {
   refuseUnfinished(await fetchConfiguration(runtimeDirectory))

@@ -1,4 +1,5 @@
 /** `quorumbeat ping`: measures every link to a node, each direction by itself. */
+
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { linkThresholds } from "../../../protocol/configuration/profiles.ts"
 import {
@@ -9,51 +10,11 @@ import {
 } from "../../../protocol/configuration/spare-links.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import { agentOption, fetchConfiguration, fetchStatus } from "../agent-client.ts"
-import {
-  type Command,
-  exitStatus,
-  type Options,
-  parseOptions,
-  print,
-  printJson,
-  usageFailure,
-} from "../command.ts"
-import { optionTable } from "../help.ts"
+import { exitStatus, usageFailure } from "../command.ts"
+import { command } from "../command-line/parse.ts"
 import { figuresOf, type LinkFigures } from "./figures.ts"
 import { linesOf } from "./screen.ts"
 import { longestFrame, runSeries, type Series } from "./series.ts"
-
-const options = {
-  all: { type: "boolean", default: false, about: "measure the links to all other nodes" },
-  count: { type: "string", short: "c", value: "COUNT", default: "10", about: "how many frames to send" },
-  interval: {
-    type: "string",
-    short: "i",
-    value: "SECONDS",
-    default: "0.2",
-    about: "time between two frames",
-  },
-  size: {
-    type: "string",
-    value: "BYTES",
-    default: String(datagramBytesMax),
-    about: `length of a frame, ${pingBytesMin} to ${datagramBytesMax}. The longest is what the ring needs`,
-  },
-  json: { type: "boolean", default: false, about: "print the figures as JSON" },
-  ...agentOption,
-} as const satisfies Options
-
-const help = `Usage: quorumbeat ping NODE|--all [-c COUNT] [-i SECONDS] [--size BYTES] [--json] [--runtime-dir DIR]
-
-Sends encrypted frames over each link to a node, as the ring does, and shows loss, jitter (standard deviation) and round
-trip. What is beyond a threshold of [links] in the configuration is named. If long frames get lost and short ones do not,
-the command finds the longest frame that passes.
-
-${optionTable(options)}
-
-Example: quorumbeat ping a2 -c 100 -i 0.05
-
-Exit status: 0 all links are good; 1 one is not, or a node does not answer; 2 wrong use; 3 no agent answers.`
 
 /** Nodes that are measured at the same time, so that other commands find the agent free. */
 const nodesAtOnce = 8
@@ -75,20 +36,47 @@ export interface MeasuredLink extends LinkFigures {
   readonly longestFrame: number | undefined
 }
 
-export const ping: Command = {
+export const ping = command("ping", {
   summary: "measure the links between this node and others",
-  help,
-  options,
-  async run(parameters) {
-    const { values, positionals } = parseOptions(parameters, options, { words: [], max: 1 })
+  about: `Sends encrypted frames over each link to a node, as the ring does, and shows loss, jitter (standard deviation) and round
+trip. What is beyond a threshold of [links] in the configuration is named. If long frames get lost and short ones do not,
+the command finds the longest frame that passes.`,
+  words: ["[NODE]"],
+  options: {
+    all: { about: "measure the links to all other nodes" },
+    count: {
+      short: "c",
+      value: "COUNT",
+      range: [1, 100_000],
+      default: "10",
+      about: "how many frames to send",
+    },
+    interval: {
+      short: "i",
+      value: "SECONDS",
+      default: "0.2",
+      about: "time between two frames",
+    },
+    size: {
+      value: "BYTES",
+      range: [pingBytesMin, datagramBytesMax],
+      default: String(datagramBytesMax),
+      about: `length of a frame, ${pingBytesMin} to ${datagramBytesMax}. The longest is what the ring needs`,
+    },
+    ...agentOption,
+  },
+  json: "lines",
+  examples: ["ping a2 -c 100 -i 0.05"],
+  exitStatus:
+    "0 all links are good; 1 one is not, or a node does not answer; 2 wrong use; 3 no agent answers.",
+  async run({ words: [name], values, show }) {
     const runtimeDirectory = values["runtime-dir"]
     const series = {
       runtimeDirectory,
-      count: within("-c", values.count, 1, 100_000, Number.isInteger),
-      interval: 1_000 * within("-i", values.interval, 0, 3_600, Number.isFinite),
-      size: within("--size", values.size, pingBytesMin, datagramBytesMax, Number.isInteger),
+      count: values.count,
+      interval: readInterval(values.interval),
+      size: values.size,
     }
-    const [name] = positionals
     if ((name === undefined) === !values.all) throw usageFailure("name one node, or use --all")
     const [{ status }, config] = await Promise.all([
       fetchStatus(runtimeDirectory),
@@ -102,25 +90,19 @@ export const ping: Command = {
     for (let from = 0; from < chosen.length; from += nodesAtOnce) {
       const group = chosen.slice(from, from + nodesAtOnce)
       for (const measured of await Promise.all(group.map((node) => measure(config, self, node, series)))) {
-        if (values.json) printJson(measured)
-        else for (const line of linesOf(status.node.name, measured, series)) print(line)
+        show(measured, () => linesOf(status.node.name, measured, series))
         isGood &&= measured.refusal === undefined && measured.links.every(isGoodLink)
       }
     }
     return isGood ? exitStatus.done : exitStatus.failed
   },
-}
+})
 
-function within(
-  option: string,
-  text: string,
-  min: number,
-  max: number,
-  isRight: (value: number) => boolean,
-): number {
-  const value = text.trim() === "" ? Number.NaN : Number(text)
-  if (isRight(value) && value >= min && value <= max) return value
-  throw usageFailure(`${option} ${text}: expected a number from ${min} to ${max}`)
+/** Returns milliseconds. */
+function readInterval(text: string): number {
+  const seconds = text.trim() === "" ? Number.NaN : Number(text)
+  if (seconds >= 0 && seconds <= 3_600) return 1_000 * seconds
+  throw usageFailure(`-i ${text}: expected a number from 0 to 3600`)
 }
 
 function noSuchNode(

@@ -1,6 +1,6 @@
 /** The figures of `quorumbeat ping` as a table, one row for each direction of each link. */
 import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
-import { table } from "../status/words.ts"
+import { aligned } from "../table.ts"
 import type { DirectionFigures } from "./figures.ts"
 import type { Measured, MeasuredLink } from "./ping.ts"
 import type { Series } from "./series.ts"
@@ -23,7 +23,7 @@ export function linesOf(
   const ended = refusal === undefined ? [] : [`It ended early: ${refusal}`]
   return [
     `${node}: ${count} frames of ${size} bytes over each link`,
-    ...table(header, rows).slice(0, -1),
+    ...aligned([header, ...rows]),
     ...links.flatMap((link) => tooLong(link, size)),
     ...ended,
     "",

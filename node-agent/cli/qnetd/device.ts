@@ -10,34 +10,36 @@ import {
   withUpdatedDevice,
 } from "../../qnetd/host/corosync-conf.ts"
 import { readEnrolments } from "../../qnetd/host/enrolment.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
 import { readInput } from "../input.ts"
 import { corosyncFileOf, runningValues } from "./corosync-file.ts"
 
 interface DeviceValues {
-  readonly algorithm?: string | undefined
   readonly replace?: boolean | undefined
   readonly "corosync-conf"?: string | undefined
   readonly "config-dir": string
 }
 
-const outcomes = { add: "added", update: "updated", remove: "removed" } as const
+export function addDevice(values: DeviceValues, algorithm: DeviceSection["algorithm"]): number {
+  return changeFile(values, "added", (text) => added(text, algorithm, values["config-dir"]))
+}
 
-export function changeDevice(word: string, values: DeviceValues): number {
-  const { algorithm = "ffsplit" } = values
-  if (word !== "add" && word !== "update" && word !== "remove")
-    throw usageFailure(`device ${word}: expected add or remove, or update`)
-  if (algorithm !== "ffsplit" && algorithm !== "lms")
-    throw usageFailure(`--algorithm ${algorithm}: expected ffsplit or lms`)
-  if (word === "update" && values.algorithm !== undefined)
-    throw usageFailure("--algorithm is only for device add; remove the device and add it again to change it")
+export function updateDevice(values: DeviceValues): number {
+  return changeFile(values, "updated", (text) => updated(text, values))
+}
+
+export function removeDevice(values: DeviceValues): number {
+  return changeFile(values, "removed", withoutDevice)
+}
+
+function changeFile(
+  values: DeviceValues,
+  outcome: "added" | "updated" | "removed",
+  change: (text: string) => Result<string, string>,
+): number {
   const { path, isProxmox } = corosyncFileOf(values["corosync-conf"])
   const before = readInput(path)
-  const changed = {
-    add: () => added(before, algorithm, values["config-dir"]),
-    update: () => updated(before, values),
-    remove: () => withoutDevice(before),
-  }[word]()
+  const changed = change(before)
   if (changed.kind === "error") throw new CommandFailure(exitStatus.failed, `${path}: ${changed.error}`)
   if (changed.value === before) {
     print(`${path}: quorum device is up to date; \`quorumbeat qnetd status\` on each node shows what is left`)
@@ -48,9 +50,9 @@ export function changeDevice(word: string, values: DeviceValues): number {
   } catch (cause) {
     throw new CommandFailure(exitStatus.failed, `${path}: cannot be written: ${reasonOf(cause)}`)
   }
-  print(`${path}: quorum device ${outcomes[word]}`)
+  print(`${path}: quorum device ${outcome}`)
   if (!isProxmox) print("copy the file to all other nodes, then run this on one of them: corosync-cfgtool -R")
-  if (word === "update")
+  if (outcome === "updated")
     print("while all nodes are online, run this on one after the other: systemctl restart corosync-qdevice")
   return exitStatus.done
 }

@@ -15,24 +15,23 @@ import {
 } from "../../qnetd/host/enrolment.ts"
 import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
-import { readInput, readSecretInput, required } from "../input.ts"
-import { trustAuthority } from "../witness-authority.ts"
+import { readInput } from "../input.ts"
+import { readCredential } from "../witness-client.ts"
 import { corosyncFileOf, runningValues } from "./corosync-file.ts"
 
 interface RegisterValues {
-  readonly url?: string | undefined
-  readonly "credential-file"?: string | undefined
+  readonly url: string
+  readonly "credential-file": string
   readonly replace?: boolean | undefined
   readonly name?: string | undefined
   readonly "corosync-conf"?: string | undefined
   readonly "config-dir": string
-  readonly "witness-ca"?: string | undefined
+  readonly "witness-ca": string | undefined
 }
 
 export async function register(values: RegisterValues): Promise<number> {
-  const url = urlIn(required("--url", values.url))
-  const credential = readSecretInput(required("--credential-file", values["credential-file"]))
-  trustAuthority(values["witness-ca"])
+  const url = urlIn(values.url)
+  const credential = readCredential(values)
   const { path } = corosyncFileOf(values["corosync-conf"])
   const read = readCorosyncConf(readInput(path))
   if (read.kind === "error") throw usageFailure(`${path}: ${read.error}`)

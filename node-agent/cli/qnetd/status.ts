@@ -3,20 +3,15 @@ import { connect } from "node:net"
 import { text } from "node:stream/consumers"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type ClusterReport, type NodeReport, voteTexts } from "../../qnetd/host/report.ts"
-import { CommandFailure, exitStatus, print, printJson } from "../command.ts"
-
-interface StatusValues {
-  readonly "status-socket": string
-  readonly json?: boolean | undefined
-}
+import { CommandFailure, exitStatus } from "../command.ts"
+import type { Show } from "../command-line/description.ts"
 
 /** In milliseconds. */
 const timeout = 5_000
 
-export async function showStatus(values: StatusValues): Promise<number> {
-  const clusters = await ask(values["status-socket"])
-  if (values.json) printJson({ clusters }, 2)
-  else for (const line of clusters.flatMap(linesOf)) print(line)
+export async function showStatus(socket: string, show: Show): Promise<number> {
+  const clusters = await ask(socket)
+  show({ clusters }, () => clusters.flatMap(linesOf))
   return clusters.every(isHealthy) ? exitStatus.done : exitStatus.failed
 }
 

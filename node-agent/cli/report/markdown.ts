@@ -1,6 +1,8 @@
 /** Writes the report of an incident as Markdown. Texts of users and nodes stay text. */
+
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Told } from "../history/merge.ts"
+import { secondText } from "../time.ts"
 
 /** As the API of the witness explains an incident. */
 export interface ReportedIncident {
@@ -96,5 +98,5 @@ function text(words: string): string {
 }
 
 function time(at: number): string {
-  return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`
+  return `${secondText(at)} UTC`
 }

@@ -1,11 +1,14 @@
 /** The text of `quorumbeat status`: what people need first comes first. */
+
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import type { ServiceOutlook } from "../../core/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { table } from "../table.ts"
+import { secondText } from "../time.ts"
 import { headline } from "./headline.ts"
 import { hostLines } from "./host.ts"
-import { duration, shownReason, table } from "./words.ts"
+import { duration, shownReason } from "./words.ts"
 
 /** Number of events shown. The log has the others. */
 const eventsShown = 6
@@ -207,7 +210,7 @@ function failureWords(service: NodeStatus["services"][number]): readonly string[
 
 function eventLines({ events }: NodeStatus): readonly string[] {
   const lines = events.slice(-eventsShown).map((event) => {
-    const time = new Date(event.at_ms).toISOString().slice(0, 19).replace("T", " ")
+    const time = secondText(event.at_ms)
     return `${time} UTC  ${event.kind}  ${event.subject}  ${event.detail}`.trimEnd()
   })
   return lines.length === 0 ? [] : ["", ...lines]

@@ -1,8 +1,10 @@
 /** What the status says about services with replicas at several sites, and what to do about it. */
+
 import { never } from "../../../protocol/assert.ts"
 import type { SiteLossLimit } from "../../../protocol/proof-sheet/site-loss.ts"
 import type { SiteLoss } from "../../core/service/replicas/site-loss.ts"
 import type { NodeStatus } from "../../core/status.ts"
+import { secondText } from "../time.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 import { duration } from "./words.ts"
 
@@ -41,12 +43,8 @@ function outcomeOf(loss: SiteLoss): string {
     return `survived: without ${site}, ${next_nodes.join(" or ")} at ${next_site} takes over within ${duration(takeover_ms)}${slow}, with all writes`
   }
   const { outcome, reason, since_ms } = loss
-  const since = since_ms === undefined ? "" : ` since ${timeOf(since_ms)} UTC`
+  const since = since_ms === undefined ? "" : ` since ${secondText(since_ms)} UTC`
   return `${outcome === "unknown" ? "unknown" : "not survived"}: ${reason}${since}`
-}
-
-function timeOf(at: number): string {
-  return new Date(at).toISOString().slice(0, 19).replace("T", " ")
 }
 
 export const limitAdvice: Readonly<Record<SiteLossLimit, string>> = {

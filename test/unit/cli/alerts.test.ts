@@ -102,6 +102,24 @@ it.each([
   expect(warned()).toContain(`warning: --from ${from} is read as 2027-12-31T08:00:00.000Z`)
 })
 
+it.each([
+  ["ack 3f2a", "by"],
+  ["resolve 3f2a", "by"],
+  ["silence node=a1 --for 2h --reason x", "author"],
+])("%s records who called sudo, unless --by names somebody", async (line, field) => {
+  vi.stubEnv("SUDO_USER", "ann")
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const { asked, run } = await witness({})
+  await run(...line.split(" "), "--json")
+  await run(...line.split(" "), "--json", "--by", "bob")
+  expect(asked.map(({ body }) => JSON.parse(body)[field])).toEqual(["ann", "bob"])
+})
+
+it("an action ignores the options of the others", async () => {
+  const { run } = await witness({ incidents: [] })
+  expect(await run("--for", "2h", "list", "--yes", "--state", "dead")).toBe(0)
+})
+
 it("rules with a comment in Latin-1 are sent, with a warning", async () => {
   const { asked, folder, run, warned } = await witness({ receivers: [], routes: 0, stored: false })
   const file = join(folder, "alerts.toml")

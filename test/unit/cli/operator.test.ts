@@ -1,6 +1,7 @@
 /** The operator commands against the agent's real local API, with a core that only notes what it is asked. */
 import { describe, expect, it, onTestFinished, vi } from "vitest"
-import { type Command, CommandFailure } from "../../../node-agent/cli/command.ts"
+import { CommandFailure } from "../../../node-agent/cli/command.ts"
+import type { Command } from "../../../node-agent/cli/command-line/parse.ts"
 import { fence, maintenance, node, service, ticket } from "../../../node-agent/cli/operator/commands.ts"
 import { witness } from "../../../node-agent/cli/witness.ts"
 import type { NodeStatus } from "../../../node-agent/core/status.ts"

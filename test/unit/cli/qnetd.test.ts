@@ -22,19 +22,19 @@ quorum {
 
 describe("quorumbeat qnetd", () => {
   it.each<[readonly string[], string]>([
-    [["register"], "--url is missing; see --help"],
+    [["register"], "--url is missing"],
     [
-      ["register", "--url", "http://witness.example"],
+      ["register", "--url", "http://witness.example", "--credential-file", "none"],
       "--url http://witness.example: expected an https:// address",
     ],
-    [["device"], "add or remove is missing; see --help"],
-    [["device", "change"], "device change: expected add or remove"],
+    [["device"], "ACTION is missing (expected add, update or remove)"],
+    [["device", "change"], "unknown action `change` (expected add, update or remove)"],
     [["device", "add", "--algorithm", "test"], "--algorithm test: expected ffsplit or lms"],
-    [["device", "update", "--algorithm", "ffsplit"], "--algorithm is only for device add"],
-    [["install"], "TOKEN is missing; see --help"],
+    [["device", "update", "--algorithm", "ffsplit"], "unknown option `--algorithm`"],
+    [["install"], "TOKEN is missing"],
     [["install", "TOKEN"], "a token begins with qbq1"],
     [["--config-dir", "/nonexistent"], "/nonexistent: has no file of a cluster"],
-    [["start"], "unexpected `start`; see --help"],
+    [["start"], "unknown action `start`"],
   ])("%j is wrong use", async (parameters, message) => {
     await expect(qnetd.run(parameters)).rejects.toMatchObject({
       status: 2,

@@ -3,7 +3,8 @@ import { execFileSync } from "node:child_process"
 import { cpSync, readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
-import { commands } from "../../../node-agent/cli/commands.ts"
+import { helpOf } from "../../../node-agent/cli/command-line/help.ts"
+import { loadCommand } from "../../../node-agent/cli/commands.ts"
 import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"
 import { accepted } from "../../support/config-builder.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
@@ -35,7 +36,7 @@ describe("of version 0.2.0", () => {
       words,
     ]),
   )("the command `%s` is there with its options", async (_name, [name = "", ...words]) => {
-    const { help = "" } = (await commands[name]?.()) ?? {}
+    const help = helpOf(await loadCommand(name))
     expect(help).toContain(`quorumbeat ${name}`)
     for (const word of words) expect(help).toMatch(new RegExp(`${word.replace("=", "")}\\b`))
   })

@@ -1,10 +1,14 @@
 import { describe, expect, it } from "vitest"
-import { commands } from "../../../node-agent/cli/commands.ts"
+import { entriesOf, optionsBelow } from "../../../node-agent/cli/command-line/description.ts"
+import { helpOf } from "../../../node-agent/cli/command-line/help.ts"
+import { loadCommands } from "../../../node-agent/cli/commands.ts"
 import { completions } from "../../../node-agent/packaging/completions.ts"
 import { manualPages } from "../../../node-agent/packaging/manual.ts"
 import { kinds } from "../../../node-agent/resources/kinds.ts"
 import { fileOf } from "../../../protocol/configuration/keys.ts"
 import { describeTables } from "../../../protocol/configuration/lookup.ts"
+
+const commands = await loadCommands()
 
 describe("the manual", async () => {
   const pages = await manualPages("1.2.3")
@@ -14,20 +18,16 @@ describe("the manual", async () => {
       .replaceAll("\\-", "-")
       .replaceAll("\\e", "\\")
 
-  it.each(Object.keys(commands))(
-    "quorumbeat-%s(1) has every option and every word of --help",
-    async (name) => {
-      const command = await commands[name]?.()
-      const page = textOf(`quorumbeat-${name}.1`)
-      for (const option of Object.keys(command?.options ?? {})) expect(page).toContain(`--${option}`)
-      const words = (text: string): readonly string[] => text.replaceAll("`", "").match(/\w+/g) ?? []
-      const known = new Set(words(page))
-      const headings = ["Usage", "Exit", "status", "Example"]
-      expect(
-        words(command?.help ?? "").filter((word) => !known.has(word) && !headings.includes(word)),
-      ).toEqual([])
-    },
-  )
+  it.each(commands)("quorumbeat-%s(1) has every option and every word of --help", (name, command) => {
+    const page = textOf(`quorumbeat-${name}.1`)
+    for (const option of Object.keys(optionsBelow(command))) expect(page).toContain(`--${option}`)
+    const words = (text: string): readonly string[] => text.toLowerCase().match(/\w+/g) ?? []
+    const known = new Set(words(page))
+    const help = entriesOf(command).map((entry) =>
+      helpOf(entry).replace(/^Usage:|^Run .* an action\.$/gm, ""),
+    )
+    expect(words(help.join()).filter((word) => !known.has(word))).toEqual([])
+  })
 
   it("quorumbeat(5) has every table and key of cluster.toml", () => {
     const page = textOf("quorumbeat.5")
@@ -44,19 +44,17 @@ describe("the manual", async () => {
   })
 
   it("quorumbeat(1) lists the commands", () => {
-    for (const name of Object.keys(commands))
-      expect(textOf("quorumbeat.1")).toContain(`quorumbeat-${name} (1)`)
+    for (const [name] of commands) expect(textOf("quorumbeat.1")).toContain(`quorumbeat-${name} (1)`)
   })
 })
 
 describe("completions", async () => {
   const scripts = Object.entries(await completions())
 
-  it.each(scripts)("for %s have every command, action and option", async (shell, script) => {
-    for (const [name, load] of Object.entries(commands)) {
-      const { options, actions = {} } = await load()
-      for (const word of [name, ...Object.keys(actions)]) expect(script).toMatch(new RegExp(`\\b${word}\\b`))
-      for (const option of Object.keys(options))
+  it.each(scripts)("for %s have every command, action and option", (shell, script) => {
+    for (const entry of commands.flatMap(([, command]) => entriesOf(command))) {
+      expect(script).toContain(`'${entry.path}'`)
+      for (const option of Object.keys(optionsBelow(entry)))
         expect(script).toContain(shell === "fish" ? `-l ${option} ` : `--${option}`)
     }
   })

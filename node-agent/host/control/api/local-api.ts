@@ -21,7 +21,7 @@ import {
 } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import type { CommandResult } from "../../../core/step/effects.ts"
-import type { OperatorCommand } from "../../../core/step/events.ts"
+import type { OperatorCommand, Vouched } from "../../../core/step/events.ts"
 import { createRuntimeDirectory } from "../../files/lease.ts"
 import { createHttpServer, type ReceivedRequest } from "../../http/http-server.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
@@ -281,8 +281,26 @@ const commandSchema = v.variant("kind", [
   v.object({ kind: v.literal("ask"), node, text: v.pipe(name, v.regex(/^[ -~]*$/)) }),
 ])
 
+/** Each field of each kind, for example `"service-move.to"`. */
+type FieldsOf<Command> = Command extends { readonly kind: infer Kind extends string }
+  ? `${Kind}.${keyof Command & string}`
+  : never
+
+type CommandFields = FieldsOf<OperatorCommand>
+/** Includes the fields that the core fills in, which no client may set. */
+type SchemaFields =
+  | FieldsOf<v.InferOutput<typeof commandSchema>>
+  | "service-accept-loss.set"
+  | `fence-confirm.${keyof Vouched}`
+
+/** Does not compile, and names the field, if `Fields` has one that `Others` lacks. */
+type Covered<Fields extends Others, Others> = Fields extends Others ? OperatorCommand : never
+
+/** The schema and `OperatorCommand` have the same kinds and fields. */
+type ParsedCommand = Covered<CommandFields, SchemaFields> | Covered<SchemaFields, CommandFields>
+
 /** Reads a command. `undefined` if the text is not one. */
-export function parseCommand(text: string): OperatorCommand | undefined {
+export function parseCommand(text: string): ParsedCommand | undefined {
   try {
     const parsed = v.safeParse(commandSchema, JSON.parse(text))
     return parsed.success ? parsed.output : undefined
