@@ -1,11 +1,15 @@
 /** Serves the dashboard of this node to browsers that were invited. */
 import { readFile } from "node:fs/promises"
-import type { Server, ServerResponse } from "node:http"
+import type { Server } from "node:http"
 import { join } from "node:path"
-import { plainDocument, securityHeaders, viewDocument } from "../../../worker/dashboard/document.ts"
+import { setTimeout as sleep } from "node:timers/promises"
+import { Hono } from "hono/tiny"
+import { plainDocument, viewDocument } from "../../../worker/dashboard/document.ts"
 import { h } from "../../../worker/dashboard/element.ts"
-import type { Answered, View } from "../../../worker/dashboard/view.ts"
-import { createHttpServer, type HttpService, type ReceivedRequest } from "../../host/http/http-server.ts"
+import { answered, html, isOwnPage, secured } from "../../../worker/dashboard/responses.ts"
+import type { View } from "../../../worker/dashboard/view.ts"
+import { type Connection, serveWith } from "../../host/http/fetch-handler.ts"
+import { createHttpServer } from "../../host/http/http-server.ts"
 import { CommandFailure, complain, exitStatus } from "../command.ts"
 import type { Operations } from "./operations.ts"
 import type { Sessions } from "./sessions.ts"
@@ -41,113 +45,104 @@ const types: Readonly<Record<string, string>> = {
 }
 
 export function createDashboard(options: DashboardOptions): Server {
-  const service: HttpService = {
-    bodyBytesMax,
-    serve: (request, response) =>
-      answerTo(options, request, response).catch((cause: unknown) => {
-        if (!(cause instanceof CommandFailure)) throw cause
-        if (response.headersSent) response.end()
-        else if (cause.status === exitStatus.usage) sendPage(response, 400, "Bad request", cause.message)
-        else sendPage(response, 503, "The agent does not answer", cause.message)
-      }),
-    refuse: (response, status, message) => {
-      if (response.req.method === "GET") sendPage(response, status, "The request failed", message)
-      else sendJson(response, status, { message, isDone: false })
-    },
-    failed: (reason) => complain(exitStatus.failed, reason),
-  }
-  return createHttpServer(service, options.tls)
+  const routes = serveWith(routesOf(options).fetch, (method, status, message) =>
+    method === "GET" ? page(status, "The request failed", message) : answered(status, message),
+  )
+  return createHttpServer(
+    { bodyBytesMax, ...routes, failed: (reason) => complain(exitStatus.failed, reason) },
+    options.tls,
+  )
 }
 
-async function answerTo(
-  { sessions, views, operations, assets }: DashboardOptions,
-  request: ReceivedRequest,
-  response: ServerResponse,
-): Promise<void> {
-  const { query } = request
-  const path = request.path.slice(1)
-  const token = query.get("token")
-  if (path.startsWith("assets/")) return sendAsset(response, assets, path.slice("assets/".length))
-  if (request.method === "GET" && token !== null) return signIn(response, sessions.open(token))
-  const user = sessions.userOf(request.headers.cookie)
-  if (user === undefined) {
-    const text = "Run `quorumbeat dashboard` on a node of the cluster and open the link that it prints."
-    return sendPage(response, 401, "Not signed in", text)
-  }
-  if (request.method !== "GET") {
-    if (!isOwnPage(request))
-      return sendJson(response, 403, { message: "sent by another site", isDone: false })
-    const body = parseJson(request.body)
-    return sendJson(response, 200, await operations.carryOut(user, `${request.method} ${path}`, body))
-  }
-  if (path === "live") return stream(response, views, query.get("page") ?? "")
-  const page = pages.find(({ href }) => href === (path === "" ? "./" : path))
-  if (page === undefined) return sendPage(response, 404, "No such page", "")
-  const view = await views.view(page.name, query)
-  const navigation = pages.map(({ href, label, name }) => ({ href, label, isHere: name === page.name }))
-  const { cluster } = views
-  response.writeHead(200, { ...securityHeaders, "content-type": "text/html; charset=utf-8" })
-  response.end(viewDocument({ title: page.label, cluster, navigation, assets: "assets/", view }))
+function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
+  const app = new Hono<{ Bindings: Connection; Variables: { user: string } }>()
+
+  app.get("/assets/:name", (context) => asset(assets, context.req.param("name")))
+
+  app.use(async ({ req, set }, next) => {
+    const token = req.query("token")
+    // Not for HEAD, with which a link preview would use up the link.
+    if (req.method === "GET" && token !== undefined) return signIn(sessions.open(token))
+    const user = sessions.userOf(req.header("cookie"))
+    if (user === undefined) {
+      const text = "Run `quorumbeat dashboard` on a node of the cluster and open the link that it prints."
+      return page(401, "Not signed in", text)
+    }
+    if (req.method !== "GET" && !isOwnPage(req.raw)) return answered(403, "sent by another site")
+    set("user", user)
+    return next()
+  })
+
+  app.get("/live", ({ req, env }) => {
+    const name = req.query("page")
+    if (name !== "overview" && name !== "heartbeats") return page(404, "No such page")
+    return secured(200, "text/event-stream", ReadableStream.from(liveViews(views, name, env.closed)))
+  })
+
+  for (const shown of pages)
+    app.get(`/${shown.href.replace("./", "")}`, async ({ req }) => {
+      const view = await views.view(shown.name, new URL(req.url).searchParams)
+      const navigation = pages.map(({ href, label, name }) => ({ href, label, isHere: name === shown.name }))
+      const { cluster } = views
+      return html(200, viewDocument({ title: shown.label, cluster, navigation, assets: "assets/", view }))
+    })
+
+  app.on(["POST", "DELETE"], "*", async ({ req, get }) => {
+    const body: unknown = await req.json().catch(() => undefined)
+    const { message, isDone } = await operations.carryOut(
+      get("user"),
+      `${req.method} ${req.path.slice(1)}`,
+      body,
+    )
+    return answered(200, message, isDone)
+  })
+
+  app.notFound(() => page(404, "No such page"))
+
+  app.onError((cause) => {
+    // `createHttpServer` reports and answers these.
+    if (!(cause instanceof CommandFailure)) throw cause
+    return cause.status === exitStatus.usage
+      ? page(400, "Bad request", cause.message)
+      : page(503, "The agent does not answer", cause.message)
+  })
+
+  return app
 }
 
 /**
  * Goes on by a page of this server. After a redirect, browsers would not send a strict cookie if the link was
  * in a message or on another page.
  */
-function signIn(response: ServerResponse, cookie: string | undefined): void {
+function signIn(cookie: string | undefined): Response {
   if (cookie === undefined) {
     const text = "Each link works once. Press Enter where `quorumbeat dashboard` runs to get another one."
-    return sendPage(response, 403, "This link was used", text)
+    return page(403, "This link was used", text)
   }
-  const headers = { ...securityHeaders, "set-cookie": cookie, refresh: "0; url=./" }
-  response.writeHead(200, { ...headers, "content-type": "text/html; charset=utf-8" })
-  response.end(plainDocument("Signed in", "assets/", h("p", null, h("a", { href: "./" }, "Go on"))))
+  const document = plainDocument("Signed in", "assets/", h("p", null, h("a", { href: "./" }, "Go on")))
+  return html(200, document, { "set-cookie": cookie, refresh: "0; url=./" })
 }
 
-/** Browsers name the origin of each request that is no GET, and no other site can change it. */
-function isOwnPage({ headers }: ReceivedRequest): boolean {
-  const { origin = "", host } = headers
-  return URL.canParse(origin) && new URL(origin).host === host
-}
-
-async function stream(response: ServerResponse, views: Views, name: string): Promise<void> {
-  if (name !== "overview" && name !== "heartbeats") return sendPage(response, 404, "No such page", "")
-  response.writeHead(200, { ...securityHeaders, "content-type": "text/event-stream" })
+/** Server-sent events. A browser that does not read misses views, because each is fetched on demand. */
+async function* liveViews(views: Views, name: "overview" | "heartbeats", signal: AbortSignal) {
   let last: View | undefined
-  while (!response.destroyed) {
+  while (!signal.aborted) {
     // The page grows old and says so while the agent does not answer.
     const view = await views.live(name).catch(() => undefined)
-    const isNew = view !== undefined && view.now - view.age !== (last && last.now - last.age)
-    // A browser that does not read misses views, which would otherwise pile up here.
-    if (isNew && !response.writableNeedDrain) response.write(`data: ${JSON.stringify(view)}\n\n`)
+    if (view !== undefined && view.now - view.age !== (last && last.now - last.age))
+      yield Buffer.from(`data: ${JSON.stringify(view)}\n\n`)
     last = view ?? last
-    await new Promise((resolve) => setTimeout(resolve, lookEvery))
+    await sleep(lookEvery)
   }
 }
 
-async function sendAsset(response: ServerResponse, folder: string, name: string): Promise<void> {
+async function asset(folder: string, name: string): Promise<Response> {
   const type = Object.hasOwn(types, name) ? types[name] : undefined
-  const content = type === undefined ? undefined : await readFile(join(folder, name)).catch(() => undefined)
-  if (type === undefined || content === undefined) return sendPage(response, 404, "No such file", "")
-  response.writeHead(200, { ...securityHeaders, "cache-control": "no-cache", "content-type": type })
-  response.end(content)
+  const content = type && (await readFile(join(folder, name), "utf8").catch(() => undefined))
+  if (type === undefined || content === undefined) return page(404, "No such file")
+  return secured(200, type, content, { "cache-control": "no-cache" })
 }
 
-function sendPage(response: ServerResponse, status: number, title: string, text: string): void {
-  response.writeHead(status, { ...securityHeaders, "content-type": "text/html; charset=utf-8" })
-  response.end(plainDocument(title, "assets/", h("p", null, text)))
-}
-
-function sendJson(response: ServerResponse, status: number, answer: Answered): void {
-  response.writeHead(status, { ...securityHeaders, "content-type": "application/json" })
-  response.end(JSON.stringify(answer))
-}
-
-/** Undefined if the text is not JSON. */
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+function page(status: number, title: string, text = ""): Response {
+  return html(status, plainDocument(title, "assets/", h("p", null, text)))
 }

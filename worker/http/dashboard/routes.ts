@@ -9,7 +9,7 @@ import type { Environment } from "../../common/environment.ts"
 import { reaches, type Scope } from "../../common/scopes.ts"
 import { plainDocument, securityHeaders, viewDocument } from "../../dashboard/document.ts"
 import { type Element, h } from "../../dashboard/element.ts"
-import type { Answered } from "../../dashboard/view.ts"
+import { answered, html, isOwnPage } from "../../dashboard/responses.ts"
 import { clusterNamePattern, registryOf } from "../clusters.ts"
 import { carryOut } from "../commands.ts"
 import { commandFor } from "./operations.ts"
@@ -55,7 +55,7 @@ export function createDashboard(authorize: Authorize) {
   app.get("/", async (context) => {
     const access = await accessUserOf(context.env, context.req.header("cf-access-jwt-assertion"))
     const session = await sessionOf(context.env, context.req.header("cookie"))
-    if (access === undefined && session === undefined) return page(context, 200, "Sign in", signInForm())
+    if (access === undefined && session === undefined) return page(200, "Sign in", signInForm())
     const seesAll =
       access !== undefined ||
       (session !== undefined && (await authorize(context.env, "", session.credential)) !== undefined)
@@ -64,35 +64,29 @@ export function createDashboard(authorize: Authorize) {
       : [session?.cluster ?? ""].filter((name) => name !== "")
     const links = clusters.map((name) => h("li", null, h("a", { href: `/dashboard/${name}/` }, name)))
     const list = links.length === 0 ? h("p", null, "There is no cluster yet.") : h("ul", null, ...links)
-    return page(context, 200, "Clusters", list, session === undefined ? undefined : signOutForm())
+    return page(200, "Clusters", list, session === undefined ? undefined : signOutForm())
   })
 
   app.post("/sign-in", async (context) => {
-    if (!isOwnPage(context)) return page(context, 403, "Sent by another site")
+    if (!isOwnPage(context.req.raw)) return page(403, "Sent by another site")
     const form = v.safeParse(signInSchema, await context.req.parseBody().catch(() => undefined))
     const wanted = form.success ? form.output : undefined
     const granted = wanted && (await authorize(context.env, wanted.cluster, wanted.credential))
     if (wanted === undefined || granted === undefined)
-      return page(
-        context,
-        403,
-        "Sign in",
-        h("p", null, "This credential does not open the cluster."),
-        signInForm(),
-      )
+      return page(403, "Sign in", h("p", null, "This credential does not open the cluster."), signInForm())
     const session = {
       user: wanted.name === "" ? granted.name : wanted.name,
       cluster: wanted.cluster,
       credential: wanted.credential,
     }
     const cookie = await cookieOf(context.env, session, isSecure(context))
-    if (cookie === undefined) return page(context, 500, "The witness has no secret WITNESS_KEY")
+    if (cookie === undefined) return page(500, "The witness has no secret WITNESS_KEY")
     context.header("set-cookie", cookie)
     return context.redirect(wanted.cluster === "" ? "/dashboard/" : `/dashboard/${wanted.cluster}/`, 303)
   })
 
   app.post("/sign-out", (context) => {
-    if (!isOwnPage(context)) return page(context, 403, "Sent by another site")
+    if (!isOwnPage(context.req.raw)) return page(403, "Sent by another site")
     context.header("set-cookie", endedCookie(isSecure(context)))
     return context.redirect("/dashboard/", 303)
   })
@@ -112,21 +106,21 @@ export function createDashboard(authorize: Authorize) {
     if (context.req.param("page") === undefined && !new URL(context.req.url).pathname.endsWith("/"))
       return context.redirect(`${context.req.path}/`)
     const user = await userOf(context, authorize)
-    if (user === undefined) return page(context, 401, "Sign in", signInForm(context.req.param("cluster")))
+    if (user === undefined) return page(401, "Sign in", signInForm(context.req.param("cluster")))
     const wanted = context.req.param("page") ?? ""
     const known = pages.find(({ href }) => href === (wanted === "" ? "./" : wanted))
     const view = known && (await viewOf(viewerOf(context, user), known.name, context.req.query()))
-    if (known === undefined || view === undefined) return page(context, 404, "No such page")
+    if (known === undefined || view === undefined) return page(404, "No such page")
     const navigation = pages.map(({ name, ...link }) => ({ ...link, isHere: isSame(name, known.name) }))
     const cluster = context.req.param("cluster")
     const document = viewDocument({ title: known.label, cluster, navigation, assets, view })
-    return context.html(document, 200, securityHeaders)
+    return html(200, document)
   })
 
   app.on(["POST", "DELETE"], "/:cluster/*", async (context) => {
     const user = await userOf(context, authorize)
     if (user === undefined) return answered(401, "not signed in")
-    if (!isOwnPage(context)) return answered(403, "sent by another site")
+    if (!isOwnPage(context.req.raw)) return answered(403, "sent by another site")
     if (!reaches(user.scope, "operate")) return answered(403, "your credential may only read")
     const path = context.req.path.split("/").slice(3).join("/")
     const fields = v.parse(fieldsSchema, await context.req.json().catch(() => undefined))
@@ -162,28 +156,12 @@ async function userOf(context: Request, authorize: Authorize): Promise<User | un
   return granted && { name: session.user, scope: granted.scope }
 }
 
-/** Browsers name the origin of each request that is no GET, and no other site can change it. */
-function isOwnPage(context: Request): boolean {
-  const origin = context.req.header("origin") ?? ""
-  return URL.canParse(origin) && new URL(origin).host === context.req.header("host")
-}
-
 function isSecure(context: Request): boolean {
   return context.req.url.startsWith("https:") || context.req.header("x-forwarded-proto") === "https"
 }
 
-function answered(status: number, message: string, isDone = false): Response {
-  const answer: Answered = { message, isDone }
-  return Response.json(answer, { status, headers: securityHeaders })
-}
-
-function page(
-  context: Request,
-  status: 200 | 401 | 403 | 404 | 500,
-  title: string,
-  ...content: readonly (Element | undefined)[]
-): Response {
-  return context.html(plainDocument(title, assets, ...content), status, securityHeaders) as Response
+function page(status: number, title: string, ...content: readonly (Element | undefined)[]): Response {
+  return html(status, plainDocument(title, assets, ...content))
 }
 
 function signInForm(cluster = ""): Element {
