@@ -6,21 +6,22 @@
  * ticket. What would happen with all nodes and the witness well, too, is the choice of the configuration and
  * no fault.
  */
+
 import type { ServiceConfig } from "../../protocol/configuration/cluster.ts"
 import { mandateMajority, mandateVoters } from "../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../protocol/proof-sheet/grade.ts"
 import { othersOnTicket } from "../../protocol/proof-sheet/site-loss.ts"
-import type { Instant, NodeId, SiteId } from "../../protocol/units.ts"
+import type { Instant, NodeId, ServiceName, SiteId } from "../../protocol/units.ts"
 import { layoutsOf, siteStanding } from "./quorum/rights.ts"
 import type { View } from "./quorum/state.ts"
 import { witnessTrouble } from "./quorum/witness-trouble.ts"
-import { isInMaintenance } from "./replicated/apply.ts"
-import type { ServiceRecord } from "./replicated/state.ts"
-import { type Candidacy, obstaclesHere, rivalOn, targetOf } from "./service/coordinator/candidates.ts"
+import { forecastWithout } from "./service/coordinator/forecast.ts"
+import { prerequisitesOf } from "./service/coordinator/sequence.ts"
 import { type Safety, safetyOf } from "./service/grade.ts"
+import { nameOf } from "./service/names.ts"
+import { type ExcludedNode, type Reason, reasonText } from "./service/reasons.ts"
 import { siteLossOf } from "./service/replicas/site-loss.ts"
 import type { NodeState } from "./state.ts"
-import { isTermsOpen } from "./ticket/open-terms.ts"
 
 export interface ServiceOutlook {
   readonly service: string
@@ -45,6 +46,8 @@ export interface Threat {
   readonly reason: string
   /** The configuration allows no more, so there is nothing to repair. */
   readonly by_design: boolean
+  /** Nodes that could take over if they were not in standby. Left out if there are none. */
+  readonly standby?: readonly string[]
 }
 
 type Trouble = Omit<Threat, "loss">
@@ -53,20 +56,23 @@ export function outlookOf(node: NodeState, now: Instant): readonly ServiceOutloo
   const { view } = node
   if (view === undefined) return []
   const quorum = quorumAfterLosses(node, view)
+  const failovers = new Map<NodeId, Failovers>()
   return node.ordered.services.flatMap((record) => {
     const service = node.config.services.find(({ name }) => name === record.service)
     const owner = record.assignment?.owner
     if (service === undefined || owner === undefined || !view.members.includes(owner)) return []
-    return [outlookOfService(node, { service, record, view, owner, quorum, now })]
+    const all = failovers.get(owner) ?? failoversAfter(node, view, owner, now)
+    failovers.set(owner, all)
+    return [outlookOfService(node, { service, view, owner, quorum, failover: all.get(service.name), now })]
   })
 }
 
 interface Situation {
   readonly service: ServiceConfig
-  readonly record: ServiceRecord
   readonly view: View
   readonly owner: NodeId
   readonly quorum: QuorumAfterLosses
+  readonly failover: Failover | undefined
   readonly now: Instant
 }
 
@@ -77,13 +83,12 @@ type QuorumAfterLosses = ReadonlyMap<
 >
 
 function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook {
-  const { service, view, owner, quorum } = situation
+  const { service, view, owner, quorum, failover } = situation
   const { grade, takeover_ms } = safetyOf(node, service)
   const elsewhere = siteHeir(node, situation)
   const isQuorate = quorum.get(owner)?.trouble === undefined
-  const isTakenOver = isQuorate && heldBack(node, situation) === undefined
-  const heir = isTakenOver ? targetOf(node, withoutOwner(situation)) : undefined
-  const isLeft = !isQuorate || (isTakenOver && heir === undefined && takesTicketAlong(node, service))
+  const heir = isQuorate ? failover?.to : undefined
+  const isLeft = !isQuorate || failover?.leavesSite === true
   const away = isLeft && "site" in elsewhere ? elsewhere : undefined
   // A site with quorum first finds that it has no node for the service, and then lets the ticket end.
   const awayIn =
@@ -100,7 +105,7 @@ function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook
     owner: nameOf(node, owner),
     next_node: heir === undefined ? undefined : nameOf(node, heir),
     next_site: away?.site,
-    takeover_ms: heir !== undefined ? takeover_ms : awayIn,
+    takeover_ms: heir !== undefined ? failover?.takeover_ms : awayIn,
     fencing: grade,
     needs_witness: quorum.get(owner)?.needsWitness ?? false,
     threats,
@@ -114,7 +119,7 @@ function threatBy(
   member: NodeId,
   elsewhere: ReturnType<typeof siteHeir>,
 ): readonly Threat[] {
-  const { service, quorum, owner } = situation
+  const { service, quorum, owner, failover } = situation
   const loss = nameOf(node, member)
   const trouble = quorum.get(member)?.trouble
   if (trouble !== undefined) {
@@ -124,52 +129,77 @@ function threatBy(
     const reason = `${trouble.reason}, and ${elsewhere.reason}`
     return [{ loss, reason, by_design: trouble.by_design && elsewhere.by_design }]
   }
-  if (member !== owner) return []
-  const held = heldBack(node, situation)
-  if (held !== undefined) return [{ loss, ...held }]
-  const candidacy = withoutOwner(situation)
-  if (targetOf(node, candidacy) === undefined)
-    return "site" in elsewhere && takesTicketAlong(node, service)
-      ? []
-      : [{ loss, ...noHeir(node, candidacy) }]
-  if (safetyOf(node, service).grade !== "operator-only") return []
-  // Otherwise fence devices should do it, and do not answer.
-  const by_design = gradeOf(node.config, service).word === "operator-only"
-  return [{ loss, reason: "a person has to confirm that it is off", by_design }]
+  if (member !== owner || failover?.trouble === undefined) return []
+  return failover.leavesSite && "site" in elsewhere ? [] : [{ loss, ...failover.trouble }]
+}
+
+/** What this site would do with a service after the loss of its owner, provided that it keeps quorum. */
+interface Failover {
+  readonly to?: NodeId
+  readonly takeover_ms?: number | undefined
+  /** Why it would not start without an operator. */
+  readonly trouble?: Trouble | undefined
+  /** No node is left for it, and the site would give its ticket up. */
+  readonly leavesSite?: boolean
+}
+
+type Failovers = ReadonlyMap<ServiceName, Failover>
+
+/** The services are stopping anyway for these reasons, so the loss of their node changes nothing. */
+const planned: readonly Reason["code"][] = ["stopped-by-operator", "ticket-moving", "configuration-changing"]
+
+function failoversAfter(node: NodeState, view: View, lost: NodeId, now: Instant): Failovers {
+  const failovers = new Map<ServiceName, Failover>()
+  for (const [service, outcome] of forecastWithout(node, view, lost, now)) {
+    if (outcome.kind === "starts")
+      failovers.set(service.name, { to: outcome.node, ...delayOf(node, service, failovers) })
+    else if (!planned.includes(outcome.reason.code))
+      failovers.set(service.name, {
+        trouble: troubleOf(outcome.reason, failovers),
+        leavesSite: outcome.reason.code === "no-successor" && takesTicketAlong(node, service),
+      })
+  }
+  return failovers
+}
+
+/** A service waits for its own fencing, and for that of the prerequisites that fail over with it. */
+function delayOf(node: NodeState, service: ServiceConfig, earlier: Failovers): Failover {
+  const { grade, takeover_ms } = safetyOf(node, service)
+  if (grade === "operator-only") {
+    // Otherwise fence devices should do it, and do not answer.
+    const by_design = gradeOf(node.config, service).word === "operator-only"
+    return { trouble: { reason: "a person has to confirm that it is off", by_design } }
+  }
+  let longest = takeover_ms
+  for (const name of prerequisitesOf(service)) {
+    const { to, trouble, takeover_ms: other = 0 } = earlier.get(name) ?? {}
+    if (to !== undefined && trouble !== undefined)
+      return { trouble: troubleOf({ code: "starts-after", service: name }, earlier) }
+    longest &&= Math.max(longest, other)
+  }
+  return { takeover_ms: longest }
+}
+
+function troubleOf(reason: Reason, earlier: Failovers): Trouble {
+  // A prerequisite that is not in the forecast is a clone or a service that is down already.
+  const isMissingByDesign = (name: ServiceName) =>
+    earlier.has(name) && earlier.get(name)?.trouble?.by_design !== false
+  const text = reasonText(reason)
+  if (reason.code === "starts-after") return { reason: text, by_design: isMissingByDesign(reason.service) }
+  if (reason.code !== "no-successor") return { reason: text, by_design: reason.code === "manual" }
+  const isByDesign = (each: ExcludedNode) =>
+    each.code === "anti-affinity" || (each.code === "colocation" && isMissingByDesign(each.service))
+  const standby = reason.excluded.flatMap((each) => (each.code === "standby" ? [each.node] : []))
+  return {
+    reason: text,
+    by_design: reason.excluded.every(isByDesign),
+    ...(standby.length > 0 ? { standby } : {}),
+  }
 }
 
 /** Whether the ticket goes to another site when no node here has all writes (SPEC RS21). */
 function takesTicketAlong({ config }: NodeState, service: ServiceConfig): boolean {
   return service.otherSites !== undefined && othersOnTicket(config, service).length === 0
-}
-
-/** Why the rest of the site would not start the service, however able its nodes are. */
-function heldBack(node: NodeState, { service, record, view, owner }: Situation): Trouble | undefined {
-  if (isInMaintenance(node.ordered, service.name)) return { reason: "it is in maintenance", by_design: false }
-  if (record.mode === "manual")
-    return { reason: "an operator has to start it (mode manual)", by_design: true }
-  if (isTermsOpen(node, service))
-    return { reason: "its file was changed, and not all sites have the new one", by_design: false }
-  const checksums = view.members.flatMap((id) => {
-    const health = id === node.self.id ? node.health : node.peers.get(id)?.health
-    return id === owner || health === undefined ? [] : [health.configChecksum]
-  })
-  return new Set(checksums).size > 1
-    ? { reason: "the configurations of the other nodes differ", by_design: false }
-    : undefined
-}
-
-/** As if the owner were no node of the service. */
-function withoutOwner({ service, owner, ...rest }: Situation): Candidacy {
-  const others = { ...service, nodes: service.nodes.filter((id) => id !== owner) }
-  return { ...rest, service: others, planned: new Map(), condemned: undefined }
-}
-
-function noHeir(node: NodeState, candidacy: Candidacy): Trouble {
-  const here = candidacy.service.nodes.filter((id) => siteOf(node, id) === node.self.site)
-  if (here.length === 0) return { reason: "no other node may run it", by_design: true }
-  const by_design = here.every((id) => rivalOn(node, candidacy, id) !== undefined)
-  return { reason: obstaclesHere(node, candidacy).join(", "), by_design }
 }
 
 function quorumAfterLosses(node: NodeState, view: View): QuorumAfterLosses {
@@ -260,8 +290,4 @@ function isHeard({ sites }: NodeState, site: SiteId): boolean {
 
 function siteOf({ config }: NodeState, id: NodeId): SiteId | undefined {
   return config.nodes.find((each) => each.id === id)?.site
-}
-
-function nameOf({ config }: NodeState, id: NodeId): string {
-  return config.nodes.find((each) => each.id === id)?.name ?? String(id)
 }

@@ -50,10 +50,7 @@ function apply(world: World, at: number, plain: Plain, destroyed: readonly SiteI
     const answer = () => world.answers.find((each) => each.request === request)?.result
     world.runUntil(() => answer() !== undefined, 60_000)
     const message = answer()?.message ?? ""
-    if (
-      count === 20 ||
-      !/was heard a moment ago|does not speak for its site|no majority of site/.test(message)
-    )
+    if (count === 20 || !/was heard a moment ago|has no quorum|no majority of site/.test(message))
       return message
     world.run(500)
   }

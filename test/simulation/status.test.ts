@@ -119,7 +119,7 @@ const cases: readonly Case[] = [
         ...world.config,
         checksum: world.config.checksum.split("").reverse().join(""),
       }),
-    seen: "if n1 is lost, ledger stops: the configurations of the other nodes differ",
+    seen: "if n1 is lost, ledger stops: the nodes have different configurations",
     undone: (world) => restartWith(world, 2, world.config),
   },
   {

@@ -68,18 +68,18 @@ test("[O7] a preference for a node that is away is accepted, and the answer says
   world.powerOff(3)
   world.run(10_000)
   const move = { kind: "service-move", service: ledger, to: nodeId(3) } as const
-  expect(answerTo(world, { ...move, once: true })).toBe("refused: n3 is away, so ledger stays")
+  expect(answerTo(world, { ...move, once: true })).toBe("refused: n3 is offline, so ledger stays")
   expect(answerTo(world, move)).toBe(
-    "done: service-move is ordered; n3 is away, so ledger moves there when that has ended",
+    "done: service-move is ordered; n3 is offline, so ledger moves there when that has ended",
   )
   expect(world.active("ledger")).toEqual([1])
   expect(answerTo(world, { kind: "node-standby", node: nodeId(2) })).toBe("done: node-standby is ordered")
   expect(answerTo(world, { kind: "node-standby", node: nodeId(1) })).toBe(
-    "done: node-standby is ordered; ledger stops, because n2 is in standby, n3 is away",
+    "done: node-standby is ordered; ledger stops, because n2 is in standby, n3 is offline",
   )
   world.run(2000)
   expect(answerTo(world, { kind: "service-start", service: ledger })).toContain(
-    "no node of this site is able to run ledger now: n1 is in standby, n2 is in standby, n3 is away",
+    "no node of this site is able to run ledger now: n1 is in standby, n2 is in standby, n3 is offline",
   )
   world.start(3)
   expect(world.runUntil(() => world.active("ledger").join() === "3", 20_000)).toBe(true)

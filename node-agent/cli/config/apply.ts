@@ -5,7 +5,6 @@ import type { ConfigChange } from "../../../protocol/configuration/change/change
 import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
-import { stoppedByOperator } from "../../core/service/coordinator/placement.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
@@ -193,5 +192,7 @@ async function wantedOf(
 ): Promise<readonly ServiceName[]> {
   if (names.length === 0) return []
   const { services } = (await fetchStatus(runtimeDirectory)).status
-  return names.filter((name) => services.find((each) => each.name === name)?.reason !== stoppedByOperator)
+  return names.filter(
+    (name) => services.find((each) => each.name === name)?.reason_code !== "stopped-by-operator",
+  )
 }

@@ -8,7 +8,6 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { type ServiceName, serviceName } from "../../../protocol/units.ts"
-import { stoppedByOperator } from "../../core/service/coordinator/placement.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { commandAgent, Refusal } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
@@ -75,7 +74,7 @@ async function stopServices(
   await refuseAbsentOwners(runtimeDirectory, names)
   const open = async () =>
     (await freshStatus(runtimeDirectory)).services.filter(
-      ({ name, reason }) => names.some((each) => each === name) && reason !== stoppedByOperator,
+      ({ name, reason_code }) => names.some((each) => each === name) && reason_code !== "stopped-by-operator",
     )
   const services = await open()
   const maintained = services.find(({ maintenance }) => maintenance)

@@ -101,8 +101,8 @@ function nodeRows({ node, membership, peers, services }: NodeStatus, now: number
   return [own, ...others]
 }
 
-function waitsFor({ reason = "" }: NodeStatus["services"][number], name: string): boolean {
-  return reason.includes("quorumbeat fence confirm") && reason.split(/[ ,:]+/).includes(name)
+function waitsFor({ reason_code, reason_nodes = [] }: NodeStatus["services"][number], name: string): boolean {
+  return reason_code === "needs-confirmation" && reason_nodes.includes(name)
 }
 
 function ticketRow(

@@ -1,21 +1,21 @@
 /** What to do about reasons in the status. `explain.ts` has the rest, and needs the whole core. */
+import { partsOf } from "../../core/quorum/witness-trouble.ts"
 import { claims, type Explanation, refusals, unable, witness } from "./reasons.ts"
 
 type Reasons = Readonly<Record<string, Explanation>>
 
 /** The word under which a reason is explained: `unknown-cluster` for `refused:unknown cluster`. */
 export function wordOf(text: string): string {
-  const word = text
-    .toLowerCase()
-    .replaceAll(" ", "-")
-    .replace(/^refused:/, "")
-  return word.startsWith("set-back:") ? "set-back" : word
+  const word = text.toLowerCase().replaceAll(" ", "-")
+  const { code, argument } = partsOf(word)
+  return code === "refused" && argument !== "" ? argument : code === "set-back" ? code : word
 }
 
 /** What to do about a reason of the witness as the status has it; undefined if it is not known. */
 export function witnessAdvice(reason: string): string | undefined {
   const word = wordOf(reason)
-  const tables: readonly Reasons[] = reason.startsWith("refused:") ? [refusals] : [witness, claims, refusals]
+  const tables: readonly Reasons[] =
+    partsOf(reason).code === "refused" ? [refusals] : [witness, claims, refusals]
   return tables.find((table) => Object.hasOwn(table, word))?.[word]?.advice
 }
 

@@ -1,5 +1,7 @@
 /** What is wrong with the cluster besides services that do not run, and what to do about each. */
+
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
+import { isConfigurationRefused, partsOf } from "../../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "../explain/advice.ts"
@@ -160,8 +162,9 @@ function witnessFaults({ witness, peers, node }: Status): readonly Problem[] {
   const others = peers.filter(
     (peer) => peer.site === node.site && peer.state === "alive" && peer.uplink === "failing",
   )
-  const refusal =
-    /^refused:(.*)/.exec(reason)?.[1] ?? /^(configuration-.*|node-runs-elsewhere)/.exec(reason)?.[0]
+  const { code, argument } = partsOf(reason)
+  const isRefusedClaim = isConfigurationRefused(reason) || reason === "node-runs-elsewhere"
+  const refusal = code === "refused" ? argument : isRefusedClaim ? reason : undefined
   const advice = witnessAdvice(reason)
   const there = "Run quorumbeat status there."
   return [

@@ -194,11 +194,12 @@ function takeoverTimes(safety: ServiceSafety): string {
 }
 
 function remarksOn(service: NodeStatus["services"][number]): readonly string[] {
-  const { preferred, reason } = service
+  const { preferred } = service
+  const reason = shownReason(service)
   return [
     ...failureWords(service),
     ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
-    ...(reason === undefined ? [] : [shownReason(reason)]),
+    ...(reason === undefined ? [] : [reason]),
   ]
 }
 

@@ -1,4 +1,5 @@
 /** Would the next failure be survived? From the outlook that the agent computes for each service. */
+import type { Threat } from "../../core/outlook.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { Problem, Verdict } from "./verdict.ts"
 
@@ -12,43 +13,28 @@ export function threatsIn(status: Status): Pick<Verdict, "threats" | "limits"> {
   const threats = (status.outlook ?? []).flatMap((each) =>
     each.threats
       .filter(({ loss }) => loss !== ownSite || !hasOwnLine(each.service))
-      .map(({ loss, reason, by_design }) => ({ service: each.service, loss, reason, by_design })),
+      .map((threat) => ({ service: each.service, ...threat })),
   )
-  const textsOf = (by_design: boolean): readonly string[] =>
-    linesOf(threats.filter((threat) => threat.by_design === by_design))
   return {
-    threats: textsOf(false).map((text) => ({ text, fix: remedyFor(status, text) })),
-    limits: textsOf(true),
+    threats: linesOf(threats.filter(({ by_design }) => !by_design)),
+    limits: linesOf(threats.filter(({ by_design }) => by_design)).map(({ text }) => text),
   }
-}
-
-interface Stopping {
-  readonly service: string
-  readonly loss: string
-  readonly reason: string
 }
 
 /** One line for all services and all losses with the same reason. */
-function linesOf(all: readonly Stopping[]): readonly string[] {
-  const lines = new Map<string, { readonly loss: string; readonly reason: string; services: Set<string> }>()
-  for (const { service, reason } of all) {
+function linesOf(all: readonly (Threat & { readonly service: string })[]): readonly Problem[] {
+  const lines = new Map<string, Threat & { readonly services: Set<string> }>()
+  for (const threat of all) {
+    const { service, reason } = threat
     const same = all.filter((each) => each.service === service && each.reason === reason)
     const loss = same.map((each) => each.loss).join(" or ")
-    const line = lines.get(`${loss}: ${reason}`) ?? { loss, reason, services: new Set() }
+    const line = lines.get(`${loss}: ${reason}`) ?? { ...threat, loss, services: new Set() }
     line.services.add(service)
     lines.set(`${loss}: ${reason}`, line)
   }
-  return [...lines.values()].map(({ loss, reason, services }) => {
-    return `if ${loss} is lost, ${[...services].join(", ")} ${services.size === 1 ? "stops" : "stop"}: ${reason}`
-  })
-}
-
-/** What only an operator ends. Other threats end with the fault behind them, which has a line of its own. */
-function remedyFor({ node, peers }: Status, text: string): Problem["fix"] {
-  const resting = [node, ...peers].filter(
-    ({ name, standby }) => standby && text.includes(`${name} is in standby`),
-  )
-  return resting.length === 0
-    ? undefined
-    : resting.map(({ name }) => `quorumbeat node online ${name}`).join("; ")
+  return [...lines.values()].map(({ loss, reason, services, standby }) => ({
+    text: `if ${loss} is lost, ${[...services].join(", ")} ${services.size === 1 ? "stops" : "stop"}: ${reason}`,
+    // Only an operator ends a standby. Other threats end with the fault behind them, which has its own line.
+    fix: standby?.map((name) => `quorumbeat node online ${name}`).join("; "),
+  }))
 }

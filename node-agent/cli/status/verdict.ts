@@ -59,7 +59,8 @@ export function judge(answer: StatusAnswer): Verdict {
   }
   if (!status.rights.voice.held) {
     // The refusal is a fault of its own, whose advice is the way out.
-    const isRefused = /counter-not-rising|node-runs-elsewhere/.test(status.witness.reason ?? "")
+    const { reason } = status.witness
+    const isRefused = reason === "refused:counter-not-rising" || reason === "node-runs-elsewhere"
     const fix = isRefused
       ? undefined
       : "Start the other nodes of the site, or repair the way to them or to the witness."
@@ -105,8 +106,9 @@ function notRunning({ services, rights }: StatusAnswer["status"]): readonly Prob
 }
 
 /** Agents of version 0.1.0 do not say whether a service is expected to run, or down. */
-function whyNotRunning({ name, state, reason, owner, down, expected }: Service): string | undefined {
-  const why = reason === undefined ? "" : `: ${shownReason(reason)}`
+function whyNotRunning(service: Service): string | undefined {
+  const { name, state, reason, owner, down, expected } = service
+  const why = reason === undefined ? "" : `: ${shownReason(service)}`
   if (down) return `service ${name} is down${why}`
   if (state === "blocked" || state === "failed") return `service ${name} is ${state}${why}`
   if (expected !== true || state === "running") return undefined
@@ -116,7 +118,7 @@ function whyNotRunning({ name, state, reason, owner, down, expected }: Service):
 function remedyFor({
   name,
   state,
-  reason = "",
+  reason_code,
   failures,
   unable = [],
   awaited_sites,
@@ -126,9 +128,9 @@ function remedyFor({
     return `Too many voters have lost their state to tell which node has all writes. Choose the last primary, at its site: quorumbeat service accept-loss ${name} NODE --yes`
   if (awaited_sites !== undefined)
     return `Bring back ${awaited_sites.join(" or ")}, or the link to it. If it is destroyed: quorumbeat service accept-loss ${name} NODE --yes`
-  if (reason.includes("quorumbeat fence confirm"))
+  if (reason_code === "needs-confirmation")
     return "Make sure that these nodes are off, then run quorumbeat fence confirm NODE --yes."
-  if (reason.includes("is not the only node with data"))
+  if (reason_code === "conflicting-data")
     return "Choose the node whose data count. On each other one, stop the agent, empty the data directory, and start the agent."
   if (state === "blocked") return undefined
   if (failures.length > 0) return `Read its log, then run quorumbeat service cleanup ${name}.`

@@ -1,4 +1,6 @@
 /** How the screens of `quorumbeat status` write lines and figures. */
+import { reasonText } from "../../core/service/reasons.ts"
+import type { NodeStatus } from "../../core/status.ts"
 
 /** Lines with one label before the first; none if there are no lines. */
 export function labelled(label: string, lines: readonly string[]): readonly string[] {
@@ -9,7 +11,10 @@ export function duration(time: number): string {
   return time < 1_000 ? `${Math.round(time)} ms` : `${(time / 1_000).toFixed(1)} s`
 }
 
-/** Why a service does not run, in the words of the manual. Programs read the former word in the JSON. */
-export function shownReason(reason: string): string {
-  return reason === "no mandate" ? "this site does not hold the ticket" : reason
+/** Why a service does not run. The JSON keeps the released word for a missing ticket. */
+export function shownReason({
+  reason,
+  reason_code: code,
+}: NodeStatus["services"][number]): string | undefined {
+  return code === "no-ticket" ? reasonText({ code }) : reason
 }

@@ -10,7 +10,7 @@ export function witnessTrouble(
   const { quarantine, pin, reason = "", refused } = witness
   if (quarantine !== undefined) return "the witness, whose vote is then needed, is in quarantine"
   if (pin === undefined) return "the witness, whose vote is then needed, is not known yet"
-  if (reason.startsWith("configuration-"))
+  if (isConfigurationRefused(reason))
     return "the witness, whose vote is then needed, refuses this configuration"
   const reaches = (id: NodeId): boolean => {
     const isOwn = id === self.id
@@ -18,4 +18,14 @@ export function witnessTrouble(
     return uplink !== "failing" && !refused.includes(id) && !(isOwn && witness.lost)
   }
   return members.some(reaches) ? undefined : "the witness, whose vote is then needed, cannot be reached"
+}
+
+/** Splits a reason such as `refused:unknown-key` or `set-back:LEASE` into its code and its argument. */
+export function partsOf(witnessReason: string): { readonly code: string; readonly argument: string } {
+  const [code = "", ...rest] = witnessReason.split(":")
+  return { code, argument: rest.join(":") }
+}
+
+export function isConfigurationRefused(witnessReason: string): boolean {
+  return witnessReason === "configuration-older" || witnessReason === "configuration-newer"
 }

@@ -3,12 +3,16 @@
  * that cannot use it, because its services would stop for nothing. A preference for a node that is away is
  * legitimate, so the answer says what is in the way.
  */
+
 import { siteLayout, standingIn } from "../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
 import { isInMaintenance } from "../replicated/apply.ts"
 import type { OperatorCommand } from "../step/events.ts"
 import { abilityAt, siteOf } from "../ticket/in-sync-sites.ts"
 import { type Candidacy, obstacleOf, obstaclesHere, targetOf } from "./coordinator/candidates.ts"
+import { forecastWithout } from "./coordinator/forecast.ts"
+import { nameOf } from "./names.ts"
+import { excludedText, reasonText } from "./reasons.ts"
 import type { ServiceState } from "./state.ts"
 
 /** Why the site could not run the services of the ticket, as far as its heartbeats say. */
@@ -50,7 +54,7 @@ export function obstacleOnNode(
   const candidacy = candidacyOf(node, name, now)
   if (candidacy === undefined || candidacy.record.assignment?.owner === to) return undefined
   const obstacle = obstacleOf(node, candidacy, to)
-  return obstacle && `${nameOf(node, to)} ${obstacle}`
+  return obstacle && excludedText([{ node: nameOf(node, to), ...obstacle }])
 }
 
 /** What the operator should know of the command besides that it is ordered; empty if there is nothing. */
@@ -70,7 +74,7 @@ export function consequenceOf(node: ServiceState, command: OperatorCommand, now:
     const candidacy = candidacyOf(node, command.service, now)
     if (candidacy === undefined || candidacy.record.assignment !== undefined) return ""
     if (targetOf(node, candidacy) !== undefined) return ""
-    const obstacles = obstaclesHere(node, candidacy).join(", ")
+    const obstacles = excludedText(obstaclesHere(node, candidacy))
     return obstacles === ""
       ? ""
       : `; no node of this site is able to run ${command.service} now: ${obstacles}`
@@ -80,16 +84,15 @@ export function consequenceOf(node: ServiceState, command: OperatorCommand, now:
 
 /** Services that stop with the node's standby, and start nowhere else. */
 function strandedBy(node: ServiceState, leaving: NodeId, now: Instant): string {
-  const stranded = node.config.services.flatMap(({ name }) => {
-    const candidacy = candidacyOf(node, name, now)
-    if (candidacy?.record.assignment?.owner !== leaving || isInMaintenance(node.ordered, name)) return []
-    const nodes = candidacy.service.nodes.filter((id) => id !== leaving)
-    const others = { ...candidacy, service: { ...candidacy.service, nodes } }
-    if (targetOf(node, others) !== undefined) return []
-    const obstacles = obstaclesHere(node, others).join(", ")
-    return [`${name} stops, because ${obstacles === "" ? "no other node may run it" : obstacles}`]
+  if (node.view === undefined) return ""
+  const stranded = [...forecastWithout(node, node.view, leaving, now)].flatMap(([{ name }, outcome]) => {
+    const { assignment } = node.ordered.services.find(({ service }) => service === name) ?? {}
+    if (outcome.kind === "starts" || assignment?.owner !== leaving || isInMaintenance(node.ordered, name))
+      return []
+    const because = outcome.reason.code === "starts-after" ? "because it" : "because"
+    return [`; ${name} stops, ${because} ${reasonText(outcome.reason)}`]
   })
-  return stranded.map((each) => `; ${each}`).join("")
+  return stranded.join("")
 }
 
 function candidacyOf(node: ServiceState, name: ServiceName, now: Instant): Candidacy | undefined {
@@ -98,8 +101,4 @@ function candidacyOf(node: ServiceState, name: ServiceName, now: Instant): Candi
   const { view } = node
   if (service === undefined || record === undefined || view === undefined) return undefined
   return { service, record, view, planned: view.assigning, condemned: undefined, now }
-}
-
-function nameOf({ config }: ServiceState, id: NodeId): string {
-  return config.nodes.find((each) => each.id === id)?.name ?? String(id)
 }

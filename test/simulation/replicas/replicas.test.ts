@@ -303,7 +303,7 @@ test("[RS17] [RS21] an operator lets the other site continue when the one with t
   world.run(30_000)
   expect(world.active(ledger)).toEqual([])
   const told = world.log.find(({ event }) => event === "service-down")
-  expect(told?.fields.detail).toContain("only; to go on without: service accept-loss")
+  expect(told?.fields.detail).toContain("only; to continue without them: service accept-loss")
   accept()
   expect(world.runUntil(() => world.active(ledger)[0] === 4, 20_000)).toBe(true)
   world.start(1, 2)

@@ -4,7 +4,8 @@ import { outlookOf, type ServiceOutlook, type Threat } from "../../../node-agent
 import { siteId } from "../../../protocol/units.ts"
 import { oneSite, type Plain, service } from "../../support/config-builder.ts"
 import { configOf, type LayoutName, selfLease } from "../../support/layouts.ts"
-import { at, ids, nodeInView, type TestNode } from "./node-builder.ts"
+import { at, ids, main, nodeInView, type TestNode, ticketOf } from "./node-builder.ts"
+import { mandate } from "./service/placement-situation.ts"
 
 interface Situation {
   readonly layout: LayoutName
@@ -23,10 +24,11 @@ function outlook({ layout, more = {}, members, change = () => undefined }: Situa
   if (one === undefined || incarnation === undefined) throw new Error("node 1 is a member")
   const assignment = { owner: one, incarnation, epoch: "0.0.7.1", revoked: false }
   const services = node.ordered.services.map((record) =>
-    record.service === "ledger" ? { ...record, assignment } : record,
+    record.service === "ledger" ? { ...record, assignment, wanted: "running" as const } : record,
   )
   node.ordered = { ...node.ordered, services }
   node.witness = { ...node.witness, pin: "w" }
+  node.tickets = new Map([[main, { ...ticketOf(node), ...mandate(1) }]])
   node.sites = new Map(
     [...node.sites].map(([name, site]) => {
       const there = config.nodes.filter((each) => each.site === name).map(({ id }) => id)
@@ -77,7 +79,7 @@ describe("a failure would stop a service", () => {
     [
       "all other nodes are in standby",
       { layout: "1x3", change: standby(2, 3) },
-      [threat("n1", "n2 is in standby, n3 is in standby")],
+      [{ ...threat("n1", "n2 is in standby, n3 is in standby"), standby: ["n2", "n3"] }],
     ],
     [
       "one of three nodes is down, so the next one ends the quorum",

@@ -3,6 +3,7 @@
  *
  * Pure: decided from the ordered state, the reports of the members, and the configuration.
  */
+
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
 import { elapsed, type Instant, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
@@ -11,6 +12,7 @@ import { failuresOn } from "../../replicated/apply.ts"
 import { obstacleIn } from "../../replicated/cause.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { missingOn } from "../clones.ts"
+import type { ExcludedNode, Exclusion, Reason } from "../reasons.ts"
 import { furthestOf, replicaObstacle } from "../replicas/candidates.ts"
 import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
@@ -61,7 +63,7 @@ function isPassedOver({ service, record }: Candidacy, member: NodeId): boolean {
 }
 
 /** Why the service does not go to this node; undefined if it may. Operators read it in `status`. */
-export function obstacleOf(node: ServiceState, candidacy: Candidacy, member: NodeId): string | undefined {
+export function obstacleOf(node: ServiceState, candidacy: Candidacy, member: NodeId): Exclusion | undefined {
   return obstacleBesideData(node, candidacy, member) ?? replicaObstacle(node, candidacy, member)
 }
 
@@ -70,33 +72,48 @@ export function obstacleBesideData(
   node: ServiceState,
   candidacy: Candidacy,
   member: NodeId,
-): string | undefined {
+): Exclusion | undefined {
   const { service, record, view, now } = candidacy
-  if (!service.nodes.includes(member)) return "is not to run it"
-  if (!view.members.includes(member)) return "is away"
-  if (view.departing.includes(member)) return "leaves"
-  if (isBeingRemoved(view, member)) return "is being removed"
-  if (member === candidacy.condemned) return "is about to be turned off"
-  if (node.ordered.standby?.includes(member)) return "is in standby"
+  if (!service.nodes.includes(member)) return { code: "not-allowed" }
+  if (!view.members.includes(member)) return { code: "offline" }
+  if (view.departing.includes(member)) return { code: "leaving" }
+  if (isBeingRemoved(view, member)) return { code: "being-removed" }
+  if (member === candidacy.condemned) return { code: "being-fenced" }
+  if (node.ordered.standby?.includes(member)) return { code: "standby" }
   const failures = failuresOn(record, member)
   const left = elapsed(now, pauseOf(node, service.name, member))
-  if (failures > 0 && left > 0) {
-    const times = failures === 1 ? "once" : `${failures} times`
-    return `failed ${times} and is tried again in ${Math.ceil(left / 1_000)} s`
-  }
+  if (failures > 0 && left > 0) return { code: "backing-off", failures, seconds: Math.ceil(left / 1_000) }
   const told = view.phases.get(member)?.get(service.name)
-  if (told?.phase !== "stopped") return "has not confirmed that it is stopped"
+  if (told?.phase !== "stopped") return { code: "stop-unconfirmed" }
   const rival = rivalOn(node, candidacy, member)
-  if (rival !== undefined) return `has ${rival.name} (anti-affinity)`
+  if (rival !== undefined) return { code: "anti-affinity", service: rival.name }
   const missing = missingOn(service, view, member)
-  if (missing !== undefined) return `does not run ${missing}`
+  if (missing !== undefined) return { code: "colocation", service: missing }
   const obstacle = obstacleIn(told)
-  return obstacle && `is unable: ${obstacle.detail}`
+  return obstacle && { code: "unable", detail: obstacle.detail }
 }
 
-/** A service on the member that this one is kept apart from. */
-export function rivalOn(node: ServiceState, candidacy: Candidacy, member: NodeId): ServiceConfig | undefined {
-  return rivalsOf(node.config, candidacy.service).find((other) => mayRunOn(node, candidacy, other, member))
+/**
+ * A service that this one is kept apart from, and that is assigned to the member, is about to be, or is not
+ * reported as stopped there.
+ */
+function rivalOn(
+  node: ServiceState,
+  { service, view, planned }: Candidacy,
+  member: NodeId,
+): ServiceConfig | undefined {
+  const rivals = rivalsOf(node.config, service)
+  if (rivals.length === 0) return undefined
+  const [phases, incarnation] = [view.phases.get(member), view.incarnations.get(member)]
+  const owned = node.ordered.services.filter(
+    ({ assignment }) => assignment?.owner === member && assignment.incarnation === incarnation,
+  )
+  return rivals.find(
+    ({ name }) =>
+      owned.some((each) => each.service === name) ||
+      planned.get(name) === member ||
+      phases?.get(name)?.phase !== "stopped",
+  )
 }
 
 /** Asked for each service and each member whenever services are placed. */
@@ -127,18 +144,6 @@ function areApart(service: ServiceConfig, other: ServiceConfig): boolean {
   )
 }
 
-/** Whether the service is assigned to the member, is about to be, or is not reported as stopped there. */
-function mayRunOn(
-  node: ServiceState,
-  { view, planned }: Candidacy,
-  { name }: ServiceConfig,
-  member: NodeId,
-): boolean {
-  const assignment = node.ordered.services.find((each) => each.service === name)?.assignment
-  const isOwner = assignment?.owner === member && assignment.incarnation === view.incarnations.get(member)
-  return isOwner || planned.get(name) === member || view.phases.get(member)?.get(name)?.phase !== "stopped"
-}
-
 /**
  * The node that the service goes back to (SPEC S19), and for how long that node has to be able before.
  *
@@ -162,17 +167,18 @@ export function thresholdOf({ migrationThreshold }: ServiceConfig): number {
   return migrationThreshold ?? defaults.migrationThreshold
 }
 
-/** Tells operators why no node of the site is able to run the service. */
-export function noNodeAble(node: ServiceState, candidacy: Candidacy): string {
-  const obstacles = obstaclesHere(node, candidacy)
-  return ["no node able to run it", ...(obstacles.length === 0 ? [] : [obstacles.join(", ")])].join(": ")
+/** Why no node of the site is eligible to run the service. */
+export function noNodeAble(node: ServiceState, candidacy: Candidacy): Reason {
+  const excluded = obstaclesHere(node, candidacy)
+  const isConflict = excluded.some(({ code }) => code === "conflicting-data")
+  return { code: isConflict ? "conflicting-data" : "no-eligible-node", excluded }
 }
 
-/** What keeps the service off each node of the site that may run it, for example `a2 is in standby`. */
-export function obstaclesHere(node: ServiceState, candidacy: Candidacy): readonly string[] {
+/** What keeps the service off each node of the site that may run it. */
+export function obstaclesHere(node: ServiceState, candidacy: Candidacy): readonly ExcludedNode[] {
   return node.config.nodes.flatMap(({ id, name, site }) => {
     if (site !== node.self.site || !candidacy.service.nodes.includes(id)) return []
     const obstacle = obstacleOf(node, candidacy, id)
-    return obstacle === undefined ? [] : [`${name} ${obstacle}`]
+    return obstacle === undefined ? [] : [{ node: name, ...obstacle }]
   })
 }

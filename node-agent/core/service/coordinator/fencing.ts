@@ -6,11 +6,13 @@
  *
  * Two halves of a cluster never turn each other off, because only a quorate membership asks.
  */
+
 import { after, type Instant, millis, type NodeId, ringKey } from "../../../../protocol/units.ts"
 import { order } from "../../ring/token.ts"
 import type { Vouched } from "../../step/events.ts"
 import { report } from "../../step/notices.ts"
 import { log, withEntry, withoutEntry } from "../../step/step.ts"
+import { nameOf } from "../names.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 
 /** What a confirmation vouches for now: the known starts of the node, and the epochs of the tickets. */
@@ -190,8 +192,4 @@ function replace(node: ServiceState, attempt: FenceAttempt): void {
 
 function ringOf(node: ServiceState): string {
   return node.view === undefined ? "" : ringKey(node.view.ring)
-}
-
-function nameOf(node: ServiceState, id: NodeId): string {
-  return node.config.nodes.find((each) => each.id === id)?.name ?? String(id)
 }

@@ -4,6 +4,7 @@
  * A takeover needs every absent node fenced that may own the service (S2). Without that, the service is
  * blocked, and operators are told. Pure.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import {
   after,
@@ -27,17 +28,21 @@ import { isDataLost, moveOf, siteOf } from "../../ticket/in-sync-sites.ts"
 import { formerTermsOf, isTermsOpen } from "../../ticket/open-terms.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { hasMandate, needsMandate } from "../../ticket/votes.ts"
+import { unheardSites } from "../../ticket/words.ts"
 import { awaitedCompanion, missingOn } from "../clones.ts"
 import { outrankingSite } from "../dual-active.ts"
+import { nameOf } from "../names.ts"
+import type { Reason, RevokeReason } from "../reasons.ts"
 import { dataElsewhere } from "../replicas/accept-loss.ts"
-import { awaitedPositions, awaitedWords } from "../replicas/candidates.ts"
+import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
 import { preparationOf } from "../replicas/preparation.ts"
 import { isOvertaken, presentAssignment } from "../replicas/sets.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { type Candidacy, failbackOf, isAble, noNodeAble, targetOf } from "./candidates.ts"
-import { startsAfter, startsWith } from "./sequence.ts"
+import { isPersonNeeded } from "./fencing.ts"
+import { prerequisitesOf, startsAfter } from "./sequence.ts"
 import { condemned, stuckOn } from "./unstoppable.ts"
 
 export type Placement =
@@ -48,27 +53,11 @@ export type Placement =
   /** The node cannot stop the service, and is turned off once its other services have left it. */
   | { readonly kind: "turn-off"; readonly node: NodeId }
   /** The service is down although it should run here, and no node can run it. People are told. */
-  | { readonly kind: "nowhere"; readonly reason: string }
+  | { readonly kind: "nowhere"; readonly reason: Reason }
   /** Nothing is to be done. `status` shows the reason; there is none if the service is where it should be. */
-  | { readonly kind: "hold"; readonly reason: string | undefined }
+  | { readonly kind: "hold"; readonly reason: Reason | undefined }
   /** These nodes are not fenced, and time does not fence them. */
   | { readonly kind: "blocked"; readonly nodes: readonly NodeId[] }
-
-/** Why an owner has to stop the service. */
-export type RevokeReason =
-  | "ticket-moves"
-  | "mandate-changed"
-  | "active-at-another-site"
-  | "owner-lacks-writes"
-  | "owner-departs"
-  | "stop-ordered"
-  | "configuration-changes"
-  | "owner-standby"
-  | "owner-lacks-companion"
-  | "owner-is-turned-off"
-  | "owner-cannot-start"
-  | "move-ordered"
-  | "failback"
 
 /** `planned` has the services that the coordinator is about to assign. */
 export function placementOf(
@@ -77,32 +66,49 @@ export function placementOf(
   now: Instant,
   planned = node.view?.assigning ?? noPlan,
 ): Placement {
+  const situation = situationOf(node, service, now, planned)
+  if ("code" in situation) return hold(situation)
+  const { record, view } = situation
+  const assignment = presentAssignment(record, view)
+  if (assignment === undefined) return takeover(node, situation, assignWhenFenced)
+  const { owner } = assignment
+  if (assignment.revoked)
+    return stuck(node, situation) ?? hold({ code: "stopping", node: nameOf(node, owner) })
+  const reason = reasonToStop(node, situation, assignment)
+  if (reason === undefined && isInMaintenance(node.ordered, service.name))
+    return hold({ code: "maintenance" })
+  if (reason === undefined) {
+    const waits = owner === stuckOn(view, service) ? stuck(node, situation) : undefined
+    return waits ?? hold(undefined)
+  }
+  const first = stopsAfter(node, situation, reason)
+  if (first !== undefined) return hold({ code: "stops-after", service: first })
+  const preparation = isUrgent(reason) ? undefined : preparationOf(node, service, record, assignment)
+  if (preparation !== undefined && !hasLasted(node, preparation, now))
+    return hold({ code: "preparing-switchover" })
+  return { kind: "revoke", epoch: assignment.epoch, reason }
+}
+
+/** Where the service would go if its owner were gone and fenced. Only for forecasts: it skips SPEC S2. */
+export function placementOnceFenced(node: ServiceState, service: ServiceConfig, now: Instant): Placement {
+  const situation = situationOf(node, service, now, node.view?.assigning ?? noPlan)
+  if ("code" in situation) return hold(situation)
+  return takeover(node, situation, (_node, _situation, target) => ({ kind: "assign", node: target }))
+}
+
+/** Returns a reason instead if the service cannot be placed at all. */
+function situationOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  now: Instant,
+  planned: Candidacy["planned"],
+): Situation | Reason {
   const record = node.ordered.services.find((each) => each.service === service.name)
   const ticket = node.tickets.get(service.ticket)
   const { view } = node
-  if (record === undefined || ticket === undefined || view === undefined) return hold("unknown")
-  if (!configurationAgrees(node, view)) return hold("configuration-mismatch")
-  const situation = { service, record, ticket, view, now, planned, condemned: condemned(node) }
-  const isMaintained = isInMaintenance(node.ordered, service.name)
-  const assignment = presentAssignment(record, view)
-  if (assignment !== undefined) {
-    const { owner } = assignment
-    if (assignment.revoked) return stuck(node, situation) ?? hold(`stopping on node ${owner}`)
-    const reason = reasonToStop(node, situation, assignment)
-    if (reason === undefined && isMaintained) return hold(inMaintenance)
-    if (reason === undefined) {
-      const waits = owner === stuckOn(view, service) ? stuck(node, situation) : undefined
-      return waits ?? hold(undefined)
-    }
-    const first = stopsAfter(node, situation, reason)
-    if (first !== undefined) return hold(`stops after ${first}`)
-    const preparation = isUrgent(reason) ? undefined : preparationOf(node, service, record, assignment)
-    if (preparation !== undefined && !hasLasted(node, preparation, now))
-      return hold("its primary prepares to end")
-    return { kind: "revoke", epoch: assignment.epoch, reason }
-  }
-  if (isMaintained) return hold(inMaintenance)
-  return takeover(node, situation)
+  if (record === undefined || ticket === undefined || view === undefined) return { code: "unknown" }
+  if (!configurationAgrees(node, view)) return { code: "configuration-mismatch" }
+  return { service, record, ticket, view, now, planned, condemned: condemned(node) }
 }
 
 const noPlan: Candidacy["planned"] = new Map()
@@ -120,10 +126,6 @@ export function failbacks(node: ServiceState, now: Instant): readonly Lasting[] 
     return failbackOf(node, candidacy, record.assignment.owner) ?? []
   })
 }
-
-const inMaintenance = "in maintenance"
-/** The reason in the status of a service that an operator has stopped. */
-export const stoppedByOperator = "stopped by an operator"
 
 /**
  * For these reasons several services stop together. Those that started after others then stop before them
@@ -154,7 +156,7 @@ function stopsAfter(node: ServiceState, situation: Situation, reason: RevokeReas
   if (!shared.includes(reason)) return undefined
   const { view, service: awaited } = situation
   const first = node.config.services.find((service) => {
-    if (!startsWith(service, awaited.name)) return false
+    if (!prerequisitesOf(service).includes(awaited.name)) return false
     const record = node.ordered.services.find((each) => each.service === service.name)
     const ticket = node.tickets.get(service.ticket)
     const assignment = record === undefined ? undefined : presentAssignment(record, view)
@@ -217,28 +219,32 @@ interface Situation extends Candidacy {
   readonly ticket: TicketState
 }
 
-function takeover(node: ServiceState, situation: Situation): Placement {
+function takeover(node: ServiceState, situation: Situation, assign: typeof assignWhenFenced): Placement {
   const { service, record, ticket, view, now } = situation
-  if (isTermsOpen(node, service)) return hold("its file was changed, and not all sites have the new one")
-  if (record.wanted === "stopped") return hold(stoppedByOperator)
-  if (moveOf(node, ticket.ticket) !== undefined) return hold("ticket moves to another site")
-  if (record.mode === "manual" && !record.summoned) return hold("manual")
+  if (isInMaintenance(node.ordered, service.name)) return hold({ code: "maintenance" })
+  if (isTermsOpen(node, service)) return hold({ code: "configuration-spreading" })
+  if (record.wanted === "stopped") return hold({ code: "stopped-by-operator" })
+  if (moveOf(node, ticket.ticket) !== undefined) return hold({ code: "ticket-moving" })
+  if (record.mode === "manual" && !record.summoned) return hold({ code: "manual" })
   if (isHeld(node, service.name) || isBeingReplaced(node, service.name))
-    return hold("its configuration is about to change")
+    return hold({ code: "configuration-changing" })
   if (needsMandate(node, ticket.ticket) && !hasMandate(node, ticket, now))
     return hold(
       isDataLost(node, service)
         ? dataElsewhere(node, service)
-        : (whyLeftToSilentSite(node, service, now) ?? "no mandate"),
+        : (whyLeftToSilentSite(node, service, now) ?? { code: "no-ticket" }),
     )
   const elsewhere = outrankingSite(node, service.name, ticket.epoch)
-  if (elsewhere !== undefined) return hold(`active at site ${elsewhere}`)
+  if (elsewhere !== undefined) return hold({ code: "active-elsewhere", site: elsewhere })
   const able = ableNodes(node, service)
   const busy = view.members.find((member) => able.includes(member) && !isStopped(view, service, member))
-  if (busy !== undefined) return stuck(node, situation) ?? hold(`not confirmed stopped on node ${busy}`)
+  if (busy !== undefined)
+    return stuck(node, situation) ?? hold({ code: "stop-unconfirmed", node: nameOf(node, busy) })
   const awaited = awaitedPositions(node, situation)
-  if (awaited !== undefined && !hasLasted(node, awaited, now))
-    return hold(awaitedWords(node, service) ?? "its nodes compare their data")
+  if (awaited !== undefined && !hasLasted(node, awaited, now)) {
+    const sites = unheardSites(node, service)
+    return hold(sites.length > 0 ? { code: "awaiting-sites", sites } : { code: "awaiting-positions" })
+  }
   const target = targetOf(node, situation)
   if (target === undefined) {
     const companion = awaitedCompanion(node, service)
@@ -246,9 +252,9 @@ function takeover(node: ServiceState, situation: Situation): Placement {
     const reason = noNodeAble(node, situation)
     return isEarly ? hold(reason) : { kind: "nowhere", reason }
   }
-  const placement = assignWhenFenced(node, situation, target)
+  const placement = assign(node, situation, target)
   const first = placement.kind === "assign" ? startsAfter(node, service, view, now) : undefined
-  return first === undefined ? placement : hold(`starts after ${first}`)
+  return first === undefined ? placement : hold({ code: "starts-after", service: first })
 }
 
 /** The service waits for a node that cannot stop it. */
@@ -259,15 +265,13 @@ function stuck(
   const member = stuckOn(view, service)
   if (member === undefined) return undefined
   if (member === target) return { kind: "turn-off", node: member }
-  const reason = byHand(node, view, service, member)
+  const reason = stopFailed(node, service, member)
   return record.wanted === "running" ? { kind: "nowhere", reason } : hold(reason)
 }
 
-/** Tells a person what to do about a service that a member cannot stop. */
-export function byHand(node: ServiceState, view: View, { name }: ServiceConfig, member: NodeId): string {
-  const on = node.config.nodes.find(({ id }) => id === member)?.name ?? String(member)
-  const why = view.phases.get(member)?.get(name)?.reason ?? ""
-  return `${on} cannot stop it (${why}): end it there by hand, or turn ${on} off`
+function stopFailed(node: ServiceState, { name }: ServiceConfig, member: NodeId): Reason {
+  const detail = node.view?.phases.get(member)?.get(name)?.reason ?? ""
+  return { code: "stop-failed", node: nameOf(node, member), detail }
 }
 
 function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean {
@@ -375,12 +379,39 @@ export function isSettled(node: ServiceState, service: ServiceConfig, now: Insta
 
 /** While members have different configurations, no service is started, stopped or moved (SPEC S11). */
 export function configurationAgrees(node: ServiceState, view: View): boolean {
-  return view.members.every((member) => {
-    const told = node.peers.get(member)?.health?.configChecksum
-    return told === undefined || told === node.health.configChecksum
-  })
+  const checksums = view.members
+    .map((member) => (member === node.self.id ? node.health : node.peers.get(member)?.health)?.configChecksum)
+    .filter((checksum) => checksum !== undefined)
+  return checksums.every((checksum) => checksum === checksums[0])
 }
 
-function hold(reason: string | undefined): Placement {
+/** The reason that operators see for a placement. Undefined if the service is where it should be. */
+export function reasonOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  placement: Placement,
+): Reason | undefined {
+  switch (placement.kind) {
+    case "hold":
+    case "nowhere":
+      return placement.reason
+    case "wait":
+      return { code: "awaiting-lease-expiry", node: nameOf(node, placement.node) }
+    case "assign":
+      return { code: "starting", node: nameOf(node, placement.node) }
+    case "revoke":
+      return { code: placement.reason }
+    case "blocked": {
+      const code = placement.nodes.some((id) => isPersonNeeded(node, id)) ? "needs-confirmation" : "fencing"
+      return { code, nodes: placement.nodes.map((id) => nameOf(node, id)) }
+    }
+    case "turn-off":
+      return placement.node !== node.self.id && isPersonNeeded(node, placement.node)
+        ? stopFailed(node, service, placement.node)
+        : { code: "fencing-owner", node: nameOf(node, placement.node) }
+  }
+}
+
+function hold(reason: Reason | undefined): Placement {
   return { kind: "hold", reason }
 }

@@ -29,14 +29,19 @@ export function startsAfter(
 ): ServiceName | undefined {
   return after.find((name) => {
     const record = node.ordered.services.find(({ service }) => service === name)
-    if (record === undefined || isRunning(record, view)) return false
-    return isExpectedHere(node, record, now) && !isInMaintenance(node.ordered, name)
+    return record !== undefined && !isRunning(record, view) && isAwaited(node, name, now)
   })
 }
 
-/** Whether the service starts only once the other one runs, and so stops before it. */
-export function startsWith({ after, onlyWith }: ServiceConfig, other: ServiceName): boolean {
-  return (after?.includes(other) ?? false) || (onlyWith?.includes(other) ?? false)
+/** Whether services that start after this one wait for it (SPEC S28.1). */
+export function isAwaited(node: ServiceState, name: ServiceName, now: Instant): boolean {
+  const record = node.ordered.services.find(({ service }) => service === name)
+  return record !== undefined && isExpectedHere(node, record, now) && !isInMaintenance(node.ordered, name)
+}
+
+/** Services that must be running before this one starts, and that stop after it. */
+export function prerequisitesOf({ after = [], onlyWith = [] }: ServiceConfig): readonly ServiceName[] {
+  return onlyWith.length === 0 ? after : [...after, ...onlyWith]
 }
 
 function isRunning({ service, assignment }: ServiceRecord, { phases }: View): boolean {

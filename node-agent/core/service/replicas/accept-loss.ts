@@ -1,10 +1,12 @@
 /** An operator accepts that acknowledged writes are lost, because no in-sync node comes back (SPEC RS17). */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { keepsInSyncSets } from "../../../../protocol/version.ts"
 import { ringVersion } from "../../ring/token.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { isWithoutTicket, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isInReach } from "../../ticket/mandate.ts"
+import type { Reason } from "../reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { noSet, presentAssignment } from "./sets.ts"
 
@@ -35,10 +37,10 @@ export function lossNow(step: ServiceStep, command: AcceptLoss): AcceptLoss | Re
   return { ...command, set: newestSet(node, service)?.number ?? noSet }
 }
 
-/** Tells people why the service does not run at this site. */
-export function dataElsewhere(node: ServiceState, service: ServiceConfig): string {
+/** Why the service does not run at this site. */
+export function dataElsewhere(node: ServiceState, service: ServiceConfig): Reason {
   const names = newestSet(node, service)?.nodes.map((id) => {
     return node.config.nodes.find((each) => each.id === id)?.name ?? `node ${id}, which was removed,`
   })
-  return `all acknowledged writes are on ${names?.join(" and ")} only; to go on without: service accept-loss`
+  return { code: "data-elsewhere", nodes: names ?? [] }
 }

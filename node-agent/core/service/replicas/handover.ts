@@ -5,6 +5,7 @@
  * releases the ticket when another site answers that it could promote a node now. All of this is policy: the
  * next site promotes by RS19 like any other.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { elapsed, type Instant, millis, type NodeId, type SiteId } from "../../../../protocol/units.ts"
 import { isHeld } from "../../configuration/holds.ts"
@@ -27,6 +28,7 @@ import type { TicketState } from "../../ticket/state.ts"
 import { hasMandate, needsMandate } from "../../ticket/votes.ts"
 import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
 import { type Candidacy, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
+import type { Reason } from "../reasons.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { awaitedPositions, dataOn, startedWithin } from "./candidates.ts"
@@ -200,12 +202,12 @@ export function whyLeftToSilentSite(
   node: ServiceState,
   service: ServiceConfig,
   now: Instant,
-): string | undefined {
+): Reason | undefined {
   const state = node.tickets.get(service.ticket)
   const situation = situationOf(node, service, now)
   if (state?.handover !== "left" || situation === undefined) return undefined
   if (state.stoodBackAt !== undefined)
-    return `${otherSitesOf(node, state.ticket).join(" or ")} may have newer data; to go on without: service accept-loss`
+    return { code: "newer-data-possible", sites: otherSitesOf(node, state.ticket) }
   const isStarting = situation.view.members.some(
     (id) => situation.view.phases.get(id)?.get(service.name)?.phase !== "stopped",
   )

@@ -3,6 +3,7 @@
  * site itself knows its nodes, what operators have ordered there, and its way to the witness, so it tells the
  * others. People read it; no right rests on it.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter, mandateMajority } from "../../../../protocol/configuration/votes.ts"
 import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
@@ -18,6 +19,8 @@ import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { type SilentVoter, silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
 import { obstacleOf } from "../coordinator/candidates.ts"
+import { nameOf } from "../names.ts"
+import { type ExcludedNode, type Exclusion, excludedText } from "../reasons.ts"
 import type { ServiceState } from "../state.ts"
 
 /** Undefined while the service never had a primary. */
@@ -108,22 +111,25 @@ function obstacleOn(
   service: ServiceConfig,
   id: NodeId,
   now: Instant,
-): string | undefined {
+): Exclusion | undefined {
   const { view } = node
   const record = node.ordered.services.find((each) => each.service === service.name)
-  if (view === undefined || record === undefined) return "is away"
+  if (view === undefined || record === undefined) return { code: "offline" }
   const { replicas: _, ...plain } = service
   return obstacleOf(node, { service: plain, record, view, planned: new Map(), condemned: undefined, now }, id)
 }
 
 function unable(
-  { config, ordered }: ServiceState,
+  node: ServiceState,
   here: readonly NodeId[],
-  obstacles: readonly (string | undefined)[],
+  obstacles: readonly (Exclusion | undefined)[],
 ): Unreadiness {
-  const reasons = here.map((id, index) => `${namesOf(config, [id])} ${obstacles[index]}`)
-  const reason = reasons.join(", ").slice(0, reasonMax)
-  const resting = here.filter((id) => isInStandby(ordered, id))
+  const excluded = here.flatMap((id, index): readonly ExcludedNode[] => {
+    const obstacle = obstacles[index]
+    return obstacle === undefined ? [] : [{ node: nameOf(node, id), ...obstacle }]
+  })
+  const reason = excludedText(excluded).slice(0, reasonMax)
+  const resting = here.filter((id) => isInStandby(node.ordered, id))
   return resting.length > 0 ? { cause: "standby", reason, nodes: resting } : { cause: "unable", reason }
 }
 

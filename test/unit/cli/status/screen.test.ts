@@ -58,7 +58,8 @@ describe("the first lines", () => {
 
   test("say in the words of the manual that another site has the ticket", () => {
     const { status } = answerOf()
-    const services = status.services.map((each) => ({ ...each, state: "stopped", reason: "no mandate" }))
+    const stopped = { state: "stopped", reason: "no mandate", reason_code: "no-ticket" } as const
+    const services = status.services.map((each) => ({ ...each, ...stopped }))
     const shown = formatStatus(answerWith({ ...status, services }), "all")
     expect(shown).toContain("this site does not hold the ticket")
     expect(shown).not.toContain("no mandate")

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest"
+import { withReasonCodes } from "../../../../node-agent/cli/status/older-agents.ts"
 import { judge, reasonsOf as textsOf } from "../../../../node-agent/cli/status/verdict.ts"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
 import { type Inability, inabilities } from "../../../../node-agent/core/step/obstacle.ts"
@@ -30,8 +31,10 @@ test("[RS3] two nodes with data of their own need a person who chooses", () => {
     at(1200),
   )
   const reason = "no node able to run it: n1 is not the only node with data, and none was a primary"
-  const services = status.services.map((each) => ({ ...each, down: true, reason }))
-  expect(judged({ ...status, services }).not_running[0]?.fix).toContain("empty the data directory")
+  const services = status.services.map((each) => ({ ...each, down: true, reason, reason_code: undefined }))
+  expect(judged(withReasonCodes({ ...status, services })).not_running[0]?.fix).toContain(
+    "empty the data directory",
+  )
 })
 
 test("[H20] [D1] a status is degraded while the node cannot write its files", () => {

@@ -150,7 +150,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     })
     expect(placed({ view: phases(1) })).toBe("assign 2")
     expect(placed({ view: phases(1, 2) })).toBe(
-      "nowhere: no node able to run it: n1 is unable: eth1 down, n2 is unable: eth1 down, n3 is away",
+      "nowhere: no node able to run it: n1 is unable: eth1 down, n2 is unable: eth1 down, n3 is offline",
     )
   })
 })
@@ -195,7 +195,7 @@ describe("after a failure", () => {
     expect(placed({ record: failures(1, 0), change: until(6000) })).toBe("assign 2")
     expect(placed({ record: failures(1, 1), change: until(6000, 6200) })).toBe(
       "nowhere: no node able to run it: n1 failed once and is tried again in 5 s, " +
-        "n2 failed once and is tried again in 5 s, n3 is away",
+        "n2 failed once and is tried again in 5 s, n3 is offline",
     )
     expect(placed({ record: failures(1, 1), change: until(6000, 6200), now: 6000 })).toBe("assign 1")
     // An operator cleaned up.

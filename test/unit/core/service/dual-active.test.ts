@@ -259,7 +259,7 @@ describe("[S22] across sites", () => {
     say(node, { 1: told("stopped") })
     expect(kinds(node)).toEqual(["dual-active", "dual-active-ended"])
     hear(node, [[0, 5]])
-    expect(placement(node)).toEqual({ kind: "hold", reason: "active at site south" })
+    expect(placement(node)).toEqual({ kind: "hold", reason: { code: "active-elsewhere", site: "south" } })
     hear(node, [])
     expect(placement(node)).toMatchObject({ kind: "assign" })
   })

@@ -3,6 +3,7 @@
 import type { View } from "../../../../node-agent/core/quorum/state.ts"
 import type { ServiceRecord } from "../../../../node-agent/core/replicated/state.ts"
 import { placementOf } from "../../../../node-agent/core/service/coordinator/placement.ts"
+import { reasonText, releasedWords } from "../../../../node-agent/core/service/reasons.ts"
 import type { TicketState } from "../../../../node-agent/core/ticket/state.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { epoch, incarnation, nodeId, serviceName } from "../../../../protocol/units.ts"
@@ -48,11 +49,13 @@ export function placed({ config = three, members = [1, 2], now = 1200, ...more }
     case "revoke":
       return `revoke ${placement.reason}`
     case "hold":
-      return placement.reason === undefined ? "stays" : `hold ${placement.reason}`
+      return placement.reason === undefined
+        ? "stays"
+        : `hold ${releasedWords[placement.reason.code] ?? reasonText(placement.reason)}`
     case "turn-off":
       return `turn off ${placement.node}`
     case "nowhere":
-      return `nowhere: ${placement.reason}`
+      return `nowhere: ${reasonText(placement.reason)}`
     case "blocked":
       return `blocked ${placement.nodes.join()}`
   }

@@ -45,12 +45,12 @@ describe("the node that gets a service", () => {
     {
       what: "not confirmed stopped somewhere",
       situation: { view: phase({ 2: "unknown" }) },
-      expected: "hold not confirmed stopped on node 2",
+      expected: "hold not confirmed stopped on n2",
     },
     {
       what: "a failed stop",
       situation: { view: phase({ 1: "failed" }) },
-      expected: "hold not confirmed stopped on node 1",
+      expected: "hold not confirmed stopped on n1",
     },
   ])("[S10] $what: $expected", ({ situation, expected }) => expect(placed(situation)).toBe(expected))
 
@@ -111,7 +111,7 @@ describe("the node that gets a service", () => {
     {
       what: "a node in standby may be the only one",
       situation: { change: standby(1, 2) },
-      expected: "nowhere: no node able to run it: n1 is in standby, n2 is in standby, n3 is away",
+      expected: "nowhere: no node able to run it: n1 is in standby, n2 is in standby, n3 is offline",
     },
     {
       what: "it leaves a node in standby",
@@ -198,7 +198,7 @@ describe("anti-affinity", () => {
       node.ordered = { ...node.ordered, standby: [nodeId(2)] }
     }
     expect(placedBeside("ledger", owned(1), alone)).toBe(
-      "nowhere: no node able to run it: n1 has archive (anti-affinity), n2 is in standby, n3 is away",
+      "nowhere: no node able to run it: n1 has archive (anti-affinity), n2 is in standby, n3 is offline",
     )
   })
 
@@ -322,7 +322,7 @@ describe("a service with an owner", () => {
     {
       what: "is being stopped",
       situation: { record: owned(1, { revoked: true }) },
-      expected: "hold stopping on node 1",
+      expected: "hold stopping on n1",
     },
     {
       what: "stop ordered",
@@ -377,6 +377,8 @@ describe("a service with an owner", () => {
     expect(placed({ config: sites, ticket: mandate(2), record: owned(1, {}, 2), change })).toBe(
       "revoke ticket-moves",
     )
-    expect(placed({ config: sites, ticket: mandate(2), change })).toBe("hold ticket moves to another site")
+    expect(placed({ config: sites, ticket: mandate(2), change })).toBe(
+      "hold the ticket is moving to another site",
+    )
   })
 })

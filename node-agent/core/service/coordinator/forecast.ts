@@ -1,0 +1,89 @@
+/**
+ * Where services would run in a hypothetical view, according to the coordinator's own placement. Operators
+ * read the result; no right depends on it. Pure.
+ *
+ * Fencing is assumed to succeed, and so is every start. Services whose prerequisites are running start
+ * together, in the order of the configuration.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { type Instant, incarnation, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
+import type { View } from "../../quorum/state.ts"
+import { withEntry, withoutEntry } from "../../step/step.ts"
+import { nameOf } from "../names.ts"
+import type { Reason } from "../reasons.ts"
+import type { ServiceState } from "../state.ts"
+import { placementOnceFenced, reasonOf } from "./placement.ts"
+import { isAwaited, prerequisitesOf } from "./sequence.ts"
+
+export type Outcome =
+  | { readonly kind: "starts"; readonly node: NodeId }
+  | { readonly kind: "stays-down"; readonly reason: Reason }
+
+/** The outcome for each service without an owner in the view, in start order. */
+export type Forecast = ReadonlyMap<ServiceConfig, Outcome>
+
+type Hypothesis = ServiceState & { readonly view: View }
+
+/** Places every service that has no owner among the members. The others stay where they are. */
+function placeAll(hypothesis: Hypothesis, now: Instant): Forecast {
+  const forecast = new Map<ServiceConfig, Outcome>()
+  const owned = hypothesis.ordered.services.flatMap(({ service, assignment }) =>
+    assignment !== undefined && hypothesis.view.members.includes(assignment.owner) ? [service] : [],
+  )
+  let node = hypothesis
+  let open = node.config.services.filter(({ name }) => !owned.includes(name))
+  const awaited = new Set(open.map(({ name }) => name).filter((name) => isAwaited(node, name, now)))
+  // Each round places at least one service, because prerequisites form no cycle (SPEC C18).
+  while (open.length > 0) {
+    const round = open.filter((service) => !prerequisitesOf(service).some((name) => awaited.has(name)))
+    for (const service of round) {
+      const placement = placementOnceFenced(node, service, now)
+      if (placement.kind === "assign") {
+        forecast.set(service, { kind: "starts", node: placement.node })
+        node = withRunning(node, service.name, placement.node)
+      } else {
+        const reason = reasonOf(node, service, placement) ?? { code: "unknown" }
+        forecast.set(service, { kind: "stays-down", reason })
+      }
+      awaited.delete(service.name)
+    }
+    open = open.filter((service) => !forecast.has(service))
+  }
+  return forecast
+}
+
+/**
+ * The forecast for the view without one member. The member's assignments and its last reports as a primary
+ * stay, because they say which replicas have its writes.
+ */
+export function forecastWithout(node: ServiceState, view: View, lost: NodeId, now: Instant): Forecast {
+  const members = view.members.filter((member) => member !== lost)
+  const phases = withoutEntry(view.phases, lost)
+  const name = nameOf(node, lost)
+  const forecast = new Map(placeAll({ ...node, view: { ...view, members, phases } }, now))
+  for (const [service, outcome] of forecast) {
+    if (outcome.kind === "starts" || !("excluded" in outcome.reason)) continue
+    const excluded = outcome.reason.excluded.filter((each) => each.node !== name)
+    forecast.set(service, { kind: "stays-down", reason: { code: "no-successor", excluded } })
+  }
+  return forecast
+}
+
+function withRunning(node: Hypothesis, service: ServiceName, owner: NodeId): Hypothesis {
+  const { view, ordered } = node
+  const epoch = "0"
+  const assignment = {
+    owner,
+    incarnation: view.incarnations.get(owner) ?? incarnation(0),
+    epoch,
+    revoked: false,
+  }
+  const services = ordered.services.map((each) => (each.service === service ? { ...each, assignment } : each))
+  const reported = withEntry(view.phases.get(owner) ?? new Map(), service, {
+    phase: "running",
+    epoch,
+    reason: "",
+  })
+  const phases = withEntry(view.phases, owner, reported)
+  return { ...node, ordered: { ...ordered, services }, view: { ...view, phases } }
+}
