@@ -10,7 +10,7 @@ import type { Plain } from "../../support/config-builder.ts"
 import type { LayoutName } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
 import { replicated } from "./chaos.ts"
-import { setAt } from "./site-schedules.ts"
+import { setAt } from "./setup.ts"
 
 const [ledger, main] = [serviceName("ledger"), ticketName("main")]
 const seed = Number(process.env.FIRST ?? 1)

@@ -5,24 +5,18 @@
 import { awaitedIn } from "../../../node-agent/core/replicated/in-sync.ts"
 import type { InSyncSet } from "../../../node-agent/core/step/replica.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { nodeId, serviceName, ticketName } from "../../../protocol/units.ts"
-import { calmRing } from "../../support/calm.ts"
+import { nodeId } from "../../../protocol/units.ts"
 import { takesWrites } from "../faults/replicas.ts"
 import type { Schedule } from "../schedules.ts"
-import { World } from "../world/world.ts"
-import { everywhere, replicated } from "./chaos.ts"
-
-const ledger = serviceName("ledger")
-const main = ticketName("main")
+import type { World } from "../world/world.ts"
+import { everywhere } from "./chaos.ts"
+import { hasTicket, ledger, main, pairs, settled, singles, started, threeSites } from "./setup.ts"
 
 function allInSync(config: ClusterConfig): World {
-  const world = new World(replicated(everywhere(config)), { seed: 1 })
-  world.start()
+  const world = started(everywhere(config))
   const isWhole = (): boolean =>
     config.nodes.every(({ id }) => storedOn(world, id)?.nodes.length === config.nodes.length)
-  if (!world.runUntil(isWhole, 60_000) || world.active(ledger)[0] !== 1) throw new Error("not in sync")
-  world.run(1_000)
-  return world
+  return settled(world, isWhole, 1_000)
 }
 
 function storedOn(world: World, id: number): InSyncSet | undefined {
@@ -31,9 +25,6 @@ function storedOn(world: World, id: number): InSyncSet | undefined {
 
 const isAwaited = (world: World, id: number, { by }: { readonly by: number }): boolean =>
   awaitedIn(storedOn(world, by)).includes(nodeId(id))
-
-const hasTicket = (world: World, id: number): boolean =>
-  world.core(id).tickets.get(main)?.gainedAt !== undefined
 
 /** From now on, messages of these kinds between sites do not reach the node. All others do. */
 function lose(world: World, to: number, ...kinds: readonly ("word" | "replicas")[]): void {
@@ -230,18 +221,16 @@ function setWithoutTicket(config: ClusterConfig): string | undefined {
   return isChanged ? "a site without the ticket ordered a set" : world.violations[0]
 }
 
-const config = { timings: calmRing }
-
 export const hazardSchedules = {
-  "leaving-unheard": { layout: "2x1", config, play: leavingUnheard },
-  "one-of-two-leaves": { layout: "2x2", config, play: oneOfTwoLeaves },
-  "assigned-unheard": { layout: "2x1", config, play: assignedUnheard },
-  "leaving-keeps-data": { layout: "2x1", config, play: leavingKeepsData },
-  "joins-unheard": { layout: "2x1", config, play: joinsUnheard },
-  "vote-without-word": { layout: "3x1", config, play: voteWithoutWord },
-  "word-below-vote": { layout: "3x1", config, play: wordBelowVote },
-  "word-from-memory": { layout: "2x1", config, play: wordFromMemory },
-  "word-outlives-vote": { layout: "3x1", config, play: wordOutlivesVote },
-  "late-memo": { layout: "2x2", config, play: lateMemo },
-  "set-without-ticket": { layout: "2x2", config, play: setWithoutTicket },
+  "leaving-unheard": { ...singles, play: leavingUnheard },
+  "one-of-two-leaves": { ...pairs, play: oneOfTwoLeaves },
+  "assigned-unheard": { ...singles, play: assignedUnheard },
+  "leaving-keeps-data": { ...singles, play: leavingKeepsData },
+  "joins-unheard": { ...singles, play: joinsUnheard },
+  "vote-without-word": { ...threeSites, play: voteWithoutWord },
+  "word-below-vote": { ...threeSites, play: wordBelowVote },
+  "word-from-memory": { ...singles, play: wordFromMemory },
+  "word-outlives-vote": { ...threeSites, play: wordOutlivesVote },
+  "late-memo": { ...pairs, play: lateMemo },
+  "set-without-ticket": { ...pairs, play: setWithoutTicket },
 } satisfies Record<string, Schedule>

@@ -17,7 +17,7 @@ import { apply, change, changeableWorld } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
 import { readDocument } from "../faults/documents.ts"
 import { World } from "../world/world.ts"
-import { setAt } from "./site-schedules.ts"
+import { setAt } from "./setup.ts"
 
 const [ledger, main] = [serviceName("ledger"), ticketName("main")]
 const replica = ["/usr/bin/ledgerctl", "replica"]

@@ -15,8 +15,9 @@ import { World } from "../world/world.ts"
 import { missed } from "./catch.ts"
 import { everywhere, replicated, waiting } from "./chaos.ts"
 import { replicaMutations } from "./mutations.ts"
-import { inSyncWorld, ledger, replicaSchedules, runReplicaChaos, setIn } from "./schedules.ts"
-import { setAt, twoSites } from "./site-schedules.ts"
+import { inSyncWorld, replicaSchedules, runReplicaChaos, setIn } from "./schedules.ts"
+import { ledger, setAt } from "./setup.ts"
+import { twoSites } from "./site-schedules.ts"
 
 const count = Number(process.env.SEEDS ?? 1)
 const first = Number(process.env.FIRST ?? 1)

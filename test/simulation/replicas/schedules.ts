@@ -4,27 +4,21 @@
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { nodeId } from "../../../protocol/units.ts"
 import type { Schedule } from "../schedules.ts"
-import { World } from "../world/world.ts"
-import { replicated, waiting } from "./chaos.ts"
+import type { World } from "../world/world.ts"
+import { waiting } from "./chaos.ts"
 import { hazardSchedules } from "./hazard-schedules.ts"
+import { acceptLoss, ledger, outcome, settled, started } from "./setup.ts"
 import { siteSchedules } from "./site-schedules.ts"
 import { voterSchedules } from "./voter-schedules.ts"
 
 export { runReplicaChaos } from "./chaos.ts"
 
-export const ledger = serviceName("ledger")
-
 /** All nodes of the cluster are in sync, and the first one is the primary. */
 export function inSyncWorld(config: ClusterConfig, seed = 1): World {
-  const world = new World(replicated(config), { seed })
-  world.start()
-  const isInSync = (): boolean => setIn(world).length === config.nodes.length
-  if (!world.runUntil(isInSync, 60_000) || world.active(ledger)[0] !== 1)
-    throw new Error(`not in sync: ${setIn(world)}`)
-  world.run(500)
-  return world
+  const world = started(config, { seed })
+  return settled(world, () => setIn(world).length === config.nodes.length, 500)
 }
 
 /** The in-sync nodes, as a node knows them whose membership may act. */
@@ -50,7 +44,7 @@ function oldReplica(config: ClusterConfig): string | undefined {
   if (world.active(ledger).length > 0) return "the replica with old data became the primary"
   world.start(1)
   const isBack = world.runUntil(() => world.active(ledger)[0] === 1, 30_000)
-  return world.violations[0] ?? (isBack ? undefined : "the last primary did not come back")
+  return outcome(world, isBack, "the last primary did not come back")
 }
 
 /** [RS5] The same, but the replica was away when it was dropped: only the memo tells it. */
@@ -184,7 +178,7 @@ function acceptedOnce(config: ClusterConfig): string | undefined {
   world.powerOff(1)
   world.run(5_000)
   if (world.active(ledger).length > 0) return "old data were promoted"
-  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2) })
+  acceptLoss(world, 2)
   if (!world.runUntil(() => world.active(ledger)[0] === 2, 20_000))
     return "the accepted data were not promoted"
   world.replicas.cuts.clear()

@@ -2,16 +2,11 @@
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { protocolVersions } from "../../../protocol/version.ts"
-import { calmRing } from "../../support/calm.ts"
 import type { Schedule } from "../schedules.ts"
 import { World } from "../world/world.ts"
 import { everywhere, replicated } from "./chaos.ts"
-import { setAt } from "./site-schedules.ts"
-
-const ledger = serviceName("ledger")
-const main = ticketName("main")
+import { acceptLoss, hasTicket, ledger, main, moveTicket, outcome, setAt, singles, started } from "./setup.ts"
 
 function must(isTrue: boolean, what: string): void {
   if (!isTrue) throw new Error(what)
@@ -39,15 +34,13 @@ function untilAllInSync(world: World, at: number): void {
 }
 
 function inSync(config: ClusterConfig): World {
-  const world = new World(everywhere(replicated(config)), { seed: 1 })
-  world.replicas.sharesNetwork = true
-  world.start()
+  const world = started(everywhere(config), { sharesNetwork: true })
   untilAllInSync(world, 1)
   return world
 }
 
 function move(world: World, from: string, to: string): void {
-  world.command(nodesAt(world, from)[0] ?? 0, { kind: "ticket-move", ticket: main, to: siteId(to) })
+  moveTicket(world, nodesAt(world, from)[0] ?? 0, to)
   must(writesAt(world, to, 15_000), `the ticket did not move to ${to}`)
 }
 
@@ -71,10 +64,6 @@ function acceptWitness(world: World, at: number): void {
   world.command(at, { kind: "witness-accept" })
 }
 
-function outcome(world: World, isAsExpected: boolean, otherwise: string): string | undefined {
-  return world.violations[0] ?? (isAsExpected ? undefined : otherwise)
-}
-
 /** The witness is made again after it alone was told that north is behind. */
 function blankWitness(config: ClusterConfig): string | undefined {
   const world = southAlone(config)
@@ -83,12 +72,12 @@ function blankWitness(config: ClusterConfig): string | undefined {
   world.start(1)
   acceptWitness(world, 1)
   must(
-    world.runUntil(() => world.core(1).tickets.get(main)?.gainedAt !== undefined, 60_000),
+    world.runUntil(() => hasTicket(world, 1), 60_000),
     "north does not get the ticket",
   )
   if (writesAt(world, "north", 15_000)) return world.violations[0] ?? "old data were promoted"
   // The operator's decision stands in for the words, and writes the first memo.
-  world.command(1, { kind: "service-accept-loss", service: ledger, node: nodeId(1) })
+  acceptLoss(world, 1)
   return outcome(world, writesAt(world, "north"), "no writes after the loss was accepted")
 }
 
@@ -165,7 +154,7 @@ function twoForget(config: ClusterConfig): string | undefined {
   const status = () => statusOf(world.core(2), localTime(world.host(2), world.now)).services[0]
   if (!world.runUntil(() => status()?.needs_decision === true, 90_000))
     return "the status asks for no decision"
-  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2) })
+  acceptLoss(world, 2)
   return outcome(world, writesAt(world, "south"), "no writes after the decision")
 }
 
@@ -222,13 +211,12 @@ function earlierLineage(config: ClusterConfig): string | undefined {
 
 /** South accepts a loss and fails before another voter hears of it. North goes on, and is lost later. */
 function acceptedUnheard(config: ClusterConfig): string | undefined {
-  const world = new World(replicated(config), { seed: 1 })
-  world.start()
+  const world = started(config)
   must(writesAt(world, "north"), "no start")
   world.run(10_000)
   world.powerOff(1)
   world.run(30_000)
-  world.command(2, { kind: "service-accept-loss", service: ledger, node: nodeId(2) })
+  acceptLoss(world, 2)
   must(
     world.runUntil(() => world.core(2).tickets.get(main)?.votes.has("@witness") === true, 30_000),
     "no vote",
@@ -258,9 +246,7 @@ const votersAt = (world: World, id: number) => world.core(id).ordered.inSync?.[0
 
 /** South goes back to version 3, takes the ticket and returns it, and is upgraded again. */
 function olderSite(config: ClusterConfig): string | undefined {
-  const world = new World(replicated(config), { seed: 1 })
-  world.replicas.sharesNetwork = true
-  world.start()
+  const world = started(config, { sharesNetwork: true })
   must(writesAt(world, "north"), "no start")
   world.run(5_000)
   must(votersAt(world, 1) !== undefined, "the set names no voters")
@@ -289,9 +275,9 @@ function olderHolderLost(config: ClusterConfig): string | undefined {
   world.start()
   must(writesAt(world, "north"), "no start")
   world.run(10_000)
-  world.command(1, { kind: "ticket-move", ticket: main, to: siteId("south") })
+  moveTicket(world, 1, "south")
   must(
-    world.runUntil(() => world.core(2).tickets.get(main)?.gainedAt !== undefined, 10_000),
+    world.runUntil(() => hasTicket(world, 2), 10_000),
     "the ticket did not move",
   )
   world.cut(1, 2)
@@ -299,8 +285,6 @@ function olderHolderLost(config: ClusterConfig): string | undefined {
   world.powerOff(2)
   return outcome(world, !writesAt(world, "north"), "old data were promoted")
 }
-
-const singles = { layout: "2x1", config: { timings: calmRing } } as const
 
 export const voterSchedules = {
   "blank-witness": { ...singles, play: blankWitness },
