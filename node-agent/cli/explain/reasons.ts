@@ -144,8 +144,8 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     advice: "Install it on the node, or correct its path in cluster.toml.",
   },
   "external-service": {
-    means: "An external service that a resource depends on is unreachable from the node, or rejects it.",
-    advice: "Check that service, the route to it, and the credentials of the resource on this node.",
+    means: "A service outside the cluster that a resource needs is unreachable from the node, or refuses it.",
+    advice: "`quorumbeat status` names the service; check the route to it and the node's credentials.",
   },
   "cannot-write": {
     means: "The agent cannot write a file without which it starts no service.",

@@ -21,6 +21,8 @@ export const inabilities = [
   "no-program",
   /** An external service that a resource needs, for example a DNS server, is unreachable or refuses. */
   "external-service",
+  /** A service outside the cluster that a resource needs, such as a DNS server, is unreachable or refuses. */
+  "external-service",
   /** The agent cannot write a file without which it starts nothing. */
   "cannot-write",
   /** The right to start the service ended before the start began. */

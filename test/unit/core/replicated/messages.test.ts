@@ -70,6 +70,13 @@ describe("reasons that decide where a service may run", () => {
     },
   )
 
+  test("[S23] a member that does not know the cause for outside services still takes the node for unable", () => {
+    const reason = sentenceOf("external-service")
+    const received = (cause: string) => accepted(parseMessage(JSON.stringify({ ...phase, reason, cause })))
+    expect(received("external-service")).toMatchObject({ cause: "external-service" })
+    expect(received("unheard-of")).toMatchObject({ cause: "no-control" })
+  })
+
   test("any other reason decides nothing, and a code of a newer version counts by its sentence", () => {
     const causeIn = (fields: object) => {
       const message = accepted(parseMessage(JSON.stringify({ ...phase, ...fields })))
