@@ -4,7 +4,7 @@
  * depends on them.
  *
  * A verb is an async function that rejects with the reason for logs and operators. When its signal is
- * aborted, it ends as soon as possible.
+ * aborted, it ends as soon as possible. `test/e2e/driver-contract.test.ts` checks these rules on each kind.
  */
 import type { CloneConfig, ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../protocol/result.ts"

@@ -93,12 +93,6 @@ describe.each([
     expect(await says("start"), "a last owner that still has the address").toBe(refusal)
   })
 
-  it("is not added once the right to start has ended", async () => {
-    const { says } = await driver(address, prefix, "eth0")
-    expect(await says("start 1")).toBe("failed not begun: the right to start has ended")
-    expect(held("near", address)).toBe(false)
-  })
-
   it("[G8] without a carrier is failed, and can be removed", async () => {
     const { says } = await driver(address, prefix, "eth0")
     await says("start")

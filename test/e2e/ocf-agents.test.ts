@@ -32,11 +32,6 @@ interface Case {
 
 const cases: readonly Case[] = [
   {
-    title: "Dummy",
-    agents: (folder) => [ocf("dummy", "Dummy", { state: `${folder}/state` })],
-    seen: (folder) => existsSync(`${folder}/state`),
-  },
-  {
     title: "IPaddr2",
     agents: () => [ocf("ip", "IPaddr2", { ip: "127.77.93.5", nic: "lo", cidr_netmask: "32" })],
     seen: () => outputOf("ip", "address", "show", "dev", "lo").includes("inet 127.77.93.5/32"),

@@ -25,6 +25,7 @@ const withNamespaces = [
   ...["former-addresses", "gate-podman", "many-addresses"],
   ...["address-changes", "dashboard", "docs", "floating-ip", "gate", "gate-forwarding", "haproxy", "hosts"],
   "copies",
+  "driver-contract",
   "gate-translation",
   "interrupted-run",
   "machines",
@@ -77,7 +78,7 @@ export const needs: readonly Need[] = [
     what: "the OCF resource agents",
     isThere: () => existsSync("/usr/lib/ocf/resource.d/heartbeat"),
     package: "resource-agents",
-    tests: ["ocf-agents", "redis"],
+    tests: ["driver-contract", "ocf-agents", "redis"],
   },
   // The OCF agent for file systems calls it.
   program("modprobe", "kmod", ["ocf-agents"]),
@@ -92,7 +93,7 @@ export const needs: readonly Need[] = [
     what: "PostgreSQL 15",
     isThere: () => existsSync("/usr/lib/postgresql/15/bin/postgres"),
     package: "postgresql-15",
-    tests: ["postgresql", "postgresql-cluster", "postgresql-sites", ...databaseUpgrades],
+    tests: ["driver-contract", "postgresql", "postgresql-cluster", "postgresql-sites", ...databaseUpgrades],
   },
   {
     what: "TUN devices",
@@ -139,7 +140,7 @@ export const needs: readonly Need[] = [
   program("lintian", "lintian", ["debian-package"]),
   program("zsh", "zsh", ["completions"]),
   program("fish", "fish", ["completions"]),
-  program("systemctl", "systemd", ["watchdog", "debian-package"]),
+  program("systemctl", "systemd", ["driver-contract", "watchdog", "debian-package"]),
   program("systemd-nspawn", "systemd-container", ["debian-package"]),
   {
     what: "an x64 processor",

@@ -19,7 +19,7 @@ import {
 import type { PostgresqlResource } from "./description.ts"
 import { type Installation, installationOf } from "./installation.ts"
 import { asOwner, editOwned, type Owner, ownerOf, readOwned, removeOwned } from "./owner.ts"
-import { killServer, runningServer, signalServer, spawnServer } from "./server.ts"
+import { killServer, runningServer, type SpawnedServer, signalServer, spawnServer } from "./server.ts"
 import { type Rows, Session } from "./session.ts"
 import { type Settings, startSettings } from "./settings.ts"
 import { until } from "./until.ts"
@@ -73,6 +73,7 @@ export class Instance {
   readonly data: string
   #owner: Owner | undefined
   #session: Session | undefined
+  #spawned: SpawnedServer | undefined
 
   constructor(options: InstanceOptions) {
     this.options = options
@@ -156,9 +157,10 @@ export class Instance {
     const parameters = Object.entries(settings).flatMap(([name, value]) => ["-c", `${name}=${value}`])
     signal.throwIfAborted()
     const server = [this.installation.program("postgres"), "-D", this.data, ...parameters]
-    const failure = spawnServer(this.data, log, asOwner(this.owner, [...withOutput, log, ...server]))
+    const spawned = spawnServer(this.data, log, asOwner(this.owner, [...withOutput, log, ...server]))
+    this.#spawned = spawned
     await until(signal, () => {
-      const reason = failure()
+      const reason = spawned.failure()
       if (reason !== undefined) throw new Error(reason)
       return runningServer(this.data)?.isReady === true || undefined
     })
@@ -232,6 +234,7 @@ export class Instance {
     this.close()
     if (this.isRunning && !this.isManaged)
       await this.shutDown(AbortSignal.timeout(shutdownPatience)).catch(() => undefined)
+    this.#spawned?.kill()
     if (!(await killServer(this.data))) throw new Error("some processes of the server do not end")
   }
 

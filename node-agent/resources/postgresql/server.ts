@@ -32,11 +32,15 @@ export function runningServer(data: string): RunningServer | undefined {
   return { pid: Number(pid), port: Number(port), socketDirectory, isReady: status === "ready" }
 }
 
-/**
- * Starts a server that keeps running when this process ends. The function that it returns gives the reason
- * once the server has ended or cannot be run.
- */
-export function spawnServer(data: string, log: string, command: readonly string[]): () => string | undefined {
+export interface SpawnedServer {
+  /** Gives the reason once the server has ended or cannot be run. */
+  failure(): string | undefined
+  /** `killServer` does not find the programs that come before the server, such as `setpriv`. */
+  kill(): void
+}
+
+/** Starts a server that keeps running when this process ends. */
+export function spawnServer(data: string, log: string, command: readonly string[]): SpawnedServer {
   const [program = "", ...parameters] = command
   const env = { PATH: process.env.PATH, LC_ALL: "C.UTF-8" }
   const child = spawn(program, parameters, { cwd: data, detached: true, stdio: "ignore", env })
@@ -48,7 +52,7 @@ export function spawnServer(data: string, log: string, command: readonly string[
   child.on("error", (cause) => {
     reason = `the server cannot be run: ${cause.message}`
   })
-  return () => reason
+  return { failure: () => reason, kill: () => child.kill("SIGKILL") }
 }
 
 /**

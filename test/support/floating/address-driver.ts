@@ -32,18 +32,17 @@ function say(text: string): void {
 }
 
 async function obey(line: string): Promise<void> {
-  const [word, amount = "60000"] = line.split(" ")
-  if (word === "start") {
+  if (line === "start") {
     const began = performance.now()
-    const failure = await failureOf(resource.start(rightOf("0.0.1.1", Number(amount)), signal))
+    const failure = await failureOf(resource.start(rightOf("0.0.1.1"), signal))
     say(failure === undefined ? `started ${Math.round(performance.now() - began)}` : `failed ${failure}`)
-  } else if (word === "stop") say((await failureOf(resource.stop())) ?? "stopped")
-  else if (word === "elsewhere") {
+  } else if (line === "stop") say((await failureOf(resource.stop())) ?? "stopped")
+  else if (line === "elsewhere") {
     // Only what the resource reads of a status in which another node runs the service.
     const services = [{ name: "floating", state: "running", owner: "far", epoch: "0.0.1.0" }]
     resource.see({ node: { name: "near" }, peers: [], services } as unknown as NodeStatus)
     say("seen")
-  } else if (word === "monitor") {
+  } else if (line === "monitor") {
     const finding = await resource.monitor("0.0.1.1").catch(failedCheck)
     say(finding.kind === "failed" ? `failed ${finding.reason}` : finding.kind)
   } else say(`unknown ${line}`)

@@ -9,7 +9,7 @@ import { ReplicaKeeper } from "../../../../../node-agent/host/control/services/k
 import { monotonicNow, nanosecondsOf } from "../../../../../node-agent/host/kernel/clock.ts"
 import type { ReplicaResource } from "../../../../../node-agent/resources/replica.ts"
 import { failureOf } from "../../../../../node-agent/resources/resource.ts"
-import { type AdjustedInstant, after, millis, nodeId, siteId } from "../../../../../protocol/units.ts"
+import { after, millis, nodeId, siteId } from "../../../../../protocol/units.ts"
 import { accepted, oneSite, parse, service } from "../../../../support/config-builder.ts"
 import { contextOf, signal } from "../../../../support/driver-context.ts"
 import { eventually } from "../../fixtures.ts"
@@ -20,8 +20,6 @@ const resource = config.services[0]?.resources[0]
 /** An instance that answers at once, unless a verb is in `hanging` or in `failing`. */
 function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
   const verbs: string[] = []
-  /** With which promotions began. */
-  const rights: AdjustedInstant[] = []
   const runtimeDirectory = mkdtempSync(join(tmpdir(), "quorumbeat-keeper-"))
   const told: ToldInstance[] = []
   const hanging = new Set<string>()
@@ -54,10 +52,7 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
     position: async () => ({ epoch: "0.0.1.2", offset: 7 }),
     progress: async () => ({ offset: 9, replicas: [{ name: "n2", offset: 8 }] }),
     waitFor: (nodes, _missing, signal) => act(`wait-for ${nodes.map(({ name }) => name)}`, signal, undefined),
-    promote: (right, signal) => {
-      rights.push(context.rightUntil(right))
-      return act(`promote ${right.epoch}`, signal, undefined, "primary")
-    },
+    promote: ({ epoch }, signal) => act(`promote ${epoch}`, signal, undefined, "primary"),
     demote: (signal) => act("demote", signal, undefined),
     obstacle: () => Promise.resolve(undefined),
     close: () => undefined,
@@ -75,7 +70,7 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
   const crash = (): void => {
     role = "stopped"
   }
-  return { keeper, verbs, rights, runtimeDirectory, told, hanging, diverged, crash, finish: () => finish() }
+  return { keeper, verbs, runtimeDirectory, told, hanging, diverged, crash, finish: () => finish() }
 }
 
 const deadline = after(monotonicNow(), millis(60_000))
@@ -134,16 +129,6 @@ test("[RS16] diverged data are replaced only if the order allows it", async () =
   keeper.follow(follow(true))
   await eventually(() => verbs.length === 5 || undefined)
   expect(verbs.slice(2)).toEqual([`follow ${name}`, "rejoin n1", `follow ${name}`])
-  keeper.end()
-})
-
-test("[H6] a promotion may begin after the deadline of its start, if the lease was renewed", async () => {
-  const { keeper, rights, runtimeDirectory } = keeperOf()
-  const renewed = after(deadline, millis(60_000))
-  writeFileSync(join(runtimeDirectory, "db.lease"), `${nanosecondsOf(renewed)}\n0.0.1.2\n`)
-  keeper.follow(waitFor("0.1.1"))
-  expect(await failureOf(keeper.primary.start(right, signal))).toBeUndefined()
-  expect(Number(rights[0])).toBeCloseTo(Number(renewed), 3)
   keeper.end()
 })
 
