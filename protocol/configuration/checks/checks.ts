@@ -241,7 +241,11 @@ function checkClone({ table, clone, resources }: ServiceDraft, kinds: Kinds): vo
     const own = keysFor(keys.resources.value.tables?.groups ?? [], resource)
     for (const { name, inClones = true } of Object.values(own))
       if (!inClones && has(resource.table, name))
-        refuse(resource.table, name, "[C19] found in a clone, which always restarts where it failed")
+        refuse(
+          resource.table,
+          name,
+          "[C19] found in a clone, expected only in a service that runs on one node",
+        )
   }
 }
 
