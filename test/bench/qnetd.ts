@@ -13,7 +13,7 @@ export const qnetd: Section = {
   measure: async (bench) => {
     const votes = [originalServer, witnessVote(bench.workplace.program)]
     // Each cluster is ended before a failure of the other one ends the bench.
-    const results = await Promise.allSettled(votes.map((vote, index) => measured(bench, vote, `qb${index}`)))
+    const results = await Promise.allSettled(votes.map((vote) => measured(bench, vote)))
     for (const [index, result] of results.entries()) {
       bench.say(`  ${votes[index]?.title}`)
       if (result.status === "fulfilled") for (const outcome of result.value) bench.say(lineOf(outcome))
@@ -22,9 +22,9 @@ export const qnetd: Section = {
   },
 }
 
-async function measured({ workplace }: Bench, vote: ThirdVote, label: string): Promise<readonly Outcome[]> {
+async function measured({ workplace }: Bench, vote: ThirdVote): Promise<readonly Outcome[]> {
   const directory = mkdtempSync(join(workplace.directory, "corosync-"))
-  const plan = { name: "bench", nodes: 2, algorithm: "ffsplit", host: vote.host, directory, label } as const
+  const plan = { name: "bench", nodes: 2, algorithm: "ffsplit", host: vote.host, directory } as const
   const machines = new CorosyncMachines(plan)
   try {
     await startCluster(machines, vote)

@@ -42,7 +42,7 @@ class AlertLab {
     const { directory, program } = this.#workplace
     this.#cluster = await Cluster.prepare({
       ...{ name: this.#name, directory, program, profile: "industrial", timings: {}, hasWitness: true },
-      ...{ trace: false, hasLedger: false },
+      trace: false,
       sites: [{ name: "a", nodes: ["a1"] }],
     })
   }

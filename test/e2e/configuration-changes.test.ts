@@ -107,7 +107,7 @@ async function changeIsNamed(agents: readonly Agent[]): Promise<void> {
 
 describe("a cluster that was never changed live", () => {
   it("[LC12] a node that starts with an edited file takes that of the others, and can take over; every status names the change", async () => {
-    for (const agent of running(2)) lab.start(agent)
+    for (const agent of running(2)) agent.start()
     await settledAt(1, 2)
     const { configFile } = lab.cluster.layout
     const before = lab.owner()
@@ -116,7 +116,7 @@ describe("a cluster that was never changed live", () => {
     const { checksum } = (await lab.presentStatusOf(owner)).configuration
     await other.kill()
     writeFileSync(configFile, of(1, 2).replace("self_lease_margin_ms = 50", "self_lease_margin_ms = 60"))
-    lab.start(other)
+    other.start()
     await lab.statusWhen(
       other,
       "the configuration of the others",
@@ -126,15 +126,16 @@ describe("a cluster that was never changed live", () => {
     await changeIsNamed(running(2))
     await loseOwner()
     writeFileSync(configFile, of(1, 2))
-    lab.start(owner)
+    owner.start()
   })
 
   it("[W19] all agents are stopped and get a new file: they register it, so the witness's vote is there when one dies", async () => {
     for (const agent of running(2)) await agent.stop(patience)
     writeFileSync(lab.cluster.layout.configFile, of(2, 2))
-    for (const agent of running(2)) lab.start(agent)
+    for (const agent of running(2)) agent.start()
     await lab.settled(running(2))
-    lab.start(await loseOwner())
+    const lost = await loseOwner()
+    lost.start()
     await settledAt(2, 2)
   })
 })
@@ -143,7 +144,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
   it("grows from two nodes to four and shrinks back, with kills in the middle", async () => {
     expect(await apply(lab.agent("a1"), 3, 3)).toContain("configuration version 3 is active")
     expect(readFileSync(lab.cluster.layout.configFile, "utf8")).toBe(of(3, 3))
-    lab.start(lab.agent("a3"))
+    lab.agent("a3").start()
     await settledAt(3, 3)
 
     // The owner dies while the fourth is brought in: done before or refused, it is in order once all are back.
@@ -158,9 +159,9 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
       const [{ state, owner: active } = {}] = services
       return (state === "running" && active !== owner.name && rights.voice.held) || undefined
     })
-    lab.start(owner)
+    owner.start()
     await activated(other, 4, 4)
-    lab.start(lab.agent("a4"))
+    lab.agent("a4").start()
     await settledAt(4, 4)
 
     for (const [version, count] of [
@@ -187,7 +188,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     writeFileSync(file, edited)
     for (const agent of running(2)) {
       await agent.stop(patience)
-      lab.start(agent)
+      agent.start()
       await lab.statusWhen(
         agent,
         "version 6 with all members",
@@ -208,7 +209,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     const file = lab.cluster.layout.configFile
     const before = readFileSync(file, "utf8")
     writeFileSync(file, of(1, 2))
-    lab.start(agent)
+    agent.start()
     await settledAt(6, 2)
     expect(readFileSync(file, "utf8")).toBe(before)
   })
@@ -259,7 +260,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
   })
 
   it("[LC8] does not stop a changed service while a node is away that may run it, until a person has confirmed that", async () => {
-    for (const agent of running(2)) if (!agent.isRunning) lab.start(agent)
+    for (const agent of running(2)) if (!agent.isRunning) agent.start()
     await settledAt(9, 2)
     const [before, owner] = [lab.owner(), lab.ownerAgent()]
     const other = lab.neighbour(owner)
@@ -285,7 +286,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     await lab.undisturbed(before, 1_000)
     await lab.cluster.quorumbeat("fence", "confirm", other.name, "--yes", "--runtime-dir", runtimeDirectory)
     expect(await applied()).toContain("configuration version 10 is active")
-    lab.start(other)
+    other.start()
     await settledAt(10, 2)
   })
 })

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { accessibilityFaults, startBrowser } from "../support/browser.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
-import { addresses, type MachineName, Machines } from "../support/pages/machines.ts"
+import { addresses, type MachineName, PageMachines } from "../support/pages/machines.ts"
 
 const nodes = ["a1", "a2", "a3"] as const
 /** The dashboard runs on this one. */
@@ -14,7 +14,7 @@ const [here] = nodes
 const patience = 30_000
 
 let workplace: Workplace
-let machines: Machines
+let machines: PageMachines
 let browser: Browser
 let page: Page
 /** The operator's, for the witness. */
@@ -22,7 +22,7 @@ let credential: string
 
 beforeAll(async () => {
   workplace = await createWorkplace("dashboard")
-  machines = new Machines(workplace, "dash", ["own", ...nodes])
+  machines = new PageMachines(workplace, ["own", ...nodes])
   await machines.start("witness.example")
   for (const name of ["own", ...nodes] as const) await machines.must(name, "apt install")
   await machines.must("own", "quorumbeat keygen --witness ~/witness.key")

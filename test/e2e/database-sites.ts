@@ -5,7 +5,7 @@ import type { Scene } from "../soak/postgresql/faults.ts"
 import { type Layout, Soak } from "../soak/postgresql/soak.ts"
 import { now } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
-import type { Machine } from "../support/postgresql/machines.ts"
+import type { Machine } from "../support/machines/machine.ts"
 import { port } from "../support/postgresql/quorumbeat.ts"
 import { connect, joinsSoon } from "../support/postgresql/servers.ts"
 

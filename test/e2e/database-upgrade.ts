@@ -3,6 +3,7 @@
  * program. The methods are what an operator does, and what may go wrong meanwhile. Each ends with a check that the primary
  * has every acknowledged write, and that no two servers acknowledged writes at a time.
  */
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -12,7 +13,8 @@ import { commandLine, run } from "../support/cluster/child.ts"
 import { lastWords } from "../support/cluster/last-words.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../support/cluster/workplace.ts"
-import { Machines, twoSites } from "../support/postgresql/machines.ts"
+import { Machines, twoSites } from "../support/machines/machines.ts"
+import { databaseDisks } from "../support/postgresql/machines.ts"
 import { port, QuorumbeatDatabase } from "../support/postgresql/quorumbeat.ts"
 import { connect } from "../support/postgresql/servers.ts"
 import { Watched } from "../support/postgresql/watched.ts"
@@ -45,21 +47,20 @@ export async function startReleased(release: string, nodesPerSite: number): Prom
   // The user of PostgreSQL cannot enter the folder of the test run.
   const disks = mkdtempSync("/dev/shm/disks-")
   const folder = join(disks, "machines")
-  const machines = new Machines({ label: "upg", ...twoSites(nodesPerSite), folder, diskMegabytes: 500 })
+  const machines = new Machines({ ...twoSites(nodesPerSite), folder, disks: databaseDisks(500) })
   onTestFinished(async ({ task }) => {
     await machines.remove()
     rmSync(disks, { recursive: true, force: true })
     if (task.result?.state === "fail") process.stdout.write(`the logs are in ${directory}\n`)
     else removeWorkplace(workplace)
   })
-  await Promise.all([machines.wan.ready(), ...machines.all.map((machine) => machine.turnOn())])
   const database = await QuorumbeatDatabase.prepare({
     ...{ machines, directory, program: release, hasWitness: true, settings, segmentMegabytes: 1 },
     ...{ profile: "industrial", timings: { ...quickSites, lease_ms: 1_500 } },
   })
   onTestFinished(async ({ task }) => {
     if (task.result?.state === "fail") process.stdout.write(`${await lastWords(database.cluster.agents)}\n`)
-    await database.end()
+    await database.cluster.end()
   })
   database.cluster.startAgents()
   const session = connect(machines.of(await database.inSync(limit)).folder("sockets"), port)
@@ -154,9 +155,9 @@ class DatabaseUpgrade {
     const { database } = this.#parts
     await this.moveTo(site)
     await database.cluster.healthy(limit)
-    await database.loseSite(site)
+    await database.cluster.loseSite(site)
     await this.#expectAllWrites(await this.#writesAt(otherThan(site)), `the loss of ${site}`)
-    await database.returnSite(site)
+    await database.cluster.returnSite(site)
     await this.#settled(`the return of ${site}`)
   }
 
@@ -199,18 +200,18 @@ class DatabaseUpgrade {
     machines.wan.cut(first, second)
     await sleep(ttlWaited + 1_000)
     await this.#expectAllWrites(await this.#writesAt(first), "the cut of the WAN")
-    await database.loseSite(first)
+    await database.cluster.loseSite(first)
     await this.#expectNoPrimary(second)
     const before = [...client.all()]
     await this.#acceptLoss(`${second}1`)
     const lost = missing(before, await this.#numbersOn(await this.#writesAt(second)))
     expect(lost.length, `writes that ${second} lacked`).toBeGreaterThan(0)
     for (const number of lost) this.#givenUp.add(number)
-    await database.loseSite(second)
+    await database.cluster.loseSite(second)
     machines.wan.repair()
-    await database.returnSite(first)
+    await database.cluster.returnSite(first)
     await this.#expectNoPrimary(first)
-    await database.returnSite(second)
+    await database.cluster.returnSite(second)
     expect(this.#siteOf(await this.#settled(`the return of ${second}`))).toBe(second)
   }
 

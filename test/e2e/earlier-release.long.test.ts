@@ -61,7 +61,7 @@ it("an agent starts with a comment in Latin-1 in its alert rules", async () => {
   onTestFinished(() => rmSync(agent.alertsFile))
   await agent.stop(patience)
   agent.install(lab.program)
-  lab.start(agent)
+  agent.start()
   await lab.settled()
   await waitFor({ what: "a warning", limit: patience }, () =>
     /alerts-file-doubtful.*not UTF-8 \(line 1\)/.exec(readFileSync(agent.node.logFile, "utf8"))?.at(0),

@@ -5,10 +5,11 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs"
 import { delimiter, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest"
-import { endAll } from "../support/cluster/child.ts"
+import type { Cluster } from "../support/cluster/cluster.ts"
+import { lastWords } from "../support/cluster/last-words.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
-import { FloatingAgents } from "../support/floating/agents.ts"
+import { prepareCluster } from "../support/floating/agents.ts"
 import { Stage } from "../support/floating/stage.ts"
 import { isLongRun } from "../support/long-run.ts"
 
@@ -22,41 +23,44 @@ afterAll(() => removeWorkplace(workplace))
 
 interface Scene {
   readonly stage: Stage
-  readonly agents: FloatingAgents
+  readonly cluster: Cluster
 }
 
 /** Hooks for one `describe`: its tests share the nodes, which are whole again before each. */
-function useScene(label: string, number: number, nodes: readonly string[], tieBreaker?: string): Scene {
-  const scene: { stage?: Stage; agents?: FloatingAgents } = {}
+function useScene(nodes: readonly string[]): Scene {
+  let stage: Stage
+  let cluster: Cluster
   beforeAll(async () => {
-    scene.stage = new Stage({ label, number, nodes, directory: `${workplace.directory}/${label}` })
-    await scene.stage.open()
-    const plan = { program: workplace.program, profile: "industrial" } as const
-    scene.agents = new FloatingAgents(scene.stage, tieBreaker === undefined ? plan : { ...plan, tieBreaker })
-    await scene.agents.start()
+    stage = new Stage({
+      number: nodes.length,
+      nodes,
+      directory: join(workplace.directory, `${nodes.length}`),
+    })
+    await stage.open()
+    cluster = await prepareCluster(stage, { program: workplace.program, profile: "industrial" })
   })
-  beforeEach(() => scene.agents?.restore())
+  beforeEach(async () => {
+    await cluster.heal()
+    await cluster.whole(30_000)
+    await stage.settled(30_000)
+  })
   afterEach(async ({ task }) => {
-    const told = scene.stage?.answers.newDoubles() ?? []
+    const told = stage.answers.newDoubles()
     if (told.length > 0 || task.result?.state === "fail")
-      process.stderr.write(`${[...told, await scene.agents?.lastWords()].join("\n")}\n`)
+      process.stderr.write(`${[...told, await lastWords(cluster.agents)].join("\n")}\n`)
     expect(told.join("\n"), "two nodes answered").toBe("")
-    expect(scene.stage?.answers.newStrangers(), "an answer from another hardware address").toEqual([])
+    expect(stage.answers.newStrangers(), "an answer from another hardware address").toEqual([])
   })
   afterAll(async () => {
-    await scene.stage?.close()
-    endAll()
+    await cluster?.end()
+    await stage?.machines.remove()
   })
-  const sure = <T>(value: T | undefined): T => {
-    if (value === undefined) throw new Error("the scene is not set")
-    return value
-  }
   return {
     get stage() {
-      return sure(scene.stage)
+      return stage
     },
-    get agents() {
-      return sure(scene.agents)
+    get cluster() {
+      return cluster
     },
   }
 }
@@ -92,7 +96,7 @@ async function nothingMoves(scene: Scene, fault: (owner: string) => void): Promi
   const owner = await scene.stage.settled(patience)
   const [other = ""] = scene.stage.nodes.filter((node) => node !== owner)
   const activation = async () => {
-    const [service] = (await scene.agents.status(other))?.status.services ?? []
+    const [service] = (await scene.cluster.agent(other).status())?.status.services ?? []
     return { owner: service?.owner, epoch: service?.epoch }
   }
   // A picture of a node is up to a second old.
@@ -114,16 +118,16 @@ const addressesOf = ({ stage }: Scene, node: string): string =>
   stage.network.run(node, "ip", ["-o", "addr", "show", "dev", "eth0"])
 
 describe("three nodes", () => {
-  const scene = useScene("fl3", 3, ["a1", "a2", "a3"])
+  const scene = useScene(["a1", "a2", "a3"])
 
   it("`nft flush ruleset`, then kill -9 of both processes: the kernel closes the gate; the address, left behind, answers no more", async () => {
     const { victim } = await succession(scene, (owner) => {
       scene.stage.network.run(owner, "nft", ["flush", "ruleset"])
-      scene.agents.child(owner).signalGroup("SIGKILL")
+      scene.cluster.agent(owner).signalGroup("SIGKILL")
     })
     expect(addressesOf(scene, victim)).toContain(scene.stage.floating.ipv4)
     // The next agent there takes it away.
-    scene.agents.startOne(victim)
+    scene.cluster.agent(victim).start()
     await waitFor({ what: "the address gone", limit: patience, interval: 100 }, () => {
       const left = addressesOf(scene, victim)
       const { ipv4, ipv6 } = scene.stage.floating
@@ -132,14 +136,14 @@ describe("three nodes", () => {
   })
 
   it("kill -9 of the real-time process", async () => {
-    await succession(scene, (owner) => scene.agents.child(owner).signal("SIGKILL"))
+    await succession(scene, (owner) => scene.cluster.agent(owner).signal("SIGKILL"))
   })
 
   it("SIGSTOP of the real-time process, for longer than its rights: woken, it opens nothing", async () => {
-    const { victim, heir } = await succession(scene, (owner) => scene.agents.child(owner).signal("SIGSTOP"))
+    const { victim, heir } = await succession(scene, (owner) => scene.cluster.agent(owner).signal("SIGSTOP"))
     const from = now()
-    scene.agents.child(victim).signal("SIGCONT")
-    await scene.agents.whole(patience)
+    scene.cluster.agent(victim).signal("SIGCONT")
+    await scene.cluster.whole(patience)
     await sleep(1_000)
     await undisturbed(scene, heir, from)
   })
@@ -147,30 +151,30 @@ describe("three nodes", () => {
   it("SIGSTOP of the real-time process, woken again and again around L", async () => {
     for (const pause of isLongRun ? [200, 350, 400, 450, 600] : [350, 400, 450]) {
       const owner = await scene.stage.settled(patience)
-      scene.agents.child(owner).signal("SIGSTOP")
+      scene.cluster.agent(owner).signal("SIGSTOP")
       await sleep(pause)
-      scene.agents.child(owner).signal("SIGCONT")
-      await scene.agents.whole(patience)
+      scene.cluster.agent(owner).signal("SIGCONT")
+      await scene.cluster.whole(patience)
     }
     await scene.stage.settled(patience)
   })
 
   it("SIGSTOP of the whole agent: wedged, with its address still there", async () => {
-    await succession(scene, (owner) => scene.agents.child(owner).signalGroup("SIGSTOP"))
+    await succession(scene, (owner) => scene.cluster.agent(owner).signalGroup("SIGSTOP"))
   })
 
   it("SIGSTOP of the control process: nothing moves", async () => {
-    await nothingMoves(scene, (owner) => process.kill(scene.agents.controlPid(owner), "SIGSTOP"))
+    await nothingMoves(scene, (owner) => scene.cluster.agent(owner).signalControl("SIGSTOP"))
   })
 
   it("kill -9 of the control process: nothing moves", async () => {
-    await nothingMoves(scene, (owner) => process.kill(scene.agents.controlPid(owner), "SIGKILL"))
+    await nothingMoves(scene, (owner) => scene.cluster.agent(owner).signalControl("SIGKILL"))
   })
 
   it("the whole node gone: its processes and its cable", async () => {
     const { victim } = await succession(scene, (owner) => {
       scene.stage.network.unplug(owner)
-      scene.agents.child(owner).signalGroup("SIGKILL")
+      scene.cluster.agent(owner).signalGroup("SIGKILL")
     })
     // Gone with its kernel, and what waited there to leave (SPEC G8).
     scene.stage.network.run(victim, "ip", ["neigh", "flush", "all"])
@@ -180,7 +184,7 @@ describe("three nodes", () => {
     const { victim, heir } = await succession(scene, (owner) => scene.stage.network.unplug(owner))
     const from = now()
     scene.stage.network.plug(victim)
-    await scene.agents.whole(patience)
+    await scene.cluster.whole(patience)
     await sleep(1_000)
     await undisturbed(scene, heir, from)
   })
@@ -190,7 +194,7 @@ describe("three nodes", () => {
       const { heir } = await succession(scene, (owner) => scene.stage.network.cut(owner, direction))
       const from = now()
       scene.stage.network.heal()
-      await scene.agents.whole(patience)
+      await scene.cluster.whole(patience)
       await sleep(1_000)
       await undisturbed(scene, heir, from)
     })
@@ -199,9 +203,9 @@ describe("three nodes", () => {
   it("[G4] graceful stop, with what answers at the address standing still meanwhile: handed over, no late answer", async () => {
     const { victim } = await succession(scene, (owner) => {
       scene.stage.signalAnswering(owner, "SIGSTOP")
-      scene.agents.child(owner).signal("SIGTERM")
+      scene.cluster.agent(owner).signal("SIGTERM")
     })
-    await scene.agents.child(victim).ended
+    await scene.cluster.agent(victim).child?.ended
     expect(addressesOf(scene, victim)).not.toContain(`${scene.stage.floating.ipv4}/`)
     expect(scene.stage.network.run(victim, "nft", ["list", "tables"])).toBe("table inet quorumbeat-left\n")
     scene.stage.signalAnswering(victim, "SIGCONT")
@@ -210,15 +214,15 @@ describe("three nodes", () => {
 
   it("[G6] [S14] a node without nft says so, and is not chosen while another can be", async () => {
     if ((await scene.stage.settled(patience)) === "a1") {
-      scene.agents.child("a1").signal("SIGTERM")
+      scene.cluster.agent("a1").signal("SIGTERM")
       await scene.stage.settled(patience, ["a2", "a3"])
     } else {
-      scene.agents.child("a1").signal("SIGTERM")
+      scene.cluster.agent("a1").signal("SIGTERM")
     }
-    await scene.agents.child("a1").ended
-    scene.agents.startOne("a1", { PATH: pathWithout("nft") })
-    await scene.agents.whole(patience)
-    const status = await scene.agents.status("a1")
+    await scene.cluster.agent("a1").child?.ended
+    scene.cluster.agent("a1").start({ environment: () => ({ PATH: pathWithout("nft") }) })
+    await scene.cluster.whole(patience)
+    const status = await scene.cluster.agent("a1").status()
     expect(status?.host.gate).toMatchObject({
       kind: "missing",
       reason: expect.stringContaining("nft cannot be run"),
@@ -226,7 +230,7 @@ describe("three nodes", () => {
     // It comes first in the configuration: with a gate it would be the one.
     const owner = await scene.stage.settled(patience, ["a2", "a3"])
     const heirs = ["a2", "a3"].filter((node) => node !== owner)
-    scene.agents.child(owner).signalGroup("SIGKILL")
+    scene.cluster.agent(owner).signalGroup("SIGKILL")
     await scene.stage.settled(patience, heirs)
     await sleep(1_000)
     expect(addressesOf(scene, "a1")).not.toContain(`${scene.stage.floating.ipv4}/`)
@@ -245,19 +249,20 @@ function pathWithout(left: string): string {
 }
 
 describe("two nodes, one of them the tie-breaker", () => {
-  const scene = useScene("fl2", 2, ["a1", "a2"], "a1")
+  const scene = useScene(["a1", "a2"])
 
   /** Puts the address on the node whose loss the other one survives. */
   async function ownedByOther(): Promise<void> {
     if ((await scene.stage.settled(patience)) === "a2") return
-    await scene.agents.moveTo("a2")
+    const at = ["--runtime-dir", scene.cluster.agent("a2").node.runtimeDirectory]
+    await scene.cluster.quorumbeat("service", "move", "address", "a2", "--once", ...at)
     await scene.stage.settled(patience, ["a2"])
   }
 
   it.each<[string, () => void]>([
-    ["kill -9 of both processes", () => scene.agents.child("a2").signalGroup("SIGKILL")],
+    ["kill -9 of both processes", () => scene.cluster.agent("a2").signalGroup("SIGKILL")],
     ["link down", () => scene.stage.network.unplug("a2")],
-    ["SIGSTOP of the real-time process", () => scene.agents.child("a2").signal("SIGSTOP")],
+    ["SIGSTOP of the real-time process", () => scene.cluster.agent("a2").signal("SIGSTOP")],
     ["one-way cut, nothing to the owner", () => scene.stage.network.cut("a2", "to")],
   ])("%s", async (_name, fault) => {
     await ownedByOther()

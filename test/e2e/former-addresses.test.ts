@@ -1,13 +1,13 @@
 // An agent is killed with its virtual IPs on the machine, and the next one starts with a file that does not give them to it.
 
 import { generateKeyPairSync } from "node:crypto"
-import { mkdtempSync, readFileSync } from "node:fs"
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
-import { endAll } from "../support/cluster/child.ts"
+import { serviceTables } from "../support/cluster/cluster-toml.ts"
 import { pace, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
-import { FloatingAgents } from "../support/floating/agents.ts"
+import { prepareCluster } from "../support/floating/agents.ts"
 import { Stage } from "../support/floating/stage.ts"
 import { isLongRun } from "../support/long-run.ts"
 import { useRelease } from "./release.ts"
@@ -19,13 +19,10 @@ let workplace: Workplace
 beforeAll(async () => {
   workplace = await createWorkplace("former-addresses")
 })
-afterAll(async () => {
-  endAll()
-  await removeWorkplace(workplace)
-})
+afterAll(() => removeWorkplace(workplace))
 
-const service = (name: string, address: string, keys = "") =>
-  `[[service]]\nname = "${name}"\n${keys}\n[[service.resource]]\nkind = "ip"\nname = "ip"\naddress = "${address}/24"\n`
+const service = (name: string, address: string, keys = {}) =>
+  serviceTables({ name, keys, resources: [{ kind: "ip", name: "ip", address: `${address}/24` }] })
 const publicKey = () => generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }).x
 const node = (id: number) =>
   `[[node]]\nid = ${id}\nname = "a${id}"\nsite = "site"\nlinks = ["10.78.21.${id}"]\npublic_key = "${publicKey()}"\n`
@@ -37,7 +34,7 @@ const changes = {
     flags: ["--take-file"],
   },
   "the service is for another node": {
-    tables: `${service("address", "10.78.21.100", 'nodes = ["a2"]')}${node(2)}${node(3)}`,
+    tables: `${service("address", "10.78.21.100", { nodes: ["a2"] })}${node(2)}${node(3)}`,
     flags: ["--take-file"],
   },
   "no service is left": { tables: "", flags: [] },
@@ -50,17 +47,14 @@ const cases = Object.entries(changes).flatMap(([title, change], index) =>
 )
 
 it.each(cases)("[G10] left by $by: $title", async ({ by, tables, flags }) => {
-  const { stage, agents } = await withKilledAgent(by)
+  const { stage, agent, writeServices } = await withKilledAgent(by)
   const { network, floating } = stage
-  agents.writeServices(tables)
-  agents.startOne("a1", undefined, flags)
-  await waitFor({ what: "the agent answers", limit, interval: pace }, () => agents.status("a1"))
+  writeServices(tables)
+  agent.start({ options: flags })
+  await waitFor({ what: "the agent answers", limit, interval: pace }, () => agent.status())
   if (by === "this version")
     await waitFor({ what: "the log names the removal", limit, interval: pace }, () => {
-      return (
-        readFileSync(join(stage.directory, "a1-agent.log"), "utf8").includes("former-address-removed") ||
-        undefined
-      )
+      return readFileSync(agent.node.logFile, "utf8").includes("former-address-removed") || undefined
     })
   for (const address of Object.values(floating)) {
     expect(network.run("a1", "ip", ["-o", "addr"])).not.toContain(`${address}/`)
@@ -77,14 +71,14 @@ it.each(cases)("[G10] left by $by: $title", async ({ by, tables, flags }) => {
 it.each(["0.2.0", "this version"] as const)(
   "[G10] a ring address that the tables of %s name stays, and passes",
   async (by) => {
-    const { stage, agents } = await withKilledAgent(by)
+    const { stage, agent, writeServices } = await withKilledAgent(by)
     const ring = stage.addressOf("a1")
     for (const family of ["inet", "arp"])
       stage.network.run("a1", "nft", [`add element ${family} quorumbeat gated4 { ${ring} }`])
     expect(answers(stage, ring, 0.3)).toBe(false)
-    agents.writeServices(by === "0.2.0" ? "" : service("other", "10.78.21.101"))
-    agents.startOne("a1")
-    await waitFor({ what: "the agent answers", limit, interval: pace }, () => agents.status("a1"))
+    writeServices(by === "0.2.0" ? "" : service("other", "10.78.21.101"))
+    agent.start()
+    await waitFor({ what: "the agent answers", limit, interval: pace }, () => agent.status())
     expect(answers(stage, ring, 10)).toBe(true)
   },
 )
@@ -96,19 +90,19 @@ function answers({ network }: Stage, address: string, seconds: number): boolean 
 /** A node whose agent was killed while it had both virtual IPs, and whose gate has closed. */
 async function withKilledAgent(by: (typeof killed)[number]) {
   const directory = mkdtempSync(join(workplace.directory, "stage-"))
-  const stage = new Stage({ label: "fad", number: 21, nodes: ["a1"], directory })
-  onTestFinished(() => stage.close())
-  const plan = { program: workplace.program, profile: "industrial" } as const
-  const before = new FloatingAgents(stage, by === "this version" ? plan : { ...plan, program: releases[by] })
-  await before.prepare()
-  before.startOne("a1")
+  const stage = new Stage({ number: 21, nodes: ["a1"], directory })
+  onTestFinished(() => stage.machines.remove())
+  const program = by === "this version" ? workplace.program : releases[by]
+  const cluster = await prepareCluster(stage, { program, profile: "industrial" })
+  onTestFinished(() => cluster.end())
+  const agent = cluster.agent("a1")
+  agent.start()
   const addresses = Object.values(stage.floating)
   await waitFor({ what: "the node has the addresses", limit, interval: pace }, () => {
     const listed = stage.network.run("a1", "ip", ["-o", "addr"])
     return addresses.every((address) => listed.includes(`${address}/`)) || undefined
   })
-  for (const signal of ["SIGSTOP", "SIGKILL"] as const)
-    for (const pid of stage.processesOf("a1")) process.kill(pid, signal)
+  for (const signal of ["SIGSTOP", "SIGKILL"] as const) agent.machine.signal(signal)
   await waitFor({ what: "the leases end", limit, interval: pace }, () => {
     return (
       !stage.network.run("a1", "nft", ["list", "table", "inet", "quorumbeat"]).includes("expires") ||
@@ -116,5 +110,8 @@ async function withKilledAgent(by: (typeof killed)[number]) {
     )
   })
   expect(stage.network.run("a1", "ip", ["-o", "addr"])).toContain(`${stage.floating.ipv4}/`)
-  return { stage, agents: new FloatingAgents(stage, plan) }
+  agent.install(workplace.program)
+  const { configFile } = cluster.layout
+  const [before] = readFileSync(configFile, "utf8").split("[[service]]")
+  return { stage, agent, writeServices: (tables: string) => writeFileSync(configFile, `${before}${tables}`) }
 }

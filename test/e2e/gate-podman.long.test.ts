@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { pace, waitFor } from "../support/cluster/waiting.ts"
 import { DrivenGate } from "../support/floating/driven-gate.ts"
+import { Machine } from "../support/machines/machine.ts"
 import { Namespaces } from "../support/namespaces.ts"
 
 const limit = 60_000
@@ -58,9 +59,9 @@ podman="${podman} --network-config-dir /run/networks"
 $podman network create --ipv6 --subnet 10.77.9.0/24 --subnet fd77:9::/64 published
 $podman run --network published --cgroups disabled --ulimit host ${published.map((each) => `-p '${each}:7'`).join(" ")} \\
   --rootfs ${root} /busybox nc -ll -p 7 -e /busybox tee -a /received`
-  const own = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", script]
-  const child = network.spawn("near", "env", own)
-  onTestFinished(() => void child.kill("SIGKILL"))
+  const machine = new Machine(network, { name: "near", folder: join(root, "near"), isContainer: true })
+  machine.start("podman", ["sh", "-c", script])
+  onTestFinished(() => machine.remove())
 }
 
 const received = (): string => readFileSync(join(root, "received"), "utf8")

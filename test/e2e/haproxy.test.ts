@@ -3,30 +3,45 @@
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { afterAll, expect, it } from "vitest"
+import { expect, it } from "vitest"
 import { nodeId } from "../../protocol/units.ts"
-import { childrenOf } from "../support/cluster/child.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
-import { Namespaces } from "../support/namespaces.ts"
-import { inContainer } from "./container.ts"
 import { useLab } from "./lab.ts"
 
 const names = ["a1", "a2"]
 const patience = 60_000
-const floating = "10.97.0.50"
-
-const machines = new Namespaces("ha")
-for (const [index, name] of names.entries()) machines.add(name, [`10.97.0.${index + 1}/24`])
-machines.add("client", ["10.97.0.9/24"])
+const floating = "10.98.0.50"
 
 const folderOf = (directory: string, name: string): string => join(directory, "haproxy", name)
 
 const lab = useLab({
   name: "haproxy",
-  sites: [{ name: "a", nodes: names }],
+  sites: [{ name: "a", nodes: names, tieBreaker: "a1" }],
   hasWitness: false,
-  wrapper: ({ name }) => inContainer(machines.name(name)),
-  configure: (toml, { directory, nodes }) => {
+  machines: { isContainer: true },
+  services: ({ directory }) => {
+    const shell = (script: string) => [
+      "/bin/sh",
+      "-c",
+      `cd ${folderOf(directory, "$QUORUMBEAT_NODE")}; ${script}`,
+    ]
+    const haproxy = {
+      kind: "command",
+      name: "haproxy",
+      start: shell("haproxy -D -f haproxy.cfg -p pid"),
+      stop: shell("test ! -e pid || kill $(cat pid); rm -f pid"),
+      monitor: shell("kill -0 $(cat pid) || exit 7"),
+      monitor_interval_ms: 1_000,
+    }
+    const address = { kind: "ip", name: "address", address: `${floating}/24` }
+    return [
+      { name: "proxy", keys: { clone: true }, resources: [haproxy] },
+      { name: "web", keys: { only_with: ["proxy"] }, resources: [address] },
+    ]
+  },
+  companions: ({ machines, cluster }) => {
+    const { directory } = cluster.layout
+    machines.addGuest("client")
     for (const name of names) {
       mkdirSync(folderOf(directory, name), { recursive: true })
       const settings = `defaults
@@ -40,42 +55,15 @@ frontend web
 `
       writeFileSync(join(folderOf(directory, name), "haproxy.cfg"), settings)
     }
-    const place = folderOf(directory, "$QUORUMBEAT_NODE")
-    const shell = (script: string): string => JSON.stringify(["/bin/sh", "-c", `cd ${place}; ${script}`])
-    const services = `
-[[service]]
-name = "proxy"
-clone = true
-[[service.resource]]
-kind = "command"
-name = "haproxy"
-start = ${shell("haproxy -D -f haproxy.cfg -p pid")}
-stop = ${shell("test ! -e pid || kill $(cat pid); rm -f pid")}
-monitor = ${shell("kill -0 $(cat pid) || exit 7")}
-monitor_interval_ms = 1000
-
-[[service]]
-name = "web"
-only_with = ["proxy"]
-[[service.resource]]
-kind = "ip"
-name = "address"
-address = "${floating}/24"
-`
-    return nodes.reduce(
-      (text, { link }, index) => text.replace(`"${link}"`, `"10.97.0.${index + 1}:5405"`),
-      `${toml.replace('name = "a"', 'name = "a"\ntie_breaker = "a1"')}${services}`,
-    )
   },
 })
-afterAll(() => machines.remove())
 
 /** The machine whose haproxy answers at the floating address. */
 function answering(what: string, except?: string): Promise<string> {
   const ask = `exec 3<>/dev/tcp/${floating}/8080 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && tail -n 1 <&3`
   return waitFor({ what, limit: patience, interval: 100 }, () => {
     try {
-      const answer = machines.run("client", "timeout", ["1", "bash", "-c", ask]).trim()
+      const answer = lab.machines.of("client").run("timeout", "1", "bash", "-c", ask).trim()
       return names.includes(answer) && answer !== except ? answer : undefined
     } catch {
       return undefined
@@ -88,8 +76,7 @@ it("[S30] the address moves to the other machine when its haproxy is killed, and
   const file = join(folderOf(lab.cluster.layout.directory, first), "pid")
   const former = readFileSync(file, "utf8")
   const from = now()
-  const [machine = 0] = childrenOf(lab.agent(first).pid)
-  machines.run(first, "nsenter", ["--target", String(machine), "--pid", "kill", "-9", former.trim()])
+  lab.machines.of(first).run("kill", "-9", former.trim())
   const second = await answering("the other haproxy answers", first)
   process.stdout.write(`another haproxy answers ${Math.round(now() - from)} ms after the loss of the first\n`)
   const shown = await waitFor({ what: "haproxy runs on both machines again", limit: patience }, async () => {

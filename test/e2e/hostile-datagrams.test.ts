@@ -220,7 +220,7 @@ describe("hostile datagrams", () => {
     await new Promise<void>((resolve) => socket.bind(port, host, resolve))
     await waitFor({ what: "ten frames", limit: patience }, () => recorded.length > 10 || undefined)
     await new Promise<void>((resolve) => socket.close(resolve))
-    lab.start(victim)
+    victim.start()
     await lab.settled()
     const ringBefore = await memberships()
     const stranger = await pretender(victim)

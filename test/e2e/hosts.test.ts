@@ -1,13 +1,13 @@
 // What happens to real machines while agents and a service run on them. To add a case, add an entry to the table: what is
-// done to a machine, and what must be seen until it is undone. Each machine is a container (`container.ts`) with its own
-// network, disks and processes. After each case all must be healthy again. Cases in which several machines are in trouble
-// follow the table.
+// done to a machine, and what must be seen until it is undone. Each machine is a container with its own network, disks
+// and processes, and `host-troubles.ts` has what can be done to it. After each case all must be healthy again. Cases in
+// which several machines are in trouble follow the table.
 
 import { execFileSync } from "node:child_process"
 import { readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { afterAll, describe, expect, it, onTestFinished } from "vitest"
+import { describe, expect, it, onTestFinished } from "vitest"
 import { judge, reasonsOf } from "../../node-agent/cli/status/verdict.ts"
 import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.ts"
 import { bootId, runOperation } from "../../node-agent/host/programs/operation.ts"
@@ -15,16 +15,15 @@ import { OutputFile } from "../../node-agent/host/programs/output-file.ts"
 import { millis } from "../../protocol/units.ts"
 import type { Agent } from "../support/cluster/agent.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
-import { Namespaces } from "../support/namespaces.ts"
 import { inMilliseconds, temporaryDirectory } from "../unit/host/fixtures.ts"
-import { Container, giveDisks, inContainer, takeDisks } from "./container.ts"
+import { Troubles } from "./host-troubles.ts"
 import { patience, useLab } from "./lab.ts"
 
 interface Case {
   readonly title: string
   /** The machine that runs the service, one of the others, or the one with this name. */
   readonly to: "owner" | "standby" | "a1"
-  readonly done: (machine: Container) => void | Promise<void>
+  readonly done: (machine: Troubles) => void | Promise<void>
   readonly seen: {
     /** Whether the service stays where it is or starts on another machine. */
     readonly service: "stays" | "moves"
@@ -35,7 +34,7 @@ interface Case {
     /** The interface that the ring uses on this machine. */
     readonly device?: string
     /** Anything else. It must come true before long. */
-    readonly also?: (machine: Container) => boolean
+    readonly also?: (machine: Troubles) => boolean
   }
 }
 
@@ -85,13 +84,13 @@ const cases: readonly Case[] = [
   {
     title: "[H2] the control process is killed, whose end the first process of the container has to notice",
     to: "owner",
-    done: (machine) => machine.killControl(),
+    done: ({ agent }) => agent.signalControl("SIGKILL"),
     seen: { service: "stays" },
   },
   {
     title: "[H20] a program deletes the lease files and the socket",
     to: "owner",
-    done: (machine) => machine.deleteFiles("runtime"),
+    done: ({ agent }) => agent.machine.disk("runtime").erase(),
     seen: { service: "stays" },
   },
 ]
@@ -99,41 +98,19 @@ const cases: readonly Case[] = [
 /** A resource of the service. */
 const floating = "10.97.0.50/24"
 const names = ["a1", "a2", "a3"]
-const machines = new Namespaces("hst")
-const addressesOf = (name: string) => {
-  const host = names.indexOf(name) + 1
-  return { ring: `10.96.0.${host}/24`, own: `10.97.0.${host}/24` }
-}
-for (const name of names) {
-  const { ring, own } = addressesOf(name)
-  machines.add(name, [ring])
-  machines.link(name, 1, [own])
-}
-// Another machine in the network of the services.
-machines.add("client", [])
-machines.link("client", 1, ["10.97.0.250/24"])
-const { ring: labelled } = addressesOf("a1")
-machines.run("a1", "ip", ["addr", "del", labelled, "dev", "eth0"])
-machines.run("a1", "ip", ["addr", "add", labelled, "dev", "eth0", "label", "eth0:1"])
 
 const lab = useLab({
   name: "hosts",
   sites: [{ name: "a", nodes: names }],
   hasWitness: false,
-  wrapper: ({ name }) => inContainer(machines.name(name)),
-  configure: (toml, { nodes }) => {
-    const resource = "[[service.resource]]\n"
-    const address = `${resource}kind = "ip"\nname = "address"\naddress = "${floating}"\ndevice = "eth1"\n`
-    return nodes.reduce(
-      (text, { link }, index) => text.replace(`"${link}"`, `"10.96.0.${index + 1}:5405"`),
-      toml.replace(resource, `${address}${resource}`),
-    )
+  machines: { isContainer: true, interfaces: (host) => [[`10.96.0.${host}/24`], [`10.97.0.${host}/24`]] },
+  agentDisks: { bytes: 256 * 1024, files: 200 },
+  ledgerResources: [{ kind: "ip", name: "address", address: floating, device: "eth1" }],
+  companions: ({ machines }) => {
+    machines.addGuest("client")
+    machines.of("a1").ip("addr del 10.96.0.1/24 dev eth0")
+    machines.of("a1").ip("addr add 10.96.0.1/24 dev eth0 label eth0:1")
   },
-  companions: ({ cluster }) => cluster.layout.nodes.forEach(giveDisks),
-})
-afterAll(() => {
-  lab.cluster.layout.nodes.forEach(takeDisks)
-  machines.remove()
 })
 
 it.each(cases)("$title", async ({ to, done, seen }) => {
@@ -142,7 +119,7 @@ it.each(cases)("$title", async ({ to, done, seen }) => {
   // A node reads the wall clock once a second.
   const wall = Date.now() - 1_500
   const agent = to === "owner" ? lab.ownerAgent() : to === "standby" ? standby() : lab.agent(to)
-  const machine = containerOf(agent)
+  const machine = troublesOf(agent)
   try {
     await done(machine)
     if (seen.service === "moves") await lab.succession(before, from)
@@ -157,13 +134,13 @@ it.each(cases)("$title", async ({ to, done, seen }) => {
   if (seen.service === "stays") await lab.undisturbed(before, 0)
 })
 
-const containerOf = (agent: Agent): Container => new Container(agent, machines, addressesOf(agent.name))
+const troublesOf = (agent: Agent): Troubles => new Troubles(agent, lab.machines.network)
 
 /** Milliseconds: a disk must take writes for some time before a node counts on it again, or notices that it does not. */
 const recovery = 60_000
 
 async function allSeen(
-  machine: Container,
+  machine: Troubles,
   from: number,
   { status, event, device, also }: Case["seen"],
 ): Promise<void> {
@@ -194,13 +171,13 @@ function standby(): Agent {
 
 describe("disks for lease files", () => {
   it("[H20] one is full, the next takes no new file, and the last is read-only: the service moves on, and comes back", async () => {
-    const broken: Container[] = []
+    const broken: Troubles[] = []
     try {
       for (const trouble of ["fill", "takeAllFiles"] as const) {
         const [before, from, wall] = [lab.owner(), now(), Date.now() - 1_500]
-        const machine = containerOf(lab.ownerAgent())
+        const machine = troublesOf(lab.ownerAgent())
         broken.push(machine)
-        await machine[trouble]("runtime")
+        await machine.exhaust("runtime", trouble)
         const next = await lab.succession(before, from)
         expect(broken.map(({ agent }) => agent.name)).not.toContain(next.node)
         await allSeen(machine, wall, {
@@ -209,7 +186,7 @@ describe("disks for lease files", () => {
           event: "lease-file-failed",
         })
       }
-      const last = containerOf(lab.ownerAgent())
+      const last = troublesOf(lab.ownerAgent())
       broken.push(last)
       last.makeReadOnly("runtime")
       await waitFor({ what: "the service stopped", limit: patience }, () => {
@@ -229,9 +206,9 @@ describe("a full disk for the durable record", () => {
 
   it("[D1] of the owner: nothing moves while it has nothing to store, also when another machine is lost", async () => {
     const before = lab.owner()
-    const full = containerOf(lab.ownerAgent())
+    const full = troublesOf(lab.ownerAgent())
     const [lost, ...left] = lab.others(full.agent)
-    await full.fill("state")
+    await full.exhaust("state")
     try {
       await lost?.kill()
       await lab.settled([full.agent, ...left])
@@ -243,10 +220,10 @@ describe("a full disk for the durable record", () => {
 
   it("[D1] of the owner, which must store something for a new membership: the others go on without it until there is space", async () => {
     const wall = Date.now() - 1_500
-    const full = containerOf(lab.ownerAgent())
+    const full = troublesOf(lab.ownerAgent())
     const others = lab.others(full.agent)
     const [lost] = others
-    await full.fill("state")
+    await full.exhaust("state")
     try {
       await lost?.kill()
       // What comes back begins with a ring sequence far ahead of what the others have stored.
@@ -265,9 +242,9 @@ describe("a full disk for the durable record", () => {
     const before = lab.owner()
     const [agent] = lab.others(lab.ownerAgent())
     if (agent === undefined) throw new Error("there is one machine only")
-    const machine = containerOf(agent)
+    const machine = troublesOf(agent)
     await agent.kill()
-    await machine.fill("state")
+    await machine.exhaust("state")
     const silentSince = now()
     writeFileSync(agent.node.logFile, "")
     agent.start()
@@ -353,7 +330,7 @@ describe("a service that no machine is able to run", () => {
 
   it("[S23] runs again by itself: its network was down while the agents started, and then another machine had its address", async () => {
     await Promise.all(lab.cluster.agents.map((agent) => agent.kill()))
-    for (const name of names) machines.unplug(name, 1)
+    for (const machine of lab.machines.all) machine.unplug(1)
     for (const agent of lab.cluster.agents) agent.start()
     const unplugged = await down("no-carrier")
     expect(unplugged.unable.map(({ node, detail }) => `${node} ${detail}`).sort()).toEqual(
@@ -362,11 +339,11 @@ describe("a service that no machine is able to run", () => {
     expect(unplugged.reasons.join()).toContain("service ledger is down")
     expect(unplugged.failures).toEqual([])
 
-    machines.run("client", "ip", ["addr", "add", floating, "dev", "eth1"])
-    for (const name of names) machines.plug(name, 1)
+    lab.machines.of("client").ip(`addr add ${floating} dev eth1`)
+    for (const machine of lab.machines.all) machine.plug(1)
     expect((await down("address-in-use")).failures).toEqual([])
 
-    machines.run("client", "ip", ["addr", "del", floating, "dev", "eth1"])
+    lab.machines.of("client").ip(`addr del ${floating} dev eth1`)
     await lab.settled()
     const { services } = await lab.presentStatusOf(lab.agent("a1"))
     expect(services).toMatchObject([{ state: "running", down: false, failures: [] }])

@@ -34,7 +34,7 @@ describe.each(["a2", "a3"])("[LC24] a3 has 0.2.0, and the command runs on %s", (
     if ((await lab.statusOf(old)).configuration.stops_services !== undefined) {
       await old.stop(patience)
       old.install(release)
-      lab.start(old)
+      old.start()
       await lab.settled()
     }
     return lab.agent(name)

@@ -58,7 +58,7 @@ it("[LC15] a node dies in the middle of key rotate-node: it starts, and its stat
   renameSync(keyFile, `${keyFile}.previous`)
   createNodeKey(keyFile)
   copyFileSync(keyFile, `${keyFile}.next`)
-  lab.start(agent)
+  agent.start()
   await lab.statusWhen(agent, "the witness and all members", ({ witness, ring }) => {
     return witness.uplink === "ok" && ring?.members.length === 3
   })

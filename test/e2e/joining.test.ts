@@ -9,18 +9,18 @@ import { pace, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
 import type { Plain } from "../support/config-builder.ts"
 import { inlineToml } from "../support/largest-config.ts"
-import { type MachineName, Machines } from "../support/pages/machines.ts"
+import { type MachineName, PageMachines } from "../support/pages/machines.ts"
 import { blocksOf } from "../support/pages/pages.ts"
 
 const installation = blocksOf("README.md").find(({ text }) => text.startsWith("apt install"))?.text ?? ""
 const names = ["own", "a1", "a2", "a3"] as const
 
 let workplace: Workplace
-let machines: Machines
+let machines: PageMachines
 
 beforeAll(async () => {
   workplace = await createWorkplace("joining")
-  machines = new Machines(workplace, "join", names)
+  machines = new PageMachines(workplace, names)
   await machines.start("witness.example")
   for (const name of names) await machines.must(name, installation)
   await machines.must("own", "quorumbeat keygen --witness ~/witness.key")

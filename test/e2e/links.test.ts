@@ -3,33 +3,19 @@
 
 import { spawnSync } from "node:child_process"
 import { setTimeout as sleep } from "node:timers/promises"
-import { afterAll, afterEach, describe, expect, it } from "vitest"
+import { describe, expect, it } from "vitest"
 import { now, waitFor } from "../support/cluster/waiting.ts"
-import { Namespaces } from "../support/namespaces.ts"
 import { patience, useLab } from "./lab.ts"
 
 const names = ["a1", "a2", "a3"]
-const port = 5405
-
-const machines = new Namespaces("lnk")
-names.forEach((name, index) => {
-  machines.add(name, [`10.98.0.${index + 1}/24`])
-  machines.link(name, 1, [`fd98::${index + 1}/64`])
-})
 
 const lab = useLab({
   name: "links",
   sites: [{ name: "a", nodes: names }],
   hasWitness: false,
-  wrapper: ({ name }) => ["ip", "netns", "exec", machines.name(name)],
-  configure: (toml, { nodes }) =>
-    nodes.reduce((text, { link }, index) => {
-      const links = `"10.98.0.${index + 1}:${port}", "[fd98::${index + 1}]:${port + 1}"`
-      return text.replace(`"${link}"`, links)
-    }, toml),
+  machines: { interfaces: (host) => [[`10.98.0.${host}/24`], [`fd98::${host}/64`]] },
+  links: 2,
 })
-afterEach(() => machines.heal())
-afterAll(() => machines.remove())
 
 const ringsOf = async (): Promise<readonly string[]> =>
   Promise.all(
@@ -45,7 +31,7 @@ describe("two links", () => {
     async (link) => {
       const before = lab.owner()
       const rings = await ringsOf()
-      for (const name of names) machines.unplug(name, link)
+      for (const name of names) lab.machines.network.unplug(name, link)
       await Promise.all(
         lab.cluster.agents.map((agent) =>
           lab.statusWhen(agent, `link ${link + 1} is down`, ({ peers }) =>
@@ -55,7 +41,7 @@ describe("two links", () => {
       )
       const complaints = await lab.cluster.agent("a1").complaints()
       expect(complaints).toContain(`a1: link ${link + 1} to a2 is down`)
-      for (const name of names) machines.plug(name, link)
+      for (const name of names) lab.machines.network.plug(name, link)
       await Promise.all(
         lab.cluster.agents.map((agent) =>
           lab.statusWhen(agent, "all links are up", ({ peers }) =>
@@ -70,7 +56,7 @@ describe("two links", () => {
   )
 
   it("a link that works one way is down for both, and each knows which way", async () => {
-    machines.drop([{ from: "a1", to: "a2", link: 1 }])
+    lab.machines.network.drop([{ from: "a1", to: "a2", link: 1 }])
     const [a1, a2] = [lab.agent("a1"), lab.agent("a2")]
     const linkTo = (peer: string, peers: Awaited<ReturnType<typeof lab.statusOf>>["peers"]) =>
       peers.find(({ name }) => name === peer)?.links[1]
@@ -97,7 +83,7 @@ describe("quorumbeat ping", () => {
     expect(good.output).toMatch(/^1 +a1 10\.98\.0\.1 +a2 10\.98\.0\.2 +0 % .* good$/m)
     expect(good.output).toMatch(/^ +a2 fd98::2 +a1 fd98::1 +0 % .* good$/m)
     expect(good.status).toBe(0)
-    machines.drop([{ from: "a1", to: "a2", link: 1, longerThan: 1_200 }])
+    lab.machines.network.drop([{ from: "a1", to: "a2", link: 1, longerThan: 1_200 }])
     const hole = ping("a2", "-c", "1")
     expect(hole.status).toBe(1)
     const longest = Number(
@@ -146,7 +132,7 @@ describe("quorumbeat doctor --all", () => {
 describe("cut between nodes", () => {
   // The simulation cuts every mesh of four nodes (`test/simulation/meshes.test.ts`).
   it("one way, on the token's way: one of the two stays with the third node, and the rings stay as they are", async () => {
-    machines.drop([{ from: "a1", to: "a2" }])
+    lab.machines.network.drop([{ from: "a1", to: "a2" }])
     let rings: readonly string[] = []
     const instead = (): string => rings.join("; ")
     await waitFor({ what: "two rings", limit: patience, interval: 500, instead }, async () => {

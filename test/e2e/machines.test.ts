@@ -28,6 +28,13 @@ it("each machine has its own host name, address and disks", () => {
   expect(a2.run("ip", "-o", "addr")).toContain("10.98.0.2/24")
 })
 
+it("a program sees the process ids of its machine, also one that the shell has as a builtin", async () => {
+  const pid = a1.run("sh", "-c", "sleep 1000 >/dev/null 2>&1 & echo $!").trim()
+  expect(a1.succeeds("test", "-e", "/proc/self/stat")).toBe(true)
+  a1.run("kill", pid)
+  await expect.poll(() => a1.processes(), { timeout: 20_000 }).toEqual([])
+})
+
 it("a power failure ends even frozen programs, and only what is on a disk survives it", async () => {
   a1.run("touch", "/mnt/kept", "/media/lost")
   a1.ip("addr add 10.98.0.50/24 dev eth0")

@@ -1,12 +1,11 @@
 // Three real agents with as many services as a cluster can have, each with a virtual IP, and all on one node.
 
 import { readFileSync } from "node:fs"
-import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it, onTestFinished } from "vitest"
 import { pace, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../support/cluster/workplace.ts"
-import { FloatingAgents } from "../support/floating/agents.ts"
+import { prepareCluster } from "../support/floating/agents.ts"
 import { Stage } from "../support/floating/stage.ts"
 
 const nodes = ["a1", "a2", "a3"]
@@ -14,26 +13,29 @@ const addresses = Array.from({ length: 32 }, (_, index) => `10.78.22.${100 + ind
 
 it("[G2] 32 services with a virtual IP each lose no lease with the profile `energy`", async () => {
   const workplace = await createWorkplace("many-addresses")
-  const stage = new Stage({ label: "many", number: 22, nodes, directory: workplace.directory })
+  const stage = new Stage({ number: 22, nodes, directory: workplace.directory })
   onTestFinished(async () => {
-    await stage.close()
+    await stage.machines.remove()
     await removeWorkplace(workplace)
   })
-  const agents = new FloatingAgents(stage, { program: workplace.program, profile: "energy" })
-  await agents.prepare()
-  const service = (address: string, index: number) =>
-    `[[service]]\nname = "s${index}"\nnodes = ["a1"]\n[[service.resource]]\nkind = "ip"\nname = "ip"\naddress = "${address}/24"\n`
-  agents.writeServices(addresses.map(service).join(""))
-  for (const node of nodes) agents.startOne(node)
-  await agents.whole(60_000)
+  const services = addresses.map((address, index) => {
+    return {
+      name: `s${index}`,
+      keys: { nodes: ["a1"] },
+      resources: [{ kind: "ip", name: "ip", address: `${address}/24` }],
+    }
+  })
+  const cluster = await prepareCluster(stage, { program: workplace.program, profile: "energy", services })
+  onTestFinished(() => cluster.end())
+  cluster.startAgents()
+  await cluster.whole(60_000)
   const epochs = () =>
     waitFor({ what: "all services run", limit: 60_000, interval: pace }, async () => {
-      const services = (await agents.status("a1"))?.status.services ?? []
+      const services = (await cluster.agent("a1").status())?.status.services ?? []
       const running = services.filter(({ state }) => state === "running")
       return running.length === addresses.length ? running.map(({ epoch }) => epoch) : undefined
     })
-  const logs = () =>
-    nodes.map((node) => readFileSync(join(stage.directory, `${node}-agent.log`), "utf8")).join("")
+  const logs = () => cluster.agents.map(({ node }) => readFileSync(node.logFile, "utf8")).join("")
   const lapses = () => logs().split("ring-lease-lapsed").length - 1
 
   // A busy machine may hold an agent up once. An agent that is overloaded by itself has no calm period.

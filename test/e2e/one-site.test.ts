@@ -79,7 +79,7 @@ describe("one site of three nodes", () => {
     const isWaiting = ({ ring_key: key }: Status) => key?.step === "accepting" && key.waits_for.length === 1
     await lab.statusWhen(at, "waits for the node that is away", isWaiting)
     expect(await ring()).toBe(without)
-    lab.start(away)
+    away.start()
     expect(await rotated).toMatch(/ring key 3\.\w+: in use alone/)
     for (const agent of lab.cluster.agents) {
       await lab.statusWhen(agent, "the new key alone", ({ ring_key: key }) => key?.step === "settled")

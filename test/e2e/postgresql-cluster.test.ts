@@ -1,62 +1,26 @@
 // PostgreSQL with real agents, prepared as docs/services.md says: a pair at one site, a machine at another, and the witness.
 // Each machine is a container, whose first process is the agent. When that is killed, everything on the machine ends at once.
 
-import { execFileSync, spawnSync } from "node:child_process"
-import { chownSync, mkdirSync, mkdtempSync, rmSync } from "node:fs"
-import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, expect, it } from "vitest"
 import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.ts"
-import { ownerOf } from "../../node-agent/resources/postgresql/owner.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../protocol/units.ts"
-import { childrenOf, commandLine } from "../support/cluster/child.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../support/cluster/workplace.ts"
-import { LoopbackRelay } from "../support/loopback-relay.ts"
-import { Namespaces } from "../support/namespaces.ts"
+import { dataDirectory as data, databaseDisks, installServers } from "../support/postgresql/machines.ts"
 import { connect, joinsSoon, Writer } from "../support/postgresql/servers.ts"
-import { inContainer } from "./container.ts"
 import { quickSites, useLab } from "./lab.ts"
 
-const names = ["a1", "a2", "b1"]
 const db = serviceName("db")
 const port = 5544
-const data = "/var/lib/postgresql/15/main"
 
 /** Room for a database of 40 MB, its journal, and what is kept of a former primary. */
 const diskMegabytes = 600
-/** In memory. Each machine has its own folders in here, in place of those of Debian's package. */
-const disks = mkdtempSync("/dev/shm/disks-")
-const { user, group } = ownerOf("/")
-const places = {
-  data: "/var/lib/postgresql",
-  configuration: "/etc/postgresql",
-  log: "/var/log/postgresql",
-  sockets: "/run/postgresql",
-}
-const mounts = Object.entries(places).map(([folder, place]) => `mount --bind "$0/${folder}" ${place} && `)
-const withFolders = (name: string) => ["sh", "-c", `${mounts.join("")}exec "$@"`, join(disks, name)]
-
-const machines = new Namespaces("pg")
-const relay = new LoopbackRelay(machines)
-machines.add("client", ["10.98.0.250/24"])
-for (const [index, name] of names.entries()) {
-  machines.add(name, [`10.98.0.${index + 1}/24`])
-  for (const [folder, place] of Object.entries(places)) {
-    mkdirSync(place, { recursive: true })
-    mkdirSync(join(disks, name, folder), { recursive: true })
-    chownSync(join(disks, name, folder), user, group)
-  }
-  chownSync(disks, user, group)
-  const options = `size=${diskMegabytes}m,uid=${user},gid=${group},mode=755`
-  execFileSync("mount", ["-t", "tmpfs", "-o", options, "none", join(disks, name, "data")])
-  // What the installation of the package does. The other machines get what is left when their data are removed.
-  const prepare =
-    name === "a1"
-      ? `pg_createcluster --port ${port} --start-conf manual 15 main`
-      : `cp --archive ${join(disks, "a1/configuration")}/. /etc/postgresql
-        install --directory --owner=postgres --group=postgres --mode=700 /var/lib/postgresql/15 ${data}`
-  execFileSync("unshare", ["--mount", ...withFolders(name), "sh", "-c", prepare], { stdio: "ignore" })
+const settings = {
+  shared_buffers: "16MB",
+  wal_keep_size: "128MB",
+  max_wal_size: "64MB",
+  min_wal_size: "32MB",
 }
 
 const workplace = await createWorkplace("postgresql", [joinsSoon])
@@ -70,51 +34,24 @@ const lab = useLab({
   ],
   hasWitness: true,
   timings: quickSites,
-  wrapper: ({ name }) => [...inContainer(machines.name(name)), ...withFolders(name)],
-  companions: ({ cluster: { layout } }) => {
-    for (const { nodes, forwarderPort } of layout.sites)
-      for (const { name } of nodes) relay.open(name, forwarderPort, layout.directory)
-  },
-  configure: (toml, { nodes }) => {
-    const service = `
-[[ticket]]
-name = "main"
-sites = ["a", "b"]
-[[ticket]]
-name = "data"
-sites = ["a", "b"]
-[[service]]
-name = "db"
-ticket = "data"
-replicas = true
-[[service.resource]]
-kind = "postgresql"
-name = "data"
-data = "${data}"
-port = ${port}
-settings = { shared_buffers = "16MB", wal_keep_size = "128MB", max_wal_size = "64MB", min_wal_size = "32MB" }
-[[service.resource]]
-kind = "ip"
-name = "address"
-address = "10.98.0.50/24"
-`
-    const text = `${toml}${service}`
-    return nodes.reduce((changed, { link, wan, wanBind }, index) => {
-      const host = `10.98.0.${index + 1}`
-      return changed
-        .replace(`"${link}"`, `"${host}:5405"`)
-        .replace(`"${wan}"`, `"${host}:5406"`)
-        .replace(`wan_bind = "${wanBind}"\n`, "")
-    }, text)
+  machines: { isContainer: true, disks: databaseDisks(diskMegabytes) },
+  tickets: { main: ["a", "b"], data: ["a", "b"] },
+  services: [
+    {
+      name: db,
+      keys: { ticket: "data", replicas: true },
+      resources: [
+        { kind: "postgresql", name: "data", data, port, settings },
+        { kind: "ip", name: "address", address: "10.98.0.50/24" },
+      ],
+    },
+  ],
+  companions: ({ machines }) => {
+    machines.addGuest("client")
+    installServers(machines.all, port)
   },
 })
-afterAll(() => {
-  relay.close()
-  machines.remove()
-  for (const name of names) execFileSync("umount", ["--lazy", join(disks, name, "data")])
-  rmSync(disks, { recursive: true, force: true })
-  removeWorkplace(workplace)
-})
+afterAll(() => removeWorkplace(workplace))
 
 /** Time in ms for a first copy on a busy machine. */
 const patience = 90_000
@@ -147,7 +84,7 @@ const isInSync = ({ state, owner = "", replicas = [] }: Shown): boolean =>
   replicas.filter((each) => each.in_sync).length === (owner.startsWith("a") ? 2 : 1) &&
   replicas.every(({ role }) => role === "primary" || role === "following")
 
-const clientOf = (machine: string) => connect(join(disks, machine, "sockets"), port)
+const clientOf = (machine: string) => connect(lab.machines.of(machine).folder("sockets"), port)
 
 let series = 0
 /** The first number of another client, beyond those of the former ones. */
@@ -186,7 +123,7 @@ it("[RS3] [RS9] no acknowledged write is lost with the machine of the primary, w
   const second = await shown("another primary", ({ state, owner }) => state === "running" && owner !== first)
   process.stdout.write(`a new primary ${Math.round(now() - from)} ms after the loss of a machine\n`)
   expect(await numbersOn(second)).toEqual(expect.arrayContaining(writer.acknowledged))
-  lab.start(lab.agent(first))
+  lab.agent(first).start()
   await shown("the machine is back and in sync", isInSync)
   expect(await numbersOn(first)).toEqual(await numbersOn(second))
   await shown("the same timeline on both, and no lag", ({ replicas = [] }) => {
@@ -227,61 +164,47 @@ it("[RS14] [RS21] a ticket takes all writes to another site, and back", async ()
   }
 })
 
-/** A program on a machine, as a person there would run it. */
-function inside(machine: string, script: string): void {
-  const [first = 0] = childrenOf(lab.agent(machine).pid)
-  execFileSync("nsenter", ["--target", String(first), "--mount", "--pid", "sh", "-c", script])
-}
-
 const neighbour = (machine: string): string => (machine === "a1" ? "a2" : "a1")
 const isElsewhere = (former: string) => (service: Shown) =>
   service.state === "running" && service.owner !== former
 
 interface Fault {
   readonly title: string
-  readonly done: (owner: string) => void
+  readonly done: (owner: string) => unknown
   readonly seen: (owner: string) => Promise<unknown>
   readonly undone?: (owner: string) => void
 }
 
 /** Whether a client in the network reaches the server at the machine's own address. */
 function isReached(machine: string): boolean {
-  const address = `10.98.0.${names.indexOf(machine) + 1}`
+  const { address } = lab.machines.of(machine)
   const connected = `exec 3<>/dev/tcp/${address}/${port}`
-  return machines.succeeds("client", "timeout", ["1", "bash", "-c", connected])
+  return lab.machines.of("client").succeeds("timeout", "1", "bash", "-c", connected)
 }
 
 const faults: readonly Fault[] = [
   {
     title: "the server of the primary is killed",
-    done: (owner) => inside(owner, `kill -9 "$(head -n 1 ${data}/postmaster.pid)"`),
+    done: (owner) => lab.machines.of(owner).run("sh", "-c", `kill -9 "$(head -n 1 ${data}/postmaster.pid)"`),
     seen: (owner) => shown("another primary", isElsewhere(owner)),
   },
   {
     title: "the cable of the primary is pulled",
-    done: (owner) => {
-      machines.unplug(owner)
-      relay.cut(owner)
-    },
+    done: (owner) => lab.cluster.cutOff(owner),
     seen: (owner) => shown("another primary", isElsewhere(owner)),
-    undone: (owner) => {
-      machines.plug(owner)
-      relay.connect(owner)
-    },
+    undone: (owner) => lab.cluster.connect(owner),
   },
   {
     title: "[G9] the agent of the primary hangs, and no client reaches the server",
     done: (owner) => {
       expect([isReached(owner), isReached(neighbour(owner))]).toEqual([true, true])
-      for (const pid of childrenOf(lab.agent(owner).pid)) process.kill(pid, "SIGSTOP")
+      lab.agent(owner).signal("SIGSTOP")
     },
     seen: async (owner) => {
       expect(await shown("another primary", isElsewhere(owner))).toBe(neighbour(owner))
       expect([isReached(owner), isReached(neighbour(owner))]).toEqual([false, true])
     },
-    undone: (owner) => {
-      for (const pid of childrenOf(lab.agent(owner).pid)) process.kill(pid, "SIGCONT")
-    },
+    undone: (owner) => lab.agent(owner).wake(),
   },
 ]
 
@@ -289,19 +212,12 @@ it.each(faults)("no acknowledged write is lost when $title", async ({ done, seen
   const owner = await shown("all in sync", isInSync)
   const writer = new Writer(clientOf(owner), nextNumber())
   await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 20 || undefined)
-  done(owner)
+  await done(owner)
   await seen(owner).finally(() => undone?.(owner))
   const next = await shown("all in sync again", isInSync)
   await writer.end()
   expect(await numbersOn(next)).toEqual(expect.arrayContaining(writer.acknowledged))
 })
-
-const fillingOf = (machine: string): string => join(disks, machine, "data/filling")
-
-/** Leaves no room on the disk with the data of a machine. */
-function fill(machine: string): void {
-  spawnSync("sh", ["-c", 'cat /dev/zero >"$0"', fillingOf(machine)])
-}
 
 /** Writes more than the files of the journal hold that are ready, as clients do who try again and again. */
 async function writeMuch(machine: string): Promise<void> {
@@ -315,7 +231,7 @@ it("no acknowledged write is lost when the disk of the primary is full, and peop
   const owner = await shown("all in sync", isInSync)
   const writer = new Writer(clientOf(owner), nextNumber())
   await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 20 || undefined)
-  fill(owner)
+  lab.machines.of(owner).disk("data").fill()
   await writeMuch(owner)
   const next = await shown("another primary", isElsewhere(owner))
   await writer.end()
@@ -323,7 +239,7 @@ it("no acknowledged write is lost when the disk of the primary is full, and peop
   await shown("the reason", ({ unable }) =>
     unable.some(({ node, detail }) => node === owner && /no room in/.test(detail)),
   )
-  rmSync(fillingOf(owner))
+  lab.machines.of(owner).disk("data").free()
   await shown("all in sync again", isInSync)
 })
 
@@ -331,7 +247,7 @@ it("writes go on when the disk of a replica is full", async () => {
   const owner = await shown("all in sync", isInSync)
   const replica = neighbour(owner)
   const writer = new Writer(clientOf(owner), nextNumber())
-  fill(replica)
+  lab.machines.of(replica).disk("data").fill()
   await writeMuch(owner)
   await shown("the replica is dropped", ({ replicas = [] }) =>
     replicas.some(({ node, in_sync }) => node === replica && !in_sync),
@@ -342,7 +258,7 @@ it("writes go on when the disk of a replica is full", async () => {
     () => writer.acknowledged.length > before + 20 || undefined,
   )
   await writer.end()
-  rmSync(fillingOf(replica))
+  lab.machines.of(replica).disk("data").free()
   expect(await shown("all in sync again", isInSync)).toBe(owner)
 })
 
@@ -358,13 +274,13 @@ it("[RS3] both machines are lost, and the one that comes back first has old data
   await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 20 || undefined)
   await lab.agent(owner).kill()
   await writer.end()
-  lab.start(lab.agent(replica))
+  lab.agent(replica).start()
   await waitFor({ what: "the replica waits", limit: patience, interval: 200 }, async () => {
     const services = (await lab.agent(replica).status())?.status.services
     const { state, reason = "" } = services?.find(({ name }) => name === db) ?? {}
     return (state !== "running" && /acknowledged writes/.test(reason)) || undefined
   })
-  lab.start(lab.agent(owner))
+  lab.agent(owner).start()
   expect(await shown("the last primary is back", isInSync)).toBe(owner)
   expect(await numbersOn(owner)).toEqual(expect.arrayContaining(writer.acknowledged))
 })
@@ -372,10 +288,7 @@ it("[RS3] both machines are lost, and the one that comes back first has old data
 it("[H3] a client stays connected to the primary while the control process is replaced", async () => {
   const owner = await shown("all in sync", isInSync)
   const writer = new Writer(clientOf(owner), nextNumber())
-  const [first = 0] = childrenOf(lab.agent(owner).pid)
-  const control = childrenOf(first).find((pid) => commandLine(pid).includes("control"))
-  expect(control).toBeDefined()
-  process.kill(control ?? 0, "SIGKILL")
+  lab.agent(owner).signalControl("SIGKILL")
   // Long enough for a new one to find the server, and for the others to notice a primary that stopped.
   await sleep(5_000)
   const before = writer.acknowledged.length

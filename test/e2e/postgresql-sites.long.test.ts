@@ -1,10 +1,10 @@
 // As postgresql-sites.test.ts: two nodes at each site, a database that cannot run on its node, and a long cut of the WAN.
 
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
-import { fill } from "../soak/postgresql/faults.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
+import { postmasterOf } from "../support/postgresql/machines.ts"
 import { ask, limit, otherSite, useDatabaseSites } from "./database-sites.ts"
 
 const timeout = 300_000
@@ -27,9 +27,9 @@ describe("two nodes at each site", { timeout }, () => {
   it("[RS19] the other site takes over with every acknowledged write, and the lost one returns", async () => {
     const { database } = sites.scene
     const old = await sites.whole()
-    await database.loseSite(old.location)
+    await database.cluster.loseSite(old.location)
     expect((await sites.writer()).location).toBe(otherSite(old))
-    await database.returnSite(old.location)
+    await database.cluster.returnSite(old.location)
     await sites.whole()
   })
 
@@ -38,7 +38,7 @@ describe("two nodes at each site", { timeout }, () => {
     const old = await sites.whole()
     machines.wan.cut("a", "b")
     await sites.writer()
-    await database.loseSite(old.location)
+    await database.cluster.loseSite(old.location)
     machines.wan.repair()
     let reason = ""
     await waitFor({ what: "the other site waits", limit, interval: 200, instead: () => reason }, async () => {
@@ -46,7 +46,7 @@ describe("two nodes at each site", { timeout }, () => {
       reason = answer?.status.services[0]?.reason ?? ""
       return reason.includes("acknowledged writes") || undefined
     })
-    await database.returnSite(old.location)
+    await database.cluster.returnSite(old.location)
     await sites.whole()
   })
 
@@ -64,13 +64,12 @@ describe("one node at each site", { timeout }, () => {
 
   it("[RS21] a full disk moves the database to the other site", async () => {
     const old = await sites.whole()
-    const filling = join(old.folder("data"), "filling")
-    fill(filling)
+    old.disk("data").fill()
     // More than the WAL files hold that are ready. The server ends on the way.
     const much =
       "SELECT pg_logical_emit_message(false, 'test', repeat('x', 1000000)) FROM generate_series(1, 200)"
     await expect(ask(old, much)).rejects.toThrow()
-    await sites.scene.client.writing(limit, old.name).finally(() => rmSync(filling))
+    await sites.scene.client.writing(limit, old.name).finally(() => old.disk("data").free())
     expect((await sites.whole()).location).toBe(otherSite(old))
   })
 
@@ -79,7 +78,7 @@ describe("one node at each site", { timeout }, () => {
     const file = join(old.folder("configuration"), "15/main/postgresql.conf")
     const before = readFileSync(file)
     appendFileSync(file, "no_such_setting = 1\n")
-    process.kill(old.server, "SIGKILL")
+    process.kill(postmasterOf(old), "SIGKILL")
     await sites.scene.client.writing(limit, old.name).finally(() => writeFileSync(file, before))
     expect((await sites.whole()).location).toBe(otherSite(old))
   })

@@ -21,11 +21,11 @@ it("[RS19] [PG4] the other site takes over with every acknowledged write, and th
   // Its last write reaches no other site.
   machines.wan.isolate(old.location)
   await ask(old, "SET synchronous_commit = local; INSERT INTO written VALUES (-1)")
-  await database.loseSite(old.location)
+  await database.cluster.loseSite(old.location)
   machines.wan.repair()
   const next = await sites.writer()
   expect(next.location).toBe(otherSite(old))
-  await database.returnSite(old.location)
+  await database.cluster.returnSite(old.location)
   expect(await sites.whole()).toBe(next)
   expect(await ask(old, "SELECT count(*) FROM written WHERE number = -1")).toEqual(["0"])
   expect(readFileSync(database.agent(old.name).node.logFile, "utf8")).toContain("rewinding")

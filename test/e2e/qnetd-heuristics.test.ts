@@ -19,10 +19,10 @@ beforeAll(async () => {
   const heuristic = `/usr/bin/test -e ${sign}`
   machines = new CorosyncMachines({
     ...{ name: "office", nodes: 4, algorithm: "ffsplit", host: vote.host },
-    ...{ heuristic, directory, label: "qh" },
+    ...{ heuristic, directory },
   })
-  await machines.prepared()
-  for (const node of ["n3", "n4"]) machines.run(node, ["touch", sign])
+  await machines.turnOn()
+  for (const node of ["n3", "n4"]) machines.of(node).run("touch", sign)
   await startCluster(machines, vote)
 }, 120_000)
 

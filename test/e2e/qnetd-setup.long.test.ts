@@ -20,7 +20,7 @@ beforeAll(async () => {
   const { directory, program } = workplace
   vote = witnessVote(program)
   const plan = { name: "office", nodes: 2, algorithm: "2nodelms", host: vote.host } as const
-  machines = new CorosyncMachines({ ...plan, directory, label: "qu" })
+  machines = new CorosyncMachines({ ...plan, directory })
   await startCluster(machines, vote)
 }, 120_000)
 
@@ -42,11 +42,11 @@ it("[QD13] no command changes the witness before corosync.conf names it", () => 
 
 it("[QD1] corosync-qnetd cannot start on the port that the device still has", () => {
   const stock = ["timeout", "20", "corosync-qnetd", "-f", "-s", "off", "-c", "off"]
-  expect(() => machines.run("n1", stock)).toThrow(/address is in use/)
+  expect(() => machines.of("n1").run(...stock)).toThrow(/address is in use/)
 })
 
 it("[QD1] a corosync-qnetd that has taken the port is reported", async () => {
-  await machines.child("n2", "bridge").kill()
+  await machines.of("n2").child("bridge").kill()
   machines.start("n2", "stock", ["corosync-qnetd", "-f", "-s", "off", "-c", "off"])
   await waitFor({ what: "corosync-qnetd", limit }, () => stockClients("n2"))
   vote.startNode(machines, "n2")
@@ -59,7 +59,7 @@ it("[QD1] the device is updated without a loss of quorum, and corosync-qnetd the
   distribute()
   await shows("n1", "ack", ["device-not-restarted", "no-takeover"])
   for (const node of machines.nodes) {
-    await machines.child(node, "qdevice").kill()
+    await machines.of(node).child("qdevice").kill()
     machines.startDevice(node)
     await shows(node, "ack", [])
   }
@@ -102,28 +102,28 @@ it("[QD15] a node that once started with its clock a year ahead is answered afte
 })
 
 it("[QD15] a service that was answered does not overtake a later start of its node", async () => {
-  const starts = () => machines.run("n2", ["cat", "/var/lib/quorumbeat/qnetd/second-2.starts"])
+  const starts = () => machines.of("n2").run("cat", "/var/lib/quorumbeat/qnetd/second-2.starts")
   const before = starts()
   // A second service stands for a copy of the node. corosync-qdevice moves to it and back.
   const copy = ["--listen", "127.0.0.1:5424", "--state-dir", "/run/copy", "--status-socket", "/run/copy.sock"]
   machines.start("n2", "copy", [process.execPath, workplace.program, "qnetd", ...copy])
   const usePort = async (port: number): Promise<void> => {
-    await machines.child("n2", "qdevice").kill()
-    machines.run("n2", ["corosync-cmapctl", "-s", "quorum.device.net.port", "str", String(port)])
+    await machines.of("n2").child("qdevice").kill()
+    machines.of("n2").run("corosync-cmapctl", "-s", "quorum.device.net.port", "str", String(port))
     machines.startDevice("n2")
   }
   await usePort(5424)
   const status = [process.execPath, workplace.program, "qnetd", "status", "--status-socket", "/run/copy.sock"]
-  await waitFor({ what: "the copy", limit }, () => machines.succeeds("n2", status) || undefined)
+  await waitFor({ what: "the copy", limit }, () => machines.of("n2").succeeds(...status) || undefined)
   await usePort(5423)
   const isRefused = () => reportOf("n2")?.nodes[0]?.witness_failure === "refused:counter-not-rising"
   await waitFor({ what: "a refusal", limit }, () => isRefused() || undefined)
   expect(starts()).toBe(before)
-  await machines.child("n2", "copy").kill()
+  await machines.of("n2").child("copy").kill()
 })
 
 it("[QD13] the witness does not change while a node is away", async () => {
-  await machines.kill("n2")
+  await machines.of("n2").kill()
   await waitFor({ what: "n1 alone", limit }, () => machines.quorum("n1")?.members === 1 || undefined)
   const copy = machines.file("other.conf")
   writeFileSync(copy, readFileSync(fileOf("n1"), "utf8").replace(/(quorumbeat_witness:).*/, "$1 other"))
@@ -136,12 +136,12 @@ it("[QD10] a dead node that was deleted gets no vote when it starts again", asyn
   const file = readFileSync(fileOf("n1"), "utf8")
   const single = file.replace(/ {2}node \{[^}]*name: n2[^}]*\}\n/, "")
   writeFileSync(fileOf("n1"), single.replace(/config_version: \d+/, "config_version: 9"))
-  machines.run("n1", ["corosync-cfgtool", "-R"])
+  machines.of("n1").run("corosync-cfgtool", "-R")
   const isRegistered = () => reportOf("n1")?.nodes[0]?.witness_nodelist === "nodelist 1 config_version 9"
   await waitFor({ what: "the new list at the witness", limit }, () => isRegistered() || undefined)
   await shows("n1", "ack", [])
   expect(() => register("n2")).toThrow(/is older than what the witness has/)
-  machines.run("n2", ["sh", "-c", "rm -rf /dev/shm/* /run/*.pid"])
+  machines.of("n2").run("sh", "-c", "rm -rf /dev/shm/* /run/*.pid")
   machines.startCorosync("n2")
   vote.startNode(machines, "n2")
   machines.startDevice("n2")
@@ -151,7 +151,7 @@ it("[QD10] a dead node that was deleted gets no vote when it starts again", asyn
 })
 
 function qnetd(node: string, ...parameters: readonly string[]): string {
-  return machines.run(node, [process.execPath, workplace.program, "qnetd", ...parameters])
+  return machines.of(node).run(process.execPath, workplace.program, "qnetd", ...parameters)
 }
 
 function register(node: string, ...more: readonly string[]): string {
@@ -166,25 +166,25 @@ const logOf = (node: string): string => readFileSync(machines.file(node, "bridge
 function distribute(): void {
   const text = readFileSync(fileOf("n1"), "utf8")
   writeFileSync(fileOf("n2"), text.replace(machines.file("n1", "log"), machines.file("n2", "log")))
-  machines.run("n1", ["corosync-cfgtool", "-R"])
+  machines.of("n1").run("corosync-cfgtool", "-R")
 }
 
 /** `meanwhile` runs while the service is stopped. */
 async function restartService(node: string, meanwhile = "true"): Promise<void> {
-  await machines.child(node, "bridge").kill()
-  machines.run(node, ["sh", "-c", meanwhile])
+  await machines.of(node).child("bridge").kill()
+  machines.of(node).run("sh", "-c", meanwhile)
   vote.startNode(machines, node)
 }
 
 /** Undefined unless the original server answers. */
 function stockClients(node: string): string | undefined {
-  const said = machines.run(node, ["sh", "-c", "corosync-qnetd-tool -s || true"])
+  const said = machines.of(node).run("sh", "-c", "corosync-qnetd-tool -s || true")
   return /\*:5403.*Connected clients:\s+(\d+)/s.exec(said)?.[1]
 }
 
 function reportOf(node: string): ClusterReport | undefined {
   const command = `${process.execPath} ${workplace.program} qnetd status --json || true`
-  const said = machines.run(node, ["sh", "-c", command])
+  const said = machines.of(node).run("sh", "-c", command)
   return said === "" ? undefined : JSON.parse(said).clusters[0]
 }
 

@@ -29,20 +29,22 @@ ${manual}`
   const prepare = async (): Promise<void> => {
     await vote.prepare(machines)
     const [first = "", ...others] = machines.nodes
-    machines.run(first, ["bash", "-c", script])
+    machines.of(first).run("bash", "-c", script)
     const shared = machines.file("certificates")
     const places = [
       "/etc/corosync/qdevice",
       "/etc/quorumbeat/qnetd/server.pem",
       "/etc/quorumbeat/qnetd/client-ca.pem",
     ]
-    machines.run(first, ["sh", "-c", `mkdir ${shared}; cp -rp ${places.join(" ")} ${shared}`])
+    machines.of(first).run("sh", "-c", `mkdir ${shared}; cp -rp ${places.join(" ")} ${shared}`)
     for (const node of others)
-      machines.run(node, [
-        "sh",
-        "-c",
-        `cp -rp ${shared}/qdevice /etc/corosync/; cp -p ${shared}/*.pem /etc/quorumbeat/qnetd/`,
-      ])
+      machines
+        .of(node)
+        .run(
+          "sh",
+          "-c",
+          `cp -rp ${shared}/qdevice /etc/corosync/; cp -p ${shared}/*.pem /etc/quorumbeat/qnetd/`,
+        )
   }
   return { ...vote, prepare }
 }
@@ -52,7 +54,7 @@ beforeAll(async () => {
   const { directory, program } = workplace
   const vote = certificates(witnessVote(program))
   const plan = { name: cluster, nodes: 2, algorithm: "lms", host: vote.host, isSecure: true } as const
-  machines = new CorosyncMachines({ ...plan, directory, label: "qs" })
+  machines = new CorosyncMachines({ ...plan, directory })
   await startCluster(machines, vote)
 }, 120_000)
 
@@ -67,7 +69,7 @@ it("the node has the vote", () => {
 
 it("corosync-qnetd-tool shows it", () => {
   const tool = (...parameters: readonly string[]): string =>
-    machines.run("n1", ["corosync-qnetd-tool", ...parameters])
+    machines.of("n1").run("corosync-qnetd-tool", ...parameters)
   expect(tool("-s")).toMatch(/TLS:\s+Supported \(client certificate required\)\nConnected clients:\s+1\n/)
   const list = tool("-l", "-v", "-c", cluster)
   expect(list).toMatch(/Algorithm:\s+LMS\n/)
@@ -96,22 +98,22 @@ it("the device is removed and added while the nodes run", async () => {
   for (const [word, votes] of [["remove", 2] as const, ["add", 3] as const]) {
     for (const node of machines.nodes)
       quorumbeat("qnetd", "device", word, "--corosync-conf", machines.file(node, "corosync.conf"))
-    machines.run("n1", ["corosync-cfgtool", "-R"])
+    machines.of("n1").run("corosync-cfgtool", "-R")
     await together(machines, votes)
   }
 })
 
 it("[QD13] the device that was added is safe once corosync-qdevice has started again", async () => {
-  await machines.child("n1", "qdevice").kill()
+  await machines.of("n1").child("qdevice").kill()
   machines.startDevice("n1")
   const status = [process.execPath, workplace.program, "qnetd", "status"]
   await waitFor(
     { what: "a healthy status", limit: 30_000 },
-    () => machines.succeeds("n1", status) || undefined,
+    () => machines.of("n1").succeeds(...status) || undefined,
   )
-  expect(machines.run("n1", status)).toContain("members 1,2; nodelist 1,2 config_version 3; ffsplit")
+  expect(machines.of("n1").run(...status)).toContain("members 1,2; nodelist 1,2 config_version 3; ffsplit")
 })
 
 function quorumbeat(...parameters: readonly string[]): string {
-  return machines.run("n1", [process.execPath, workplace.program, ...parameters])
+  return machines.of("n1").run(process.execPath, workplace.program, ...parameters)
 }

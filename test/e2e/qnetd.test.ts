@@ -21,7 +21,6 @@ beforeAll(async () => {
     algorithm: "ffsplit",
     host: vote.host,
     directory,
-    label: "qd",
   } as const
   machines = new CorosyncMachines(plan)
   await startCluster(machines, vote)
@@ -52,7 +51,7 @@ it("the witness has an incident for the killed node", async () => {
   let last = ""
   const seen = { what: "an incident", limit: 60_000, interval: 1_000, instead: () => last }
   await waitFor(seen, () => {
-    last = machines.run("n1", [process.execPath, workplace.program, "alerts", "list", ...credential])
+    last = machines.of("n1").run(process.execPath, workplace.program, "alerts", "list", ...credential)
     return /node n2 is down/.test(last) || undefined
   })
 })

@@ -1,82 +1,55 @@
 // Debian's Redis on two machines with real agents, run by the OCF agent. Each machine is a container, whose first process
 // is the agent. When that is killed, everything on the machine ends at once.
 
-import { execFileSync, spawn } from "node:child_process"
+import { spawn } from "node:child_process"
 import { once } from "node:events"
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { afterAll, expect, it } from "vitest"
+import { expect, it } from "vitest"
 import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.ts"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { Namespaces } from "../support/namespaces.ts"
-import { inContainer } from "./container.ts"
 import { useLab } from "./lab.ts"
 
 const names = ["a1", "a2"]
 const cache = serviceName("cache")
 const patience = 60_000
-const floating = "10.96.0.50"
+const floating = "10.98.0.50"
 const password = "of-the-test"
 
-/** Each machine has its own folders in here, in place of those of Debian's package. */
-const disks = mkdtempSync("/dev/shm/redis-")
-chmodSync(disks, 0o755)
-const places = { data: "/var/lib/redis", configuration: "/etc/redis", run: "/run/redis" }
-const mounts = Object.entries(places).map(([folder, place]) => `mount --bind "$0/${folder}" ${place} && `)
-const withFolders = (name: string) => ["sh", "-c", `${mounts.join("")}exec "$@"`, join(disks, name)]
-
-const machines = new Namespaces("rd")
-machines.add("client", ["10.96.0.9/24"])
-const [user = 0, group = 0] = ["-u", "-g"].map((of) =>
-  Number(execFileSync("id", [of, "redis"], { encoding: "utf8" })),
-)
-for (const [index, name] of names.entries()) {
-  machines.add(name, [`10.96.0.${index + 1}/24`])
-  for (const [folder, place] of Object.entries(places)) {
-    mkdirSync(place, { recursive: true })
-    mkdirSync(join(disks, name, folder), { recursive: true })
-    chownSync(join(disks, name, folder), user, group)
-  }
-  const settings = [
-    ...["bind * -::*", `requirepass ${password}`, `masterauth ${password}`, "dir /var/lib/redis"],
-    ...["appendonly yes", "repl-diskless-sync-delay 0", ""],
-  ]
-  writeFileSync(join(disks, name, "configuration/redis.conf"), settings.join("\n"))
-}
+const settings = [
+  ...["bind * -::*", `requirepass ${password}`, `masterauth ${password}`, "dir /var/lib/redis"],
+  ...["appendonly yes", "repl-diskless-sync-delay 0", ""],
+]
+const timeouts = { start_timeout_ms: 120_000, stop_timeout_ms: 120_000, monitor_timeout_ms: 60_000 }
 
 const lab = useLab({
   name: "redis",
-  sites: [{ name: "a", nodes: names }],
+  sites: [{ name: "a", nodes: names, tieBreaker: "a2" }],
   hasWitness: false,
-  wrapper: ({ name }) => [...inContainer(machines.name(name)), ...withFolders(name)],
-  configure: (toml, { nodes }) => {
-    const service = `
-[[service]]
-name = "cache"
-replicas = true
-proof = "gate"
-[[service.resource]]
-kind = "ocf"
-name = "redis"
-agent = "ocf:heartbeat:redis"
-start_timeout_ms = 120000
-stop_timeout_ms = 120000
-monitor_timeout_ms = 60000
-[[service.resource]]
-kind = "ip"
-name = "address"
-address = "${floating}/24"
-`
-    return nodes.reduce(
-      (text, { link }, index) => text.replace(`"${link}"`, `"10.96.0.${index + 1}:5405"`),
-      `${toml.replace('name = "a"', 'name = "a"\ntie_breaker = "a2"')}${service}`,
-    )
+  machines: {
+    isContainer: true,
+    disks: {
+      data: { place: "/var/lib/redis", owner: "redis", bytes: 100 * 2 ** 20 },
+      configuration: { place: "/etc/redis", owner: "redis" },
+      run: { place: "/run/redis", owner: "redis" },
+    },
   },
-})
-afterAll(() => {
-  machines.remove()
-  rmSync(disks, { recursive: true, force: true })
+  services: [
+    {
+      name: cache,
+      keys: { replicas: true, proof: "gate" },
+      resources: [
+        { kind: "ocf", name: "redis", agent: "ocf:heartbeat:redis", ...timeouts },
+        { kind: "ip", name: "address", address: `${floating}/24` },
+      ],
+    },
+  ],
+  companions: ({ machines }) => {
+    machines.addGuest("client")
+    for (const machine of machines.all)
+      writeFileSync(join(machine.folder("configuration"), "redis.conf"), settings.join("\n"))
+  },
 })
 
 type Shown = StatusAnswer["status"]["services"][number]
@@ -106,8 +79,9 @@ const isInSync = ({ state, replicas = [] }: Shown): boolean =>
 /** Runs commands at the floating address in one connection, and returns an answer for each. */
 function ask(...commands: readonly string[]): readonly string[] {
   const script = `printf '%s\\n' "$@" | REDISCLI_AUTH=${password} timeout 5 redis-cli -h ${floating}`
-  return machines
-    .run("client", "sh", ["-c", script, "ask", ...commands])
+  return lab.machines
+    .of("client")
+    .run("sh", "-c", script, "ask", ...commands)
     .trim()
     .split("\n")
 }
@@ -121,7 +95,7 @@ it("[RD1] what a replica has confirmed outlives the machine of the primary, whic
   await lab.agent("a1").kill()
   await shown("a2 is the primary", ({ state, owner }) => state === "running" && owner === "a2")
   expect(ask(...keys.map((key) => `GET ${key}`))).toEqual(keys)
-  lab.start(lab.agent("a1"))
+  lab.agent("a1").start()
   await shown("the machine is back and in sync", isInSync)
 })
 
@@ -129,7 +103,7 @@ it("[RD2] a move loses no write that was acknowledged", async () => {
   const first = await shown("both in sync", isInSync)
   const target = names.find((name) => name !== first) ?? ""
   const write = ["redis-cli", "-h", floating, "-r", "-1", "-i", "0.01", "INCR", "counter"]
-  const writer = spawn("ip", ["netns", "exec", machines.name("client"), ...write], {
+  const writer = spawn("ip", ["netns", "exec", lab.machines.network.name("client"), ...write], {
     env: { ...process.env, REDISCLI_AUTH: password },
     stdio: ["ignore", "pipe", "ignore"],
   })

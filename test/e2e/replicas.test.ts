@@ -113,7 +113,7 @@ it("[RS3] [RS4] [RS9] another replica takes over with every acknowledged write",
   expectAll(second)
   // The lost replica is given up, so writes go on without it.
   for (let number = 0; number < 5; number++) await write(second)
-  lab.start(lab.agent(first))
+  lab.agent(first).start()
   await shown("the former primary in sync again", isInSync)
   expectAll(first)
 })

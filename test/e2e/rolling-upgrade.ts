@@ -101,7 +101,7 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
       killed,
       heirs.map(({ name }) => name),
     )
-    for (const agent of lost) lab.start(agent)
+    for (const agent of lost) agent.start()
     await lab.settled()
     await lab.undisturbed(after, 1_000)
   }
@@ -112,7 +112,7 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
     await Promise.all(agents.map((agent) => agent.stop(patience)))
     for (const agent of agents) {
       agent.install(program)
-      lab.start(agent)
+      agent.start()
     }
     await lab.settled()
     for (const agent of agents) expect(commandLine(agent.pid)).toContain(program)
@@ -128,7 +128,7 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
     const killed = now()
     await owner.kill()
     await lab.succession(before, killed)
-    lab.start(owner)
+    owner.start()
     await lab.settled()
   }
 

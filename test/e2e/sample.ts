@@ -5,7 +5,7 @@
  * services' program. So several copies are open side by side.
  */
 import { execFileSync } from "node:child_process"
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
+import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { expect } from "vitest"
@@ -14,10 +14,12 @@ import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.t
 import { checkTraces } from "../check-trace/checks.ts"
 import { readTraces } from "../check-trace/trace-file.ts"
 import { Agent } from "../support/cluster/agent.ts"
-import { Child, run } from "../support/cluster/child.ts"
+import { type Child, run } from "../support/cluster/child.ts"
 import { lastWords } from "../support/cluster/last-words.ts"
 import type { ClusterLayout, NodeLayout } from "../support/cluster/layout.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
+import type { Machine } from "../support/machines/machine.ts"
+import { Machines } from "../support/machines/machines.ts"
 import type { Release } from "./release.ts"
 import type { Answer, Question } from "./sample-network.ts"
 
@@ -49,8 +51,9 @@ export class Sample {
   program: string
   readonly #place: Place
   readonly #root: string
-  readonly #network: Child
-  readonly #wrapper: readonly string[]
+  readonly #machines: Machines
+  /** Everything runs on it, over its loopback interface. */
+  readonly #machine: Machine
   /** With the durable record that each agent was started on. */
   readonly #agents = new Map<Agent, DurableState>()
   readonly #others: Child[] = []
@@ -64,28 +67,23 @@ export class Sample {
     execFileSync("tar", ["xzf", samples, "-C", all])
     this.#root = all
     this.directory = join(all, this.#place.folder)
-    const prepare = [
-      ...["ip link set lo up", "mkdir -p /srv", "mount -t tmpfs sample /srv", "mkdir /srv/sample"],
-      ...['chmod 755 "$1/ledger"', 'mount --bind "$1" /srv/sample', 'exec "$2" "$3"'],
-    ].join(" && ")
-    const files = [all, process.execPath, join(import.meta.dirname, "sample-network.ts")]
-    this.#network = new Child({
-      name: `network of ${name}`,
-      program: ["unshare", "--net", "--mount", "sh", "-c", prepare, "sh", ...files],
-      logFile: join(all, "network.log"),
-      ipc: true,
+    chmodSync(join(all, "ledger"), 0o755)
+    this.#machines = new Machines({
+      ...{ names: ["sample"], folder: join(all, "machines"), overlays: { "/srv": ["*"] } },
+      setup: `mkdir /srv/sample; mount --bind '${all}' /srv/sample`,
     })
-    const namespaces = `/proc/${this.#network.pid}/ns`
-    this.#wrapper = ["nsenter", `--net=${namespaces}/net`, `--mount=${namespaces}/mnt`]
+    this.#machine = this.#machines.of("sample")
   }
 
   /** A copy, in which nothing runs yet. */
   static async open(name: SampleName, program: string): Promise<Sample> {
     const sample = new Sample(name, program)
-    const { process: network, ended } = sample.#network
+    await sample.#machine.turnOn()
+    const script = join(import.meta.dirname, "sample-network.ts")
+    const network = sample.#machine.start("network", [process.execPath, script], { ipc: true })
     await Promise.race([
-      new Promise((resolve) => network.once("message", resolve)),
-      ended.then(() => Promise.reject(new Error(`no network: ${sample.#network.lastWords()}`))),
+      new Promise((resolve) => network.process.once("message", resolve)),
+      network.ended.then(() => Promise.reject(new Error(`no network: ${network.lastWords()}`))),
     ])
     return sample
   }
@@ -134,7 +132,7 @@ export class Sample {
       program: this.program,
       trace: true,
       scheduling: "auto",
-      wrapper: () => this.#wrapper,
+      machine: this.#machine,
     })
     this.#agents.set(agent, this.#recordOf(agent))
     agent.start()
@@ -186,7 +184,7 @@ export class Sample {
       credential: readFileSync(this.#key(credential), "utf8").trim(),
     }
     return new Promise((resolve) => {
-      const { process: network } = this.#network
+      const { process: network } = this.#machine.child("network")
       const listen = (answer: Answer): void => {
         if (answer.number !== number) return
         network.off("message", listen)
@@ -199,7 +197,7 @@ export class Sample {
 
   /** Runs the command line next to the cluster; resolves with what it printed. */
   quorumbeat(...parameters: readonly string[]): Promise<string> {
-    return run([...this.#wrapper, process.execPath, this.program, ...parameters])
+    return run([...this.#machine.inside, process.execPath, this.program, ...parameters])
   }
 
   /** Options of commands that ask the witness. */
@@ -230,7 +228,7 @@ export class Sample {
   /** Starts another program next to the cluster. */
   launch(name: string, program: readonly string[]): Child {
     const logFile = join(this.directory, `${name}.log`)
-    const child = new Child({ name, program: [...this.#wrapper, ...program], logFile })
+    const child = this.#machine.start(name, program, { logFile })
     this.#others.push(child)
     return child
   }
@@ -242,7 +240,7 @@ export class Sample {
 
   async end(): Promise<void> {
     await this.killAll()
-    await this.#network.kill()
+    await this.#machines.remove()
   }
 
   remove(): void {

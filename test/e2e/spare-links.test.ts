@@ -7,15 +7,10 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, describe, expect, it } from "vitest"
 import { now, waitFor } from "../support/cluster/waiting.ts"
-import { Namespaces } from "../support/namespaces.ts"
 import { type CableState, SerialCable } from "../support/serial-cable.ts"
 import { patience, useLab } from "./lab.ts"
 
 const names = ["a1", "a2"]
-const machines = new Namespaces("spl")
-names.forEach((name, index) => {
-  machines.add(name, [`10.97.0.${index + 1}/24`])
-})
 
 let cable: SerialCable | undefined
 let ports: readonly string[] = []
@@ -26,7 +21,7 @@ const lab = useLab({
   hasWitness: false,
   // On a busy machine, the processes of the links get their turn late, and no node may be accused for that.
   timings: { lease_ms: 1_000, retransmit_ms: 120, gather_wait_ms: 200 },
-  wrapper: ({ name }) => ["ip", "netns", "exec", machines.name(name)],
+  machines: {},
   configure: (toml, { directory, nodes }) => {
     const disk = join(directory, "shared.disk")
     writeFileSync(disk, "")
@@ -34,16 +29,10 @@ const lab = useLab({
     const [first, second] = [join(directory, "a1.tty"), join(directory, "a2.tty")]
     cable = new SerialCable([first, second])
     ports = [first, second]
-    return nodes.reduce(
-      (text, { link }, index) => text.replace(`"${link}"`, `"10.97.0.${index + 1}", "disk:${disk}"`),
-      toml,
-    )
+    return nodes.reduce((text, { link }) => text.replace(`"${link}"`, `"${link}", "disk:${disk}"`), toml)
   },
 })
-afterAll(() => {
-  cable?.remove()
-  machines.remove()
-})
+afterAll(() => cable?.remove())
 
 /** Processes of the agents for one kind of spare link. */
 function processesFor(kind: "serial" | "disk"): readonly number[] {
@@ -91,10 +80,10 @@ async function turnCable(state: CableState): Promise<number> {
 }
 
 const pullNetwork = () => {
-  for (const name of names) machines.unplug(name)
+  for (const name of names) lab.machines.network.unplug(name)
 }
 const plugNetwork = () => {
-  for (const name of names) machines.plug(name)
+  for (const name of names) lab.machines.network.plug(name)
 }
 
 describe("a serial line", () => {
@@ -141,7 +130,7 @@ describe("the only network fails", () => {
     pullNetwork()
     a2.signal("SIGKILL")
     await lab.statusWhen(a1, "is alone", ({ ring }) => ring?.members.length === 1)
-    lab.start(a2)
+    a2.start()
     await lab.settled()
     plugNetwork()
   })

@@ -11,7 +11,7 @@ const timeout = 150_000
 
 describe("three nodes", { timeout }, () => {
   const nodes = ["a1", "a2", "a3"]
-  const lab = useLinkedNodes("vil", 10, nodes)
+  const lab = useLinkedNodes(10, nodes)
 
   /** Gives the client outdated entries, and returns whether announcements have corrected them. */
   function misled(): () => boolean {
@@ -31,7 +31,7 @@ describe("three nodes", { timeout }, () => {
     const isCorrected = misled()
     await lab.settled()
     await until("an announcement for the returning node", isCorrected, 10_000)
-    process.kill(lab.agents.controlPid(owner), "SIGKILL")
+    lab.cluster.agent(owner).signalControl("SIGKILL")
     await sleep(quiet + 3_000)
     await until("a periodic announcement of the new control process", misled())
   })
@@ -63,8 +63,8 @@ describe("three nodes", { timeout }, () => {
       await sleep(3_000)
       const hardware = JSON.parse(lab.ip(owner, "-json link show eth0"))[0].address
       atSwitch(`ip neigh replace ${floating.ipv4} lladdr ${hardware} dev br0 nud permanent`)
-      lab.agents.child(owner).signalGroup(signal)
-      await lab.agents.child(owner).ended
+      lab.cluster.agent(owner).signalGroup(signal)
+      await lab.cluster.agent(owner).child?.ended
       await lab.ownerAmong(others)
       atSwitch(`ip neigh del ${floating.ipv4} dev br0`)
     }
@@ -73,7 +73,7 @@ describe("three nodes", { timeout }, () => {
 
 describe("a pair, in which each node hears nobody", { timeout }, () => {
   const nodes = ["a1", "a2"]
-  const lab = useLinkedNodes("vi2", 11, nodes)
+  const lab = useLinkedNodes(11, nodes)
 
   it("[G8] keeps the address where it is, until a gateway shows which node is cut off", async () => {
     const { owner, others } = await lab.settled()
@@ -87,7 +87,7 @@ describe("a pair, in which each node hears nobody", { timeout }, () => {
       unable: [],
     })
 
-    for (const node of nodes) lab.ip(node, `route add default via ${lab.stage.clientAddress}`)
+    for (const node of nodes) lab.ip(node, `route add default via ${lab.stage.addressOf("client")}`)
     const successor = await lab.ownerAmong(nodes, [`${owner} isolated`])
     expect([successor]).toEqual(others)
     await until("an answer", () => lab.answers(lab.stage.floating.ipv4))

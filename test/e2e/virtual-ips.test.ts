@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from "vitest"
 import { until, useLinkedNodes } from "../support/floating/linked-nodes.ts"
 
 const nodes = ["a1", "a2", "a3"]
-const lab = useLinkedNodes("vip", 9, nodes)
+const lab = useLinkedNodes(9, nodes)
 const { ip, answers, serviceAt, ownerAmong, settled, kill } = lab
 const has = (node: string, address: string): boolean => ip(node, "-o addr").includes(` ${address}/`)
 
@@ -16,8 +16,8 @@ it("[G8] an address that a node has as its own stays, passes the gate, and makes
   const [node = "", third = ""] = others
   await kill(node)
   ip(node, `addr add ${ipv4}/24 dev eth0`)
-  lab.agents.startOne(node)
-  await lab.agents.whole(40_000)
+  lab.cluster.agent(node).start()
+  await lab.cluster.whole(40_000)
   await ownerAmong(nodes, [`${node} own-address`])
   expect((await serviceAt(third))?.unable[0]?.detail).toBe(`${ipv4} is the machine's own address on eth0`)
   const passes = () => lab.stage.network.succeeds(node, "ping", ["-c", "1", "-W", "0.3", ipv4])
@@ -40,14 +40,18 @@ it.each(["its gate", "its activation file"])(
   async (left) => {
     const { ipv4, ipv6 } = lab.stage.floating
     const [node = ""] = (await settled()).others
-    lab.agents.child(node).signal("SIGTERM")
-    await lab.agents.child(node).ended
+    lab.cluster.agent(node).signal("SIGTERM")
+    await lab.cluster.agent(node).child?.ended
     const gate = `table inet quorumbeat {
       set gated4 { type ipv4_addr; elements = { ${ipv4}, 10.78.9.101 }; }
       set gated6 { type ipv6_addr; elements = { ${ipv6} }; }
     }`
     if (left === "its gate") lab.stage.network.run(node, "nft", ["-f", "-"], gate)
-    else writeFileSync(join(lab.stage.directory, node, "run", "address.epoch"), "0.0.1.1\nrunning\n")
+    else
+      writeFileSync(
+        join(lab.cluster.agent(node).node.runtimeDirectory, "address.epoch"),
+        "0.0.1.1\nrunning\n",
+      )
     ip(node, `addr add ${ipv4}/24 dev eth0`)
     ip(node, `addr add ${ipv6}/64 dev eth0 nodad`)
     // No agent sets a broadcast address, and none has added an address to `lo` here.

@@ -110,7 +110,7 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
     witness.receiverKeyFiles = [receiverKey]
     await restart()
 
-    if (other !== undefined) lab.start(other)
+    if (other !== undefined) other.start()
     await lab.settled()
     for (const agent of lab.cluster.agents) await lab.askWitness(agent)
     // The operator gives up, and then changes the key again, while all nodes are there.

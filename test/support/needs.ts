@@ -60,7 +60,7 @@ export const needs: readonly Need[] = [
     "traffic-class",
   ]),
   program("nft", "nftables", [...withNamespaces, "watchdog"]),
-  program("sysctl", "procps", [...withNamespaces, "fence-devices"]),
+  program("sysctl", "procps", [...withNamespaces, "fence-devices", "stored-data", "stored-data-previous"]),
   program("ping", "iputils-ping", [
     "former-addresses",
     "many-addresses",
@@ -105,6 +105,7 @@ export const needs: readonly Need[] = [
   program("socat", "socat", [
     "gate-podman",
     "live-state",
+    "postgresql-cluster",
     "postgresql-sites",
     "spare-links",
     ...databaseUpgrades,

@@ -39,11 +39,11 @@ vrrp_instance address {
       const files = ["-p", join(own, "pid"), "-r", join(own, "vrrp.pid"), "-f", join(own, "keepalived.conf")]
       // A pid file left by kill -9 would keep it from starting.
       const start = `rm -f ${own}/*.pid; exec keepalived --dont-fork --log-console --vrrp ${files.join(" ")}`
-      return stage.spawn(node, "keepalived", ["sh", "-c", start])
+      stage.machines.of(node).start("keepalived", ["sh", "-c", start])
     },
     // It knows no membership: a parent and its VRRP process are all there is.
     async isWhole(stage) {
-      return stage.nodes.every((node) => stage.processesOf(node).length >= 2)
+      return stage.machines.all.every((machine) => machine.processes().length >= 2)
     },
   }
 }

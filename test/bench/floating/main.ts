@@ -7,7 +7,6 @@ import { spawnSync } from "node:child_process"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
-import { endAll } from "../../support/cluster/child.ts"
 import { now } from "../../support/cluster/waiting.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { Stage } from "../../support/floating/stage.ts"
@@ -16,7 +15,7 @@ import { formatStatistics, statisticsOf } from "../statistics.ts"
 import { keepalived } from "./keepalived.ts"
 import { pacemaker } from "./pacemaker.ts"
 import { quorumbeat } from "./quorumbeat.ts"
-import { type Fault, faults, faultTitles, RunningSystem, type System } from "./system.ts"
+import { type Fault, faults, faultTitles, inject, mend, type System, start } from "./system.ts"
 
 const usage = `Usage: npm run bench:failover -- [options] [system ...]
 
@@ -70,15 +69,15 @@ async function main(): Promise<number> {
     if (positionals.length > 0 && !positionals.includes(system.name)) continue
     say(`\n${system.name}: ${system.title}`)
     const directory = join(workplace.directory, system.name)
-    const stage = new Stage({ label: `bn${index}`, number: 20 + index, nodes, directory, isMeasured: true })
+    const stage = new Stage({ ...system.equipment, number: 20 + index, nodes, directory, isMeasured: true })
     try {
       await measure(system, stage, chosenFaults, repeats)
     } catch (cause) {
       failures += 1
       say(`  FAILED: ${cause instanceof Error ? cause.message : String(cause)}; see ${directory}`)
     } finally {
-      await stage.close()
-      endAll()
+      await system.end?.()
+      await stage.machines.remove()
     }
   }
   if (failures === 0) removeWorkplace(workplace)
@@ -115,13 +114,12 @@ async function measure(
   repeats: number,
 ): Promise<void> {
   await stage.open()
-  const running = new RunningSystem(stage, system)
-  await running.start(startLimit)
+  await start(system, stage, startLimit)
   for (const fault of chosen) {
     const trials: Trial[] = []
     for (let repeat = 0; repeat < repeats; repeat += 1) {
       await sleep(500 + 1_000 * ((repeat * goldenRatio) % 1))
-      trials.push(await breakOnce(running, stage, fault))
+      trials.push(await breakOnce(system, stage, fault))
     }
     report(fault, trials)
   }
@@ -135,16 +133,16 @@ interface Trial {
   readonly hasMoved: boolean
 }
 
-async function breakOnce(running: RunningSystem, stage: Stage, fault: Fault): Promise<Trial> {
+async function breakOnce(system: System, stage: Stage, fault: Fault): Promise<Trial> {
   const owner = await stage.settled(takeoverLimit, nodes, ["ipv4"])
   const at = now()
-  running.inject(fault, owner)
+  inject(fault, stage.machines.of(owner))
   const hasMoved = await movedFrom(owner, stage, at)
   // What two nodes do at the same time, and what a late announcement does to the client, takes a moment to show.
   await sleep(watchedAfter)
   const outage = stage.answers.outage("ipv4", at)
   const together = timeTogether(stage, owner, at)
-  await running.mend(owner, startLimit)
+  await mend(system, stage, owner, startLimit)
   return { outage, hasMoved, together }
 }
 

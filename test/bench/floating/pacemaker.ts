@@ -1,10 +1,12 @@
 /**
  * Pacemaker and Corosync as Debian packages them, with IPaddr2 and without STONITH (there is none here). Each node has
- * its own /etc/corosync, /var/lib, /run, /dev/shm and host name in a mount and UTS namespace.
+ * its own /etc/corosync, /var/lib, /run, /dev/shm and host name.
  */
-import { execFileSync, spawnSync } from "node:child_process"
-import { mkdirSync, writeFileSync } from "node:fs"
+
+import { spawnSync } from "node:child_process"
+import { writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { waitFor } from "../../support/cluster/waiting.ts"
 import type { Stage } from "../../support/floating/stage.ts"
 import type { System } from "./system.ts"
 
@@ -16,13 +18,8 @@ export interface PacemakerSettings {
 }
 
 export function pacemaker(name: string, title: string, settings: PacemakerSettings): System {
-  const folder = (stage: Stage, node: string): string => join(stage.directory, `pacemaker-${node}`)
-  /** In the node's namespaces; `enter` keeps them for later commands. */
   const inside = (stage: Stage, node: string, command: string): readonly string[] => [
-    "nsenter",
-    `--net=/run/netns/${stage.network.name(node)}`,
-    `--mount=${folder(stage, node)}/mount`,
-    `--uts=${folder(stage, node)}/uts`,
+    ...stage.machines.of(node).inside,
     "sh",
     "-c",
     command,
@@ -30,23 +27,22 @@ export function pacemaker(name: string, title: string, settings: PacemakerSettin
   return {
     name,
     title,
+    equipment: {
+      disks: {
+        configuration: { place: "/etc/corosync" },
+        corosync: { place: "/var/lib/corosync", bytes: diskBytes },
+        pacemaker: { place: "/var/lib/pacemaker", bytes: diskBytes },
+      },
+      overlays: { "/run": ["*"], "/dev/shm": ["*"], "/var/log": ["*"] },
+      setup,
+    },
     async prepare(stage) {
-      for (const node of stage.nodes) {
-        const own = folder(stage, node)
-        mkdirSync(join(own, "corosync"), { recursive: true })
-        writeFileSync(join(own, "corosync/corosync.conf"), corosyncConf(stage, settings))
-        writeFileSync(join(own, "setup.sh"), setup(own, node), { mode: 0o755 })
-        // From outside of `ip netns exec`, whose own mount namespace would end with it and does not see those of others.
-        run(`touch ${own}/mount ${own}/uts; mount --bind ${own} ${own}; mount --make-private ${own}`)
-        const network = `--net=/run/netns/${stage.network.name(node)}`
-        run(`nsenter ${network} unshare --mount=${own}/mount --uts=${own}/uts ${own}/setup.sh`)
-        stage.atClose(() => run(`umount --recursive --lazy ${own}`))
-      }
+      for (const machine of stage.machines.all)
+        writeFileSync(join(machine.folder("configuration"), "corosync.conf"), corosyncConf(stage, settings))
     },
     startOne(stage, node) {
       // Pacemaker ends with Corosync, and comes again with it.
-      const start = "rm -rf /run/* /dev/shm/*; mkdir -p /run/lock; corosync -f & sleep 1; exec pacemakerd -f"
-      return stage.spawnInside(node, "pacemaker", inside(stage, node, start))
+      stage.machines.of(node).start("pacemaker", ["sh", "-c", "corosync -f & sleep 1; exec pacemakerd -f"])
     },
     async configure(stage) {
       const [first = ""] = stage.nodes
@@ -100,22 +96,11 @@ logging {
 `
 }
 
-function setup(own: string, node: string): string {
-  const places = ["/run", "/dev/shm", "/var/lib/corosync", "/var/lib/pacemaker", "/var/log"]
-  return `#!/bin/sh
-set -e
-hostname ${node}
-mount --bind ${own}/corosync /etc/corosync
-${places.map((place) => `mount -t tmpfs tmpfs ${place}`).join("\n")}
-mkdir -p /var/log/corosync /var/log/pacemaker /var/lib/pacemaker/cib /var/lib/pacemaker/pengine /var/lib/pacemaker/blackbox /var/lib/pacemaker/cores /run/lock
-chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker
-chmod 1777 /dev/shm
-`
-}
+const diskBytes = 500 * 2 ** 20
 
-function run(command: string): void {
-  execFileSync("sh", ["-ec", command])
-}
+const setup = `mkdir -p /var/log/corosync /var/log/pacemaker /run/lock
+for each in cib pengine blackbox cores; do mkdir -p /var/lib/pacemaker/$each; done
+chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker`
 
 /** `undefined`: it failed. */
 function output([program = "", ...parameters]: readonly string[]): string | undefined {
@@ -124,6 +109,5 @@ function output([program = "", ...parameters]: readonly string[]): string | unde
 }
 
 async function until(limit: number, look: () => boolean): Promise<void> {
-  for (const from = Date.now(); !look(); await new Promise((resolve) => setTimeout(resolve, 500)))
-    if (Date.now() - from > limit) throw new Error("pacemaker does not answer")
+  await waitFor({ what: "pacemaker answers", limit, interval: 500 }, () => look() || undefined)
 }

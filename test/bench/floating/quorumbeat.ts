@@ -1,33 +1,18 @@
 /** Quorumbeat itself: three agents, the address behind the gate. */
-import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
-import { FloatingAgents } from "../../support/floating/agents.ts"
+import type { Cluster } from "../../support/cluster/cluster.ts"
+import { type FloatingPlan, prepareCluster } from "../../support/floating/agents.ts"
 import type { System } from "./system.ts"
 
-export function quorumbeat(
-  name: string,
-  title: string,
-  options: {
-    readonly profile: ProfileName
-    readonly timings?: Readonly<Record<string, number>>
-    readonly program: string
-  },
-): System {
-  let agents: FloatingAgents | undefined
-  const sure = (): FloatingAgents => {
-    if (agents === undefined) throw new Error("not prepared")
-    return agents
-  }
+export function quorumbeat(name: string, title: string, plan: FloatingPlan): System {
+  let cluster: Cluster | undefined
   return {
     name,
     title,
     async prepare(stage) {
-      agents = new FloatingAgents(stage, options)
-      await agents.prepare()
+      cluster = await prepareCluster(stage, plan)
     },
-    startOne(_, node) {
-      sure().startOne(node)
-      return sure().child(node)
-    },
-    isWhole: () => sure().isWhole(),
+    startOne: (_, node) => cluster?.agent(node).start(),
+    isWhole: async () => (await cluster?.strays())?.length === 0,
+    end: async () => await cluster?.end(),
   }
 }

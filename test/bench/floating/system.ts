@@ -1,20 +1,23 @@
 /** What moves a floating address between the nodes of a stage, and how it is broken and mended: the same for all. */
-import { setTimeout as sleep } from "node:timers/promises"
-import type { Child } from "../../support/cluster/child.ts"
+import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import type { Stage } from "../../support/floating/stage.ts"
+import type { Equipment, Machine } from "../../support/machines/machine.ts"
 
 export interface System {
   /** As in the table and on the command line. */
   readonly name: string
   readonly title: string
+  readonly equipment?: Equipment
   /** Writes what the nodes need; called once, before any of them starts. */
   prepare(stage: Stage): Promise<void>
   /** Starts it on one node. */
-  startOne(stage: Stage, node: string): Child
+  startOne(stage: Stage, node: string): void
   /** Once all nodes have been started for the first time. */
   configure?(stage: Stage): Promise<void>
   /** All nodes are members again, whatever the client hears. */
   isWhole(stage: Stage): Promise<boolean>
+  /** Ends what runs outside the machines. */
+  end?(): Promise<void>
 }
 
 export const faults = ["kill", "link-down", "stop"] as const
@@ -26,57 +29,29 @@ export const faultTitles: Readonly<Record<Fault, string>> = {
   stop: "SIGSTOP of all its processes on the owner",
 }
 
-export class RunningSystem {
-  readonly #stage: Stage
-  readonly #system: System
-  readonly #leaders = new Map<string, Child>()
+export async function start(system: System, stage: Stage, limit: number): Promise<void> {
+  await system.prepare(stage)
+  await stage.machines.turnOn()
+  for (const node of stage.nodes) system.startOne(stage, node)
+  await system.configure?.(stage)
+  await whole(system, stage, limit)
+}
 
-  constructor(stage: Stage, system: System) {
-    this.#stage = stage
-    this.#system = system
-  }
+export function inject(fault: Fault, machine: Machine): void {
+  if (fault === "link-down") machine.unplug()
+  else machine.signal(fault === "kill" ? "SIGKILL" : "SIGSTOP")
+}
 
-  async start(limit: number): Promise<void> {
-    await this.#system.prepare(this.#stage)
-    for (const node of this.#stage.nodes) this.#startOne(node)
-    await this.#system.configure?.(this.#stage)
-    await this.whole(limit)
-  }
+/** Restarts the machine, and the system on it. */
+export async function mend(system: System, stage: Stage, node: string, limit: number): Promise<void> {
+  await stage.machines.of(node).turnOff()
+  await stage.machines.of(node).turnOn()
+  system.startOne(stage, node)
+  await whole(system, stage, limit)
+}
 
-  inject(fault: Fault, node: string): void {
-    if (fault === "link-down") this.#stage.network.unplug(node)
-    else this.#signal(node, fault === "kill" ? "SIGKILL" : "SIGSTOP")
-  }
-
-  /** The node as after a restart of the machine: no process, no address, cable in; then all of it starts again. */
-  async mend(node: string, limit: number): Promise<void> {
-    this.#signal(node, "SIGKILL")
-    await this.#leaders.get(node)?.ended
-    const { ipv4, ipv6 } = this.#stage.floating
-    for (const address of [`${ipv4}/24`, `${ipv6}/64`])
-      this.#stage.network.succeeds(node, "ip", ["addr", "del", address, "dev", "eth0"])
-    this.#stage.network.plug(node)
-    this.#startOne(node)
-    await this.whole(limit)
-  }
-
-  async whole(limit: number): Promise<void> {
-    for (const from = Date.now(); !(await this.#system.isWhole(this.#stage)); await sleep(200))
-      if (Date.now() - from > limit) throw new Error(`${this.#system.name}: not whole within ${limit} ms`)
-    await this.#stage.settled(limit, this.#stage.nodes, ["ipv4"])
-  }
-
-  #startOne(node: string): void {
-    this.#leaders.set(node, this.#system.startOne(this.#stage, node))
-  }
-
-  #signal(node: string, signal: NodeJS.Signals): void {
-    for (const pid of this.#stage.processesOf(node)) {
-      try {
-        process.kill(pid, signal)
-      } catch {
-        // It ended by itself meanwhile.
-      }
-    }
-  }
+async function whole(system: System, stage: Stage, limit: number): Promise<void> {
+  const what = `${system.name}: all nodes are members`
+  await waitFor({ what, limit, interval: pace }, async () => (await system.isWhole(stage)) || undefined)
+  await stage.settled(limit, stage.nodes, ["ipv4"])
 }

@@ -58,8 +58,8 @@ async function main(): Promise<number> {
   for (const line of describeMachine()) say(line)
   const measured = new Map<Part, readonly Series[]>()
   for (const part of chosenParts(workplace.program, choice)) {
-    const all = part.entries.map((entry, index) => {
-      return new Series(entry, join(workplace.directory, entry.system.name), `b${measured.size}${index}`)
+    const all = part.entries.map((entry) => {
+      return new Series(entry, join(workplace.directory, entry.system.name))
     })
     if (values.together) await Promise.all(all.map((series) => measure([series], part.faults)))
     else if (part.takesTurns) await measure(all, part.faults)
@@ -122,19 +122,15 @@ class Series {
   readonly outcomes: Outcome[] = []
   hasFailed = false
   readonly #directory: string
-  readonly #label: string
   #trials: Trials | undefined
 
-  constructor(entry: Entry, directory: string, label: string) {
+  constructor(entry: Entry, directory: string) {
     this.entry = entry
     this.#directory = directory
-    this.#label = label
   }
 
   async open(): Promise<void> {
-    this.#trials = await Trials.open(this.entry.system, this.#directory, this.#label).catch((cause) =>
-      this.#fail(cause),
-    )
+    this.#trials = await Trials.open(this.entry.system, this.#directory).catch((cause) => this.#fail(cause))
   }
 
   async cause(fault: Fault, round: number): Promise<void> {

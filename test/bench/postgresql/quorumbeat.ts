@@ -32,7 +32,7 @@ export function quorumbeat({ name, title, layout, profile, program }: Quorumbeat
       database.cluster.startAgents()
     },
     async boot(_, machine) {
-      prepared().boot(machine)
+      prepared().agent(machine).start()
     },
     async switchover(_, primary) {
       const other = sites?.find(({ nodes }) => !nodes.includes(primary))
@@ -47,6 +47,6 @@ export function quorumbeat({ name, title, layout, profile, program }: Quorumbeat
     },
     // While the vote of the witness is awake, the other site has to wait it out (SPEC M12).
     isSettled: async () => sites === undefined || (await prepared().cluster.voteRests()),
-    end: async () => await database?.end(),
+    end: async () => await database?.cluster.end(),
   }
 }

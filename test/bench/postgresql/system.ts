@@ -1,8 +1,9 @@
 /** What keeps a database available, with one set of its settings: the same for all that are compared. */
 import { asOwner, ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
-import { Child } from "../../support/cluster/child.ts"
+import type { Child } from "../../support/cluster/child.ts"
 import type { SitePlan } from "../../support/cluster/layout.ts"
-import { type Machine, type Machines, twoSites } from "../../support/postgresql/machines.ts"
+import type { Machine } from "../../support/machines/machine.ts"
+import { type Machines, twoSites } from "../../support/machines/machines.ts"
 import { connect } from "../../support/postgresql/servers.ts"
 
 export const port = 5432
@@ -60,12 +61,8 @@ export function launch(
   environment: Readonly<Record<string, string>> = {},
 ): Child {
   const [name = ""] = program
-  return new Child({
-    name: `${name} on ${machine}`,
-    program: [...machines.of(machine).inside, ...asOwner(ownerOf("/"), program)],
-    logFile: `${directory}/${machine}-${name}.log`,
-    environment,
-  })
+  const logFile = `${directory}/${machine}-${name}.log`
+  return machines.of(machine).start(name, asOwner(ownerOf("/"), program), { logFile, environment })
 }
 
 /** Replicas that receive from the server of this machine, and how many of them a write waits for. */

@@ -1,10 +1,13 @@
 /** One system on machines of its own, with a client that writes during each trial. Faults happen one after the other. */
+
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { never } from "../../../protocol/assert.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
-import { type Machine, Machines } from "../../support/postgresql/machines.ts"
+import type { Machine } from "../../support/machines/machine.ts"
+import { Machines } from "../../support/machines/machines.ts"
+import { databaseDisks, postmasterOf } from "../../support/postgresql/machines.ts"
 import { connect } from "../../support/postgresql/servers.ts"
 import { Watched } from "../../support/postgresql/watched.ts"
 import { doubled, missing } from "../../support/postgresql/writes.ts"
@@ -62,19 +65,13 @@ export class Trials {
   }
 
   /** Resolves when all machines have their part. */
-  static async open(system: System, directory: string, label: string): Promise<Trials> {
+  static async open(system: System, directory: string): Promise<Trials> {
     mkdirSync(directory)
     const { databases, helpers, sites } = system.layout
     const names = [...databases, ...helpers]
     const folder = join(directory, "machines")
-    const machines = new Machines({
-      label,
-      names,
-      folder,
-      diskMegabytes: 2_000,
-      ...(sites && { sites, roundTrip }),
-    })
-    await Promise.all(machines.all.map((machine) => machine.turnOn()))
+    const disks = databaseDisks(2_000)
+    const machines = await new Machines({ names, folder, disks, ...(sites && { sites, roundTrip }) }).turnOn()
     const stage = { machines, directory }
     await system.begin(stage)
     await waitFor({ what: "a primary", limit: wholeLimit, interval: 500 }, () =>
@@ -134,7 +131,7 @@ export class Trials {
       case "power-failure":
         return await primary.turnOff()
       case "server-killed":
-        return process.kill(primary.server, "SIGKILL")
+        return process.kill(postmasterOf(primary), "SIGKILL")
       case "primary-site-lost":
         return await this.#loseSite(primary.location)
       case "other-site-lost":

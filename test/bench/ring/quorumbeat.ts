@@ -2,17 +2,17 @@
  * Quorumbeat's ring: agents with one service that is hardly anything. What a node does is read in its log, whose
  * times are taken in the step itself, to the millisecond.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { Cluster } from "../../support/cluster/cluster.ts"
+import { type ServicePlan, serviceName } from "../../support/cluster/cluster-toml.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
 import type { RingNetwork } from "./ring-network.ts"
 import type { RingSystem, Succession, ViewSeen } from "./ring-system.ts"
 
-const port = 5405
-const wanPort = 5407
 /** Milliseconds from the start of one agent to the next one's. */
 const startPace = 400
 
@@ -56,29 +56,22 @@ export class QuorumbeatRing implements RingSystem {
     const sites = Array.from({ length: siteCount }, (_, index) => {
       return { name: `site${index + 1}`, nodes: nodes.slice(index * perSite, (index + 1) * perSite) }
     })
-    const cluster = await Cluster.prepare({
-      ...{ name: "ring", sites, profile, timings, hasWitness: false },
-      ...{ trace: false, hasLedger: false, program },
-      wrapper: ({ name }) => ["ip", "netns", "exec", namespaces.name(name)],
-      directory: mkdtempSync(join(directory, "ring-")),
-    })
-    const { configFile, directory: own, nodes: laidOut } = cluster.layout
-    const moved = laidOut.reduce(
-      (toml, { link, wan, wanBind }, index) => {
-        const address = network.addressOf(index)
-        const links = Array.from({ length: network.networks }, (_, at) => {
-          return `"${network.addressOf(index, at)}:${port}"`
-        })
-        return toml
-          .replace(`"${link}"`, links.join(", "))
-          .replace(`"${wan}"`, `"${address}:${wanPort}"`)
-          .replace(`"${wanBind}"`, `"${address}:${wanPort}"`)
-      },
-      readFileSync(configFile, "utf8"),
-    )
+    const own = mkdtempSync(join(directory, "ring-"))
     const services = join(own, "services")
     mkdirSync(services)
-    writeFileSync(configFile, withService(moved, services))
+    const cluster = await Cluster.prepare({
+      ...{ name: "ring", sites, profile, timings, hasWitness: false },
+      ...{
+        trace: false,
+        hasLedger: false,
+        program,
+        directory: own,
+        services: [fileService(nodes, services)],
+      },
+      addressesOf: (node) =>
+        Array.from({ length: network.networks }, (_, at) => network.addressOf(nodes.indexOf(node), at)),
+      wrapper: ({ name }) => ["ip", "netns", "exec", namespaces.name(name)],
+    })
     return new QuorumbeatRing(`Quorumbeat ${profile}`, cluster, services)
   }
 
@@ -156,10 +149,9 @@ export class QuorumbeatRing implements RingSystem {
 }
 
 /** A service that is a file: there while it runs. */
-function withService(toml: string, directory: string): string {
-  const commands: Readonly<Record<string, string>> = { start: ": >", stop: "rm -f", monitor: "test -e" }
-  return toml.replaceAll(/^(start|stop|monitor) = .*$/gm, (_line, action: string) => {
-    const script = `${commands[action]} '${directory}'/$QUORUMBEAT_NODE`
-    return `${action} = ${JSON.stringify(["/bin/sh", "-c", script])}`
-  })
+function fileService(nodes: readonly string[], directory: string): ServicePlan {
+  const shell = (command: string) => ["/bin/sh", "-c", `${command} '${directory}'/$QUORUMBEAT_NODE`]
+  const commands = { start: shell(": >"), stop: shell("rm -f"), monitor: shell("test -e") }
+  const keys = { nodes, proof: "self-lease", self_lease_margin_ms: 50 }
+  return { name: serviceName, keys, resources: [{ kind: "command", name: "daemon", ...commands }] }
 }

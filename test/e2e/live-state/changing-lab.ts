@@ -1,14 +1,13 @@
 /** Two machines whose configuration changes while their agents run, and the comparison with a fresh start. */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { isDeepStrictEqual } from "node:util"
-import { afterAll, expect } from "vitest"
+import { expect } from "vitest"
 import { documentOfFile } from "../../../node-agent/host/files/configuration-document.ts"
 import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"
 import { serviceName } from "../../../protocol/units.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
-import { Namespaces } from "../../support/namespaces.ts"
 import { type Lab, type LabPlan, useLab } from "../lab.ts"
 import { type Change, changed, checksFile, emptyPlan, type Plan, servicesOf, tomlOf } from "./plan.ts"
 import { type Snapshot, snapshotOf } from "./snapshot.ts"
@@ -25,35 +24,30 @@ export class ChangingLab {
   #plan: Plan
   /** No change was made since the agents started. */
   #isFresh = true
-  readonly #machines: Namespaces
   #generated = ""
   #version = 1
 
-  /** Registers the hooks of the present file. `label` is that of `Namespaces`. */
+  /** Registers the hooks of the present file. `label` is part of the name of the cluster. */
   constructor(label: string, first: Plan, environment?: LabPlan["environment"]) {
     this.#plan = first
-    const machines = new Namespaces(label)
-    this.#machines = machines
-    for (const [index, name] of names.entries()) {
-      machines.add(name, [`10.98.0.${index + 1}/24`])
-      machines.link(name, 1, [`10.98.1.${index + 1}/24`])
-    }
-    afterAll(() => machines.remove())
     this.lab = useLab({
       name: `live-state-${label}`,
       sites: [{ name: "a", nodes: names }],
       hasWitness: false,
       profile: "relaxed",
       ...(environment === undefined ? {} : { environment }),
-      // `ip netns exec` gives the agent mounts of its own.
-      wrapper: ({ name, directory }) => [
-        ...["ip", "netns", "exec", machines.name(name), "sh", "-c"],
-        ...['mount --bind "$0" /usr/sbin/fence_dummy && exec "$@"', join(directory, "fence")],
-      ],
+      machines: {
+        interfaces: (host) => [[`10.98.0.${host}/24`], [`10.98.1.${host}/24`]],
+        setup: 'touch "$0/fence"; mount --bind "$0/fence" /usr/sbin/fence_dummy',
+      },
+      companions: ({ cluster }) => {
+        for (const { machine, node } of cluster.agents) {
+          writeFileSync(machine.folder("fence"), fenceAgent(checksFile(node.directory)))
+          chmodSync(machine.folder("fence"), 0o755)
+        }
+      },
       configure: (toml, layout) => {
         this.#generated = toml
-        for (const { directory } of layout.nodes)
-          writeFileSync(join(directory, "fence"), fenceAgent(checksFile(directory)), { mode: 0o755 })
         return tomlOf(this.#plan, 1, toml, layout)
       },
     })
@@ -80,9 +74,9 @@ export class ChangingLab {
     for (const agent of agents.toReversed()) await agent.stop(limit)
     for (const { name, node } of agents) {
       rmSync(node.runtimeDirectory, { recursive: true })
-      this.#machines.run(name, "nft", ["flush", "ruleset"])
+      this.lab.machines.network.run(name, "nft", ["flush", "ruleset"])
     }
-    for (const agent of agents) this.lab.start(agent)
+    for (const agent of agents) agent.start()
     this.#isFresh = true
     await this.#allRunning()
   }
@@ -154,7 +148,7 @@ export class ChangingLab {
   }
 
   #stateOf(agent: Agent): Promise<Snapshot> {
-    const look = () => snapshotOf(agent, this.#machines).catch(String)
+    const look = () => snapshotOf(agent, this.lab.machines.network).catch(String)
     let seen: unknown[] = []
     const instead = () => JSON.stringify(seen)
     return waitFor({ what: `a steady state of ${agent.name}`, limit, instead }, async () => {

@@ -53,7 +53,7 @@ export function testPlacement(lab: Lab): void {
       expect([former.name, beacon]).not.toContain(next.node)
       // A restart of the agent changes nothing: the others know.
       await former.kill()
-      lab.start(former)
+      former.start()
       await lab.settled()
       await lab.statusWhen(former, "is in standby", (status) => status.node.standby)
       // The only node left for the ledger is that of the other service: it waits, then has the one in standby.

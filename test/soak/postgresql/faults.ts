@@ -1,10 +1,12 @@
 /** What happens to a database during the soak. Each fault ends by itself: afterwards every machine is on and connected. */
-import { appendFileSync, rmSync } from "node:fs"
-import { join } from "node:path"
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
+import { signalAll } from "../../support/cluster/child.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
-import type { Machine, Machines } from "../../support/postgresql/machines.ts"
+import type { Machine } from "../../support/machines/machine.ts"
+import type { Machines } from "../../support/machines/machines.ts"
+import { postmasterOf, serverProcesses } from "../../support/postgresql/machines.ts"
 import type { QuorumbeatDatabase } from "../../support/postgresql/quorumbeat.ts"
 import type { Watched } from "../../support/postgresql/watched.ts"
 
@@ -40,40 +42,36 @@ export const faults: Readonly<Record<string, Fault>> = {
   async "server-killed"(scene) {
     const machine = await anyOf(scene)
     // Another fault may have ended it.
-    if (machine.serverProcesses().length === 0) return `${machine.name}, where none ran`
-    const { server } = machine
+    if (serverProcesses(machine).length === 0) return `${machine.name}, where none ran`
+    const server = postmasterOf(machine)
     // Without one of its children it recovers from a crash by itself.
-    const pid = pick(scene, [server, machine.serverProcesses().find((each) => each !== server) ?? server])
-    signal([pid], "SIGKILL")
+    const pid = pick(scene, [server, serverProcesses(machine).find((each) => each !== server) ?? server])
+    signalAll([pid], "SIGKILL")
     return `${machine.name}, ${pid === server ? "its first process" : "one of the others"}`
   },
   async frozen(scene) {
     const machine = await anyOf(scene)
     const what = pick(scene, ["the agent", "the server", "everything"] as const)
     const pause = between(scene, 200, 10_000)
-    const agent = scene.database.agent(machine.name).child
-    if (what === "the agent") agent?.signalGroup("SIGSTOP")
+    const agent = scene.database.agent(machine.name)
+    if (what === "the agent") agent.signalGroup("SIGSTOP")
     const others = {
       "the agent": [],
-      "the server": machine.serverProcesses(),
+      "the server": serverProcesses(machine),
       everything: machine.processes(),
     }
-    signal(others[what], "SIGSTOP")
+    signalAll(others[what], "SIGSTOP")
     await sleep(pause)
-    signal(others[what], "SIGCONT")
-    // What the agent was started through stops with it, sometimes only after this signal.
-    for (let times = 0; times < 10; times++) {
-      agent?.signalGroup("SIGCONT")
-      await sleep(20)
-    }
+    signalAll(others[what], "SIGCONT")
+    agent.signalGroup("SIGCONT")
     return `${what} on ${machine.name} for ${seconds(pause)}`
   },
   async "cable-pulled"(scene) {
     const machine = await anyOf(scene)
     const pause = between(scene, 200, 10_000)
-    scene.machines.network.unplug(machine.name)
+    machine.unplug()
     await sleep(pause)
-    scene.machines.network.plug(machine.name)
+    machine.plug()
     return `${machine.name} for ${seconds(pause)}`
   },
   async "one-direction-cut"(scene) {
@@ -90,21 +88,21 @@ export const faults: Readonly<Record<string, Fault>> = {
     const { database } = scene
     const [primary, replica] = [await primaryOf(scene), await replicaOf(scene)]
     const pause = between(scene, 0, 8_000)
-    await database.turnOff(replica.name)
+    await database.cluster.turnOff(replica.name)
     await sleep(pause)
-    await database.turnOff(primary.name)
+    await database.cluster.turnOff(primary.name)
     await sleep(between(scene, 0, 3_000))
-    await database.turnOn(replica.name)
+    await database.cluster.turnOn(replica.name)
     await sleep(between(scene, 0, 8_000))
-    await database.turnOn(primary.name)
+    await database.cluster.turnOn(primary.name)
     return `${replica.name}, and ${primary.name} ${seconds(pause)} later`
   },
   async "all-lost"(scene) {
     const { database, machines } = scene
-    await Promise.all(machines.all.map(({ name }) => database.turnOff(name)))
+    await Promise.all(machines.all.map(({ name }) => database.cluster.turnOff(name)))
     const order = shuffled(scene, machines.all)
     for (const { name } of order) {
-      await database.turnOn(name)
+      await database.cluster.turnOn(name)
       await sleep(between(scene, 0, 4_000))
     }
     return `back in the order ${order.map(({ name }) => name).join(", ")}`
@@ -122,10 +120,9 @@ export const faults: Readonly<Record<string, Fault>> = {
   async "disk-full"(scene) {
     const machine = await anyOf(scene)
     const pause = between(scene, 1_000, 10_000)
-    const filling = join(machine.folder("data"), "filling")
-    fill(filling)
+    machine.disk("data").fill()
     await sleep(pause)
-    rmSync(filling, { force: true })
+    machine.disk("data").free()
     return `${machine.name} for ${seconds(pause)}`
   },
   async "promoted-by-hand"(scene) {
@@ -145,9 +142,9 @@ export const pairFaults: Readonly<Record<string, Fault>> = {
   async "cut-off"(scene) {
     const machine = await anyOf(scene)
     const pause = between(scene, 200, 15_000)
-    scene.database.cutOff(machine.name)
+    await scene.database.cluster.cutOff(machine.name)
     await sleep(pause)
-    scene.database.connect(machine.name)
+    scene.database.cluster.connect(machine.name)
     return `${machine.name} from the other one and the witness for ${seconds(pause)}`
   },
   async "witness-lost"(scene) {
@@ -160,23 +157,11 @@ export const pairFaults: Readonly<Record<string, Fault>> = {
   },
 }
 
-/** Writes to a file until not one more page fits. */
-export function fill(file: string): void {
-  for (let size = 1 << 24; size >= 4_096; size /= 2) {
-    const bytes = Buffer.alloc(size)
-    try {
-      for (;;) appendFileSync(file, bytes)
-    } catch {
-      // No room for so much.
-    }
-  }
-}
-
 async function lostPower({ database, ...scene }: Scene, { name }: Machine): Promise<string> {
   const pause = between(scene, 0, 10_000)
-  await database.turnOff(name)
+  await database.cluster.turnOff(name)
   await sleep(pause)
-  await database.turnOn(name)
+  await database.cluster.turnOn(name)
   return `${name} for ${seconds(pause)}`
 }
 
@@ -214,13 +199,3 @@ const shuffled = <T>({ random }: Scene, list: readonly T[]): readonly T[] =>
     .map(({ each }) => each)
 
 export const seconds = (time: number): string => `${(time / 1_000).toFixed(1)} s`
-
-function signal(processes: readonly number[], name: NodeJS.Signals): void {
-  for (const pid of processes) {
-    try {
-      process.kill(pid, name)
-    } catch {
-      // It has ended.
-    }
-  }
-}

@@ -9,7 +9,8 @@ import { createRandom } from "../../../node-agent/core/step/random.ts"
 import { readAgentSettings } from "../../../node-agent/resources/postgresql/agent-settings.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { now } from "../../support/cluster/waiting.ts"
-import { type Machine, third } from "../../support/postgresql/machines.ts"
+import type { Machine } from "../../support/machines/machine.ts"
+import { third } from "../../support/machines/machines.ts"
 import { between, type Fault, faults, pairFaults, pick, primaryOf, type Scene, seconds } from "./faults.ts"
 
 /** Time in ms for writes to continue during a fault. */
@@ -18,20 +19,20 @@ const continueLimit = 90_000
 export const siteFaults: Readonly<Record<string, Fault>> = {
   async "primary-site-lost"(scene) {
     const { primary, own, other } = await sitesOf(scene)
-    await scene.database.loseSite(own)
+    await scene.database.cluster.loseSite(own)
     // On a busy machine the replicas there may just have left the in-sync set. Then their site has to wait.
     const isDue = awaitedBy(primary).some((name) => scene.machines.of(name).location === other)
     if (isDue) await continued(scene)
     const pause = await paused(scene, 0, 8_000)
-    await scene.database.returnSite(own)
+    await scene.database.cluster.returnSite(own)
     return `${own}, ${isDue ? `until ${pause} after the takeover` : `for ${pause}, while ${other} was not in sync`}`
   },
   async "other-site-lost"(scene) {
     const { other } = await sitesOf(scene)
-    await scene.database.loseSite(other)
+    await scene.database.cluster.loseSite(other)
     await continued(scene)
     const pause = await paused(scene, 0, 8_000)
-    await scene.database.returnSite(other)
+    await scene.database.cluster.returnSite(other)
     return `${other}, until ${pause} after writes continued`
   },
   /** Some cuts outlast the timeouts of replication. */
@@ -78,10 +79,10 @@ export const siteFaults: Readonly<Record<string, Fault>> = {
     const { own } = await sitesOf(scene)
     scene.machines.wan.cut("a", "b")
     const gap = await paused(scene, 0, pick(scene, [2_000, 6_000]))
-    await scene.database.loseSite(own)
+    await scene.database.cluster.loseSite(own)
     const pause = await paused(scene, 12_000, 25_000)
     if (pick(scene, [true, false])) scene.machines.wan.repair()
-    await scene.database.returnSite(own)
+    await scene.database.cluster.returnSite(own)
     await paused(scene, 0, 10_000)
     scene.machines.wan.repair()
     return `${own} ${gap} after the cut, for ${pause}`
@@ -94,12 +95,12 @@ export const siteFaults: Readonly<Record<string, Fault>> = {
       [own, other],
       [other, own],
     ] as const)
-    await database.loseSite(first)
+    await database.cluster.loseSite(first)
     const gap = await paused(scene, 0, 15_000)
-    await database.loseSite(second)
-    await database.returnSite(first)
+    await database.cluster.loseSite(second)
+    await database.cluster.returnSite(first)
     await paused(scene, 5_000, 20_000)
-    await database.returnSite(second)
+    await database.cluster.returnSite(second)
     return `${first}, and ${second} ${gap} later`
   },
   async "ticket-moved"(scene) {
@@ -131,9 +132,9 @@ const ofNodes = [
 /** Without waiting for writes, because another fault may prevent them. */
 async function siteLost(scene: Scene): Promise<string> {
   const site = pick(scene, ["a", "b"])
-  await scene.database.loseSite(site)
+  await scene.database.cluster.loseSite(site)
   const pause = await paused(scene, 0, 20_000)
-  await scene.database.returnSite(site)
+  await scene.database.cluster.returnSite(site)
   return `${site} for ${pause}`
 }
 

@@ -1,4 +1,5 @@
 /** The database under test, its client, and what is checked after each fault. */
+
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -7,7 +8,8 @@ import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { lastWords } from "../../support/cluster/last-words.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
-import { Machines, twoSites } from "../../support/postgresql/machines.ts"
+import { Machines, twoSites } from "../../support/machines/machines.ts"
+import { databaseDisks } from "../../support/postgresql/machines.ts"
 import {
   type DatabasePlan,
   port,
@@ -85,8 +87,12 @@ export class Soak {
   static async open({ workplace, profile, layout, roundTrip, random, ...own }: SoakPlan): Promise<Soak> {
     const { directory, program } = workplace
     const folder = join(directory, "machines")
-    const machines = new Machines({ label: "soak", ...layouts[layout], roundTrip, folder, diskMegabytes })
-    await Promise.all(machines.all.map((machine) => machine.turnOn()))
+    const machines = new Machines({
+      ...layouts[layout],
+      roundTrip,
+      folder,
+      disks: databaseDisks(diskMegabytes),
+    })
     const plan = { machines, directory, program, profile, settings, hasWitness: layout !== "1x3" }
     const ofSites = {
       serviceKeys: { other_sites: "in-sync", ...own.serviceKeys },
@@ -166,7 +172,7 @@ export class Soak {
 
   async close(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.end()))
-    await this.scene.database.end()
+    await this.scene.database.cluster.end()
     await this.scene.machines.remove()
   }
 

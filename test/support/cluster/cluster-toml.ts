@@ -1,11 +1,27 @@
-/** The `cluster.toml` of a laid-out cluster: the sites and nodes, and one service whose daemon is `ledger-daemon.ts`. */
+/**
+ * The `cluster.toml` of every lab: the sites and nodes of a layout, the service `ledger`, whose daemon is
+ * `ledger-daemon.ts`, and the services of the plan.
+ */
 import { join } from "node:path"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
-import type { ClusterLayout, NodeLayout } from "./layout.ts"
+import type { ClusterLayout, NodeLayout, SitePlan } from "./layout.ts"
 
 export const serviceName = "ledger"
 
+type Value = string | number | boolean | readonly string[] | Readonly<Record<string, string | number>>
+
+/** The keys of a table, spelled as in the file. */
+export type Keys = Readonly<Record<string, Value>>
+
+export interface ServicePlan {
+  readonly name: string
+  /** Other keys of `[[service]]`. */
+  readonly keys?: Keys
+  readonly resources: readonly Keys[]
+}
+
 export interface ClusterSettings {
+  readonly sites: readonly SitePlan[]
   readonly profile: ProfileName
   /** Keys of `[timings]`. */
   readonly timings: Readonly<Record<string, number>>
@@ -14,6 +30,13 @@ export interface ClusterSettings {
   readonly serviceNodes?: readonly string[]
   /** A ticket for each site, of the same name, instead of one for all; the service belongs to the first. */
   readonly ticketPerSite?: boolean
+  /** `false` leaves the service `ledger` out. */
+  readonly hasLedger?: boolean
+  /** Resources of `ledger` that start before its daemon. */
+  readonly ledgerResources?: readonly Keys[]
+  /** The sites of each ticket, by its name. */
+  readonly tickets?: Readonly<Record<string, readonly string[]>>
+  readonly services?: readonly ServicePlan[] | ((layout: ClusterLayout) => readonly ServicePlan[])
 }
 
 export interface PublicKeys {
@@ -24,55 +47,70 @@ export interface PublicKeys {
 
 export function clusterToml(layout: ClusterLayout, settings: ClusterSettings, keys: PublicKeys): string {
   const { sites, nodes } = layout
-  const { hasWitness, ticketPerSite: hasTickets = false } = settings
-  const able = hasTickets ? (sites[0]?.nodes ?? []) : nodes
-  const timings = Object.entries(settings.timings)
+  const { hasWitness, timings, ticketPerSite = false, hasLedger = true, services = [] } = settings
+  const { tickets = ticketPerSite ? Object.fromEntries(sites.map(({ name }) => [name, [name]])) : {} } =
+    settings
   return [
     table("", { cluster: layout.name, version: 1, profile: settings.profile }),
-    timings.length === 0 ? "" : table("[timings]", Object.fromEntries(timings)),
+    Object.keys(timings).length === 0 ? "" : table("[timings]", timings),
     hasWitness ? table("[witness]", { url: layout.witnessUrl, public_key: keys.witness }) : "",
-    ...sites.map(({ name, witnessUrl }) => {
-      return table("[[site]]", hasWitness ? { name, witness_url: witnessUrl } : { name })
-    }),
-    ...nodes.map((node) => table("[[node]]", nodeFields(node, sites.length > 1, keys))),
-    ...(hasTickets ? sites.map(({ name }) => table("[[ticket]]", { name, sites: [name] })) : []),
-    table("[[service]]", {
-      name: serviceName,
-      ...(hasTickets ? { ticket: able[0]?.site ?? "" } : {}),
-      nodes: settings.serviceNodes ?? able.map(({ name }) => name),
-      proof: "self-lease",
-      self_lease_margin_ms: 50,
-    }),
-    table("[[service.resource]]", resourceFields(layout)),
+    ...sites.map(({ name, witnessUrl }, index) =>
+      table("[[site]]", {
+        name,
+        tie_breaker: settings.sites[index]?.tieBreaker,
+        witness_url: hasWitness ? witnessUrl : undefined,
+      }),
+    ),
+    ...nodes.map((node) => nodeTable(node, sites.length > 1, keys)),
+    ...Object.entries(tickets).map(([name, sites]) => table("[[ticket]]", { name, sites })),
+    hasLedger ? serviceTables(ledgerService(layout, settings)) : "",
+    ...(typeof services === "function" ? services(layout) : services).map(serviceTables),
   ].join("")
 }
 
-function nodeFields(
-  { id, name, site, link, wan, wanBind }: NodeLayout,
-  hasWan: boolean,
-  keys: PublicKeys,
-): Fields {
-  const common = { id, name, site, links: [link], public_key: keys.nodes.get(name) ?? "" }
-  return hasWan ? { ...common, wan, wan_bind: wanBind } : common
+export function serviceTables({ name, keys, resources }: ServicePlan): string {
+  const tables = resources.map((resource) => table("[[service.resource]]", resource))
+  return [table("[[service]]", { name, ...keys }), ...tables].join("")
 }
 
-function resourceFields({ directory }: ClusterLayout): Fields {
+function nodeTable(node: NodeLayout, hasWan: boolean, keys: PublicKeys): string {
+  const { id, name, site, link, moreLinks, wan, wanBind } = node
+  return table("[[node]]", {
+    ...{ id, name, site, links: [link, ...moreLinks], public_key: keys.nodes.get(name) },
+    ...(hasWan ? { wan, wan_bind: wanBind === wan ? undefined : wanBind } : {}),
+  })
+}
+
+function ledgerService({ sites, nodes, directory }: ClusterLayout, settings: ClusterSettings): ServicePlan {
+  const { ticketPerSite = false, ledgerResources = [] } = settings
+  const able = ticketPerSite ? (sites[0]?.nodes ?? []) : nodes
   const command = (action: string) => ["/bin/sh", ledgerProgram, action, directory]
+  const commands = { start: command("start"), stop: command("stop"), monitor: command("monitor") }
   return {
-    kind: "command",
-    name: "daemon",
-    start: command("start"),
-    stop: command("stop"),
-    monitor: command("monitor"),
+    name: serviceName,
+    keys: {
+      ...(ticketPerSite ? { ticket: able[0]?.site ?? "" } : {}),
+      nodes: settings.serviceNodes ?? able.map(({ name }) => name),
+      proof: "self-lease",
+      self_lease_margin_ms: 50,
+    },
+    resources: [...ledgerResources, { kind: "command", name: "daemon", ...commands }],
   }
 }
 
 const ledgerProgram = join(import.meta.dirname, "ledger.sh")
 
-type Fields = Readonly<Record<string, string | number | readonly string[]>>
+type OptionalKeys = Readonly<Record<string, Value | undefined>>
 
-/** TOML's basic strings, numbers and arrays of strings are written as JSON's are. */
-function table(header: string, fields: Fields): string {
-  const lines = Object.entries(fields).map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`)
-  return `${header}\n${lines.join("")}`
+function table(header: string, keys: OptionalKeys): string {
+  return [header, ...assignments(keys), ""].join("\n")
+}
+
+/** TOML's basic strings, numbers, booleans and arrays of strings are written as JSON's are. */
+function assignments(keys: OptionalKeys): readonly string[] {
+  return Object.entries(keys).flatMap(([key, value]) => {
+    if (value === undefined) return []
+    const isTable = typeof value === "object" && !Array.isArray(value)
+    return `${key} = ${isTable ? `{ ${assignments(value as Keys).join(", ")} }` : JSON.stringify(value)}`
+  })
 }

@@ -1,7 +1,7 @@
 /**
  * A whole cluster of real processes on this machine, made the way an operator makes one: keys, `cluster.toml`, `init`,
  * witness, registration and agents. What `quorumbeat keygen` and `quorumbeat init` do is done here, by the same functions,
- * because a process for each would take longer.
+ * because a process for each would take longer. The agents run beside the test, or each on a `Machine`.
  */
 import {
   chmodSync,
@@ -16,24 +16,23 @@ import {
 import { dirname, join } from "node:path"
 import { createCredential, createNodeKey, createRingKey } from "../../../node-agent/host/files/key.ts"
 import { restTtl } from "../../../protocol/witness/lease.ts"
+import type { DiskPlan } from "../machines/disk.ts"
+import type { Machines } from "../machines/machines.ts"
 import { memory, removeOrphans } from "../orphans.ts"
 import { Agent, type AgentSettings } from "./agent.ts"
 import { run } from "./child.ts"
 import { type ClusterSettings, clusterToml } from "./cluster-toml.ts"
 import { made, writeFirstRecords } from "./first-records.ts"
-import { type ClusterLayout, layOut, reservePorts, type SitePlan } from "./layout.ts"
+import { type ClusterLayout, type LayoutPlan, layOut, reservePorts } from "./layout.ts"
 import { Ledger, type Write } from "./ledger.ts"
 import { LedgerDaemons } from "./ledger-daemons.ts"
 import { Network } from "./network.ts"
 import { pace, waitFor } from "./waiting.ts"
 import { WebhookReceiver } from "./webhook-receiver.ts"
 import { Witness } from "./witness.ts"
+import { WitnessWay } from "./witness-way.ts"
 
-export interface ClusterPlan extends ClusterSettings {
-  readonly name: string
-  readonly sites: readonly SitePlan[]
-  /** Everything goes below this folder. */
-  readonly directory: string
+export interface ClusterPlan extends ClusterSettings, LayoutPlan {
   /** `quorumbeat.js` with `witness.js` beside it. */
   readonly program: string
   readonly basePort?: number
@@ -43,8 +42,12 @@ export interface ClusterPlan extends ClusterSettings {
   readonly agentOptions?: AgentSettings["options"]
   /** For the agent of a node and for the daemon of its service. */
   readonly environment?: AgentSettings["environment"]
-  /** `false`: the service needs no daemons. */
-  readonly hasLedger?: boolean
+  /** One for each node, of the same name. The caller removes them after the cluster has ended. */
+  readonly machines?: Machines | undefined
+  /** How many interfaces of a machine carry a link of the ring (1). */
+  readonly links?: number
+  /** The size of the disks `runtime` and `state` of each machine, so that they can be filled. The machines must be off. */
+  readonly agentDisks?: Pick<DiskPlan, "bytes" | "files">
 }
 
 export class Cluster {
@@ -57,6 +60,7 @@ export class Cluster {
   readonly #daemons: readonly LedgerDaemons[]
   readonly #release: () => void
   #network: Network | undefined
+  #way: WitnessWay | undefined
 
   private constructor(plan: ClusterPlan, layout: ClusterLayout, release: () => void) {
     this.#plan = plan
@@ -74,23 +78,32 @@ export class Cluster {
     }
     const daemons = plan.hasLedger === false ? [] : daemonsOf(layout, plan.environment)
     this.#daemons = [...new Set(daemons)]
-    this.agents = layout.nodes.map(
-      (node, index) => new Agent(node, layout, { ...settings, ledger: daemons[index] }),
-    )
+    this.agents = layout.nodes.map((node, index) => {
+      return new Agent(node, layout, {
+        ...settings,
+        machine: plan.machines?.of(node.name),
+        ledger: daemons[index],
+      })
+    })
   }
 
-  /** Keys, configuration and durable state; nothing runs yet. */
+  /** Keys, configuration and durable state. The machines are turned on, but no agent runs yet. */
   static async prepare(plan: ClusterPlan): Promise<Cluster> {
     const { basePort, release } = await reservePorts(plan.basePort)
     const runtimeRoot = createRuntimeRoot(plan.directory)
-    const layout = layOut(plan.name, plan.directory, runtimeRoot, basePort, plan.sites)
+    const { machines, links = 1 } = plan
+    const addressesOf = machines && ((node: string) => machines.of(node).addresses.slice(0, links))
+    const layout = layOut({ addressesOf, ...plan }, runtimeRoot, basePort)
     const cluster = new Cluster(plan, layout, () => {
       release()
+      for (const { name } of layout.nodes) machines?.of(name).removeDisk("runtime")
       rmSync(runtimeRoot, { recursive: true, force: true })
     })
     try {
       cluster.#makeKeys()
       await writeFirstRecords(layout.configFile, layout.nodes)
+      if (machines !== undefined) cluster.#addDisks()
+      await machines?.turnOn()
     } catch (cause) {
       cluster.#release()
       throw cause
@@ -101,6 +114,11 @@ export class Cluster {
   get network(): Network {
     if (this.#network === undefined) throw new Error("the network is not started")
     return this.#network
+  }
+
+  get machines(): Machines {
+    if (this.#plan.machines === undefined) throw new Error("the nodes have no machines of their own")
+    return this.#plan.machines
   }
 
   agent(name: string): Agent {
@@ -125,10 +143,82 @@ export class Cluster {
     const { configFile, credentialFile, alertsFile } = this.layout
     const files = ["--config", configFile, "--credential-file", credentialFile, "--alerts", alertsFile]
     await this.quorumbeat("witness", "register", ...files)
+    if (this.#plan.machines !== undefined) this.#way = new WitnessWay(this.machines, this.layout)
   }
 
   startAgents(): void {
     for (const agent of this.agents) agent.start()
+  }
+
+  /** The power of these machines fails. */
+  async turnOff(...nodes: readonly string[]): Promise<void> {
+    const agents = nodes.map((node) => this.agent(node))
+    await Promise.all(agents.flatMap(({ machine, child }) => [machine.turnOff(), child?.ended]))
+  }
+
+  /** The power returns, and the agents start. */
+  async turnOn(...nodes: readonly string[]): Promise<void> {
+    const agents = nodes.map((node) => this.agent(node))
+    await Promise.all(agents.map(({ machine }) => machine.turnOn()))
+    for (const agent of agents) if (!agent.isRunning) agent.start()
+  }
+
+  /** The power fails on all machines of the site. */
+  loseSite(site: string): Promise<void> {
+    return this.turnOff(...this.agentsOf(site).map(({ name }) => name))
+  }
+
+  returnSite(site: string): Promise<void> {
+    return this.turnOn(...this.agentsOf(site).map(({ name }) => name))
+  }
+
+  /** The machine reaches neither the others nor the witness. */
+  async cutOff(node: string): Promise<void> {
+    this.machines.of(node).unplug()
+    await this.#way?.cut(node)
+  }
+
+  /** Undoes `cutOff`. */
+  connect(node: string): void {
+    this.machines.of(node).plug()
+    this.#way?.open()
+  }
+
+  /** Undoes every fault: of machines, networks, witness and agents. It does not wait for the cluster to recover. */
+  async heal(): Promise<void> {
+    await this.#plan.machines?.repair()
+    this.#way?.open()
+    await this.#network?.heal()
+    if (this.#plan.hasWitness && !this.witness.isRunning) await this.witness.start()
+    for (const agent of this.agents) {
+      if (agent.isRunning) agent.wake()
+      else agent.start()
+    }
+  }
+
+  /** The nodes that are not in one ring with all nodes of their site, by a recent status, each with what it says. */
+  async strays(): Promise<readonly string[]> {
+    const answers = await Promise.all(this.agents.map((agent) => agent.status()))
+    return this.agents.flatMap(({ name, node, child }, index) => {
+      const answer = answers[index]
+      if (answer === undefined)
+        return `${name} ${child?.isRunning === false ? child.fate : "does not answer"}`
+      const { membership, ring } = answer.status
+      const isWhole =
+        membership === "operational" &&
+        this.agentsOf(node.site).every((each) => ring?.members.some((member) => member === each.name))
+      return isWhole && answer.age_ms < 2_000 ? [] : `${name} ${membership} ${ring?.members.join()}`
+    })
+  }
+
+  /** Until there are no `strays`. */
+  async whole(limit: number): Promise<void> {
+    let strays: readonly string[] = []
+    const instead = (): string => strays.join("; ")
+    await waitFor({ what: "one ring at each site", limit, interval: pace, instead }, async () => {
+      strays = await this.strays()
+      return strays.length === 0 || undefined
+    })
   }
 
   /** Until `quorumbeat status` has nothing to complain about on any of `agents`. */
@@ -160,6 +250,7 @@ export class Cluster {
     await Promise.all(this.#daemons.map((each) => each.kill()))
     await this.witness.kill()
     await this.#network?.child.kill()
+    await this.#way?.close()
     this.receiver.close()
     this.#release()
   }
@@ -176,6 +267,15 @@ export class Cluster {
 
   quorumbeat(...parameters: readonly string[]): Promise<string> {
     return run([process.execPath, this.#plan.program, ...parameters])
+  }
+
+  #addDisks(): void {
+    const { agentDisks } = this.#plan
+    for (const { machine, node } of this.agents) {
+      mkdirSync(node.runtimeDirectory, { mode: 0o711 })
+      machine.addDisk("runtime", node.runtimeDirectory, { ...agentDisks, isVolatile: true })
+      machine.addDisk("state", node.stateDirectory, { ...agentDisks })
+    }
   }
 
   /** As `quorumbeat keygen` does. */

@@ -1,7 +1,8 @@
 /**
  * Where everything of a cluster on one machine is: names, addresses, ports and folders. Nodes have loopback addresses
  * of their own (127.0.SITE.NODE); the WAN relay stands between the sites with one address for each node
- * (127.1.SITE.NODE), and each site reaches the witness through a forwarder of its own.
+ * (127.1.SITE.NODE), and each site reaches the witness through a forwarder of its own. Nodes on
+ * machines have the addresses of those instead, and need no relay.
  *
  * Ports are a block of `portsPerCluster`. The first is listened on as long as the cluster is there: that reserves the block
  * among clusters that run side by side.
@@ -21,6 +22,7 @@ export interface NodeLayout {
   readonly name: string
   readonly site: string
   readonly link: string
+  readonly moreLinks: readonly string[]
   /** Where other sites send to: the relay's address for this node. */
   readonly wan: string
   /** Where the node listens for them. */
@@ -57,6 +59,8 @@ export interface ClusterLayout {
 export interface SitePlan {
   readonly name: string
   readonly nodes: readonly string[]
+  /** The node of a pair without a witness that continues alone. */
+  readonly tieBreaker?: string
 }
 
 /** Offsets into a cluster's block of ports. UDP ports are used on every node's own address. */
@@ -66,14 +70,21 @@ const portsPerCluster = 20
 const portMin = 20_000
 const portMax = 32_000
 
-export function layOut(
-  name: string,
-  directory: string,
-  runtimeRoot: string,
-  basePort: number,
-  sites: readonly SitePlan[],
-): ClusterLayout {
-  const laidOut = sites.map((site, index) => siteLayout(site, index + 1, directory, runtimeRoot, basePort))
+/** On machines. Each further link has the next port. */
+const machinePorts = { link: 5405, wan: 5415 }
+
+export interface LayoutPlan {
+  readonly name: string
+  readonly sites: readonly SitePlan[]
+  /** Everything goes below this folder. */
+  readonly directory: string
+  /** For nodes with a network of their own: one address for each link. */
+  readonly addressesOf?: ((node: string) => readonly string[]) | undefined
+}
+
+export function layOut(plan: LayoutPlan, runtimeRoot: string, basePort: number): ClusterLayout {
+  const { name, directory, sites } = plan
+  const laidOut = sites.map((site, index) => siteLayout(site, index + 1, plan, runtimeRoot, basePort))
   const witnessPort = basePort + offsets.witness
   return {
     name,
@@ -95,7 +106,7 @@ export function layOut(
 function siteLayout(
   { name, nodes }: SitePlan,
   number: number,
-  directory: string,
+  { directory, addressesOf }: LayoutPlan,
   runtimeRoot: string,
   basePort: number,
 ): SiteLayout {
@@ -111,9 +122,7 @@ function siteLayout(
         id: number * 10 + index + 1,
         name: node,
         site: name,
-        link: `127.0.${host}:${basePort + offsets.link}`,
-        wan: `127.1.${host}:${basePort + offsets.wan}`,
-        wanBind: `127.0.${host}:${basePort + offsets.wanBind}`,
+        ...(addressesOf === undefined ? onLoopback(host, basePort) : onMachine(addressesOf(node))),
         directory: own,
         stateDirectory: join(own, "state"),
         runtimeDirectory: join(runtimeRoot, node),
@@ -125,6 +134,24 @@ function siteLayout(
       }
     }),
   }
+}
+
+type Endpoints = Pick<NodeLayout, "link" | "moreLinks" | "wan" | "wanBind">
+
+function onLoopback(host: string, basePort: number): Endpoints {
+  return {
+    link: `127.0.${host}:${basePort + offsets.link}`,
+    moreLinks: [],
+    wan: `127.1.${host}:${basePort + offsets.wan}`,
+    wanBind: `127.0.${host}:${basePort + offsets.wanBind}`,
+  }
+}
+
+function onMachine(addresses: readonly string[]): Endpoints {
+  const hosts = addresses.map((address) => (address.includes(":") ? `[${address}]` : address))
+  const [link = "", ...moreLinks] = hosts.map((host, index) => `${host}:${machinePorts.link + index}`)
+  const wan = `${hosts[0]}:${machinePorts.wan}`
+  return { link, moreLinks, wan, wanBind: wan }
 }
 
 export interface PortBlock {

@@ -11,7 +11,9 @@ export class Network {
 
   constructor(layout: ClusterLayout) {
     const setup: NetworkSetup = {
-      nodes: layout.nodes.map(({ site, wan, wanBind }) => ({ site, wan, wanBind })),
+      nodes: layout.nodes.flatMap(({ site, wan, wanBind }) =>
+        wan === wanBind ? [] : [{ site, wan, wanBind }],
+      ),
       forwarders: layout.sites.map(({ name, forwarderPort }) => ({ site: name, port: forwarderPort })),
       witnessPort: layout.witnessPort,
     }

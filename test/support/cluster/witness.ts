@@ -26,6 +26,10 @@ export class Witness {
     return this.#child?.pid
   }
 
+  get isRunning(): boolean {
+    return this.#child?.isRunning ?? false
+  }
+
   /** Another build of the program, from the next start on. */
   install(program: string): void {
     this.#program = program

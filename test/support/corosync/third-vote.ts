@@ -59,22 +59,22 @@ export function witnessVote(program: string): ThirdVote {
       await startServer(machines)
       await listening(machines, 443)
       for (const node of machines.nodes) {
-        machines.run(node, ["sh", "-c", `echo "${thirdAddress} ${witnessName}" >>/etc/hosts`])
-        machines.run(node, ["cp", authority.file, "/etc/quorumbeat/witness-ca.pem"])
+        machines.of(node).run("sh", "-c", `echo "${thirdAddress} ${witnessName}" >>/etc/hosts`)
+        machines.of(node).run("cp", authority.file, "/etc/quorumbeat/witness-ca.pem")
       }
       const [first = "", ...others] = machines.nodes
       const known = ["--url", `https://${witnessName}`, "--credential-file", machines.file("credential")]
       const conf = ["--corosync-conf", machines.file(first, "corosync.conf")]
-      const said = machines.run(first, quorumbeat("qnetd", "register", ...known, ...conf))
+      const said = machines.of(first).run(...quorumbeat("qnetd", "register", ...known, ...conf))
       const [, token = ""] = /quorumbeat qnetd install (\S+)/.exec(said) ?? []
-      for (const node of others) machines.run(node, quorumbeat("qnetd", "install", token))
+      for (const node of others) machines.of(node).run(...quorumbeat("qnetd", "install", token))
     },
     startServer,
     startNode: (machines, node) => {
       machines.start(node, "bridge", ["sh", "-c", restarted(quorumbeat("qnetd"))])
     },
     killOnNode: (machines, node) => {
-      const [running] = childrenOf(machines.child(node, "bridge").pid)
+      const [running] = childrenOf(machines.of(node).pidOf(machines.of(node).child("bridge")))
       if (running !== undefined) process.kill(running, "SIGKILL")
     },
   }
@@ -83,7 +83,7 @@ export function witnessVote(program: string): ThirdVote {
 async function listening(machines: CorosyncMachines, port: number): Promise<void> {
   const program = ["bash", "-c", `exec 3<>/dev/tcp/127.0.0.1/${port}`]
   await waitFor({ what: `port ${port} of the witness`, limit: 15_000, interval: 100 }, () => {
-    return machines.succeeds(third, program) || undefined
+    return machines.of(third).succeeds(...program) || undefined
   })
 }
 

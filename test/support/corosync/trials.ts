@@ -28,7 +28,7 @@ const patience = 45_000
 const aftermath = 14_000
 
 export async function startCluster(machines: CorosyncMachines, vote: ThirdVote): Promise<void> {
-  await machines.prepared()
+  await machines.turnOn()
   await vote.prepare(machines)
   for (const node of machines.nodes) machines.startCorosync(node)
   for (const node of machines.nodes) vote.startNode(machines, node)
@@ -64,7 +64,7 @@ export async function runTrials(machines: CorosyncMachines, vote: ThirdVote): Pr
   ]
   outcomes.push(await separated(machines, "the link between the nodes is cut", () => namespaces.drop(cut)))
   const restarted = async (): Promise<void> => {
-    await machines.child(third, "server").kill()
+    await machines.of(third).child("server").kill()
     await vote.startServer(machines)
   }
   outcomes.push(await observed(machines, "the server restarts while the link is cut", restarted))
@@ -78,7 +78,7 @@ export async function runTrials(machines: CorosyncMachines, vote: ThirdVote): Pr
     await separated(machines, "a node loses its whole network", () => namespaces.cut(other, "both")),
   )
   await healed()
-  outcomes.push(await separated(machines, "a node is killed", () => machines.kill(other)))
+  outcomes.push(await separated(machines, "a node is killed", () => machines.of(other).kill()))
   return outcomes
 }
 
@@ -96,7 +96,7 @@ async function separated(
     { what: `${trial}: ${survivor} acts alone`, limit: patience, interval: 100 },
     () => historyOf(machines, survivor).find(isAlone),
   )
-  if (machines.child(other, "corosync").isRunning)
+  if (machines.of(other).child("corosync").isRunning)
     await waitFor({ what: `${trial}: ${other} stops`, limit: patience, interval: 100 }, () =>
       historyOf(machines, other).at(-1)?.isQuorate === false ? true : undefined,
     )
@@ -125,7 +125,7 @@ function outcome(
   takeover: number | undefined,
 ): Outcome {
   const [own, others] = [historyOf(machines, survivor), historyOf(machines, other)]
-  const isOtherAlive = machines.child(other, "corosync").isRunning
+  const isOtherAlive = machines.of(other).child("corosync").isRunning
   const areBoth = ([a, b]: readonly QuorumState[]): boolean =>
     a?.isQuorate === true && b?.isQuorate === true && a.members.join() !== b.members.join()
   return {

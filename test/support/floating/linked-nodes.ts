@@ -1,8 +1,11 @@
 /** Real agents with a virtual IP on eth0 and a second link on eth1, for all tests of a file or `describe`. */
+
 import { afterAll, afterEach, beforeAll } from "vitest"
+import type { Cluster } from "../cluster/cluster.ts"
+import { lastWords } from "../cluster/last-words.ts"
 import { pace, waitFor } from "../cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../cluster/workplace.ts"
-import { FloatingAgents } from "./agents.ts"
+import { prepareCluster } from "./agents.ts"
 import { Stage } from "./stage.ts"
 
 const limit = 40_000
@@ -15,34 +18,28 @@ export async function until(
   await waitFor({ what, limit: within, interval: pace }, async () => (await isTrue()) || undefined)
 }
 
-/** `label` and `number` are those of a stage. The first node of a pair is its tie-breaker. */
-export function useLinkedNodes(label: string, number: number, nodes: readonly string[]) {
+/** `number` is that of a stage. The first node of a pair is its tie-breaker. */
+export function useLinkedNodes(number: number, nodes: readonly string[]) {
   let workplace: Workplace
   let stage: Stage
-  let agents: FloatingAgents
+  let cluster: Cluster
 
   beforeAll(async () => {
-    workplace = await createWorkplace(label)
-    stage = new Stage({ label, number, nodes, directory: workplace.directory })
-    const pair = nodes.length === 2 ? { tieBreaker: nodes[0] ?? "" } : {}
-    agents = new FloatingAgents(stage, {
-      program: workplace.program,
-      profile: "industrial",
-      hasSecondLink: true,
-      ...pair,
-    })
-    await agents.prepare()
-    for (const node of nodes) agents.startOne(node)
+    workplace = await createWorkplace("virtual-ips")
+    stage = new Stage({ number, nodes, directory: workplace.directory, hasSecondLink: true })
+    cluster = await prepareCluster(stage, { program: workplace.program, profile: "industrial" })
+    cluster.startAgents()
   })
   afterEach(async ({ task }) => {
-    if (task.result?.state === "fail") process.stderr.write(`${await agents.lastWords()}\n`)
+    if (task.result?.state === "fail") process.stderr.write(`${await lastWords(cluster.agents)}\n`)
   })
   afterAll(async () => {
-    await stage.close()
+    await cluster.end()
+    await stage.machines.remove()
     await removeWorkplace(workplace)
   })
 
-  const serviceAt = async (node: string) => (await agents.status(node))?.status.services[0]
+  const serviceAt = async (node: string) => (await cluster.agent(node).status())?.status.services[0]
 
   /** The node that runs the service, once these nodes agree on it and on who is unable (`NODE CAUSE`). */
   function ownerAmong(among: readonly string[], unable: readonly string[] = []): Promise<string> {
@@ -68,24 +65,21 @@ export function useLinkedNodes(label: string, number: number, nodes: readonly st
     get stage() {
       return stage
     },
-    get agents() {
-      return agents
+    get cluster() {
+      return cluster
     },
     serviceAt,
     ownerAmong,
-    ip: (machine: string, command: string): string => stage.network.run(machine, "ip", command.split(" ")),
+    ip: (machine: string, command: string): string => stage.machines.of(machine).ip(command),
     answers: (address: string, machine = "client"): boolean =>
       stage.network.succeeds(machine, "ping", ["-c", "1", "-W", "0.3", address]),
-    /** Starts the agents that have ended. */
+    /** Undoes all faults first. */
     async settled(): Promise<{ readonly owner: string; readonly others: readonly string[] }> {
-      for (const node of nodes) if (!agents.child(node).isRunning) agents.startOne(node)
-      await agents.whole(limit)
+      await cluster.heal()
+      await cluster.whole(limit)
       const owner = await ownerAmong(nodes)
       return { owner, others: nodes.filter((node) => node !== owner) }
     },
-    async kill(node: string): Promise<void> {
-      agents.child(node).signalGroup("SIGKILL")
-      await agents.child(node).ended
-    },
+    kill: (node: string): Promise<void> => cluster.agent(node).kill(),
   }
 }

@@ -95,6 +95,11 @@ export class Machine {
     this.#disks.set(name, new Disk(folder, plan))
   }
 
+  removeDisk(name: string): void {
+    this.#disks.get(name)?.remove()
+    this.#disks.delete(name)
+  }
+
   get isOn(): boolean {
     return this.#power?.isRunning ?? false
   }
@@ -118,7 +123,7 @@ export class Machine {
    * connections have ended. Resolves when all processes have ended.
    */
   async turnOff(): Promise<void> {
-    if (!this.isOn) return
+    if (!this.isOn && !this.isContainer) return
     for (const link of this.addresses.keys()) this.unplug(link)
     await this.#halt()
     this.#forget()
@@ -147,7 +152,8 @@ export class Machine {
    */
   get inside(): readonly string[] {
     const enter = ["nsenter", "--target", String(this.#first), "--net", "--mount", "--pid", "--uts"]
-    return [...enter, "--no-fork", "sh", "-c", '"$@"; exit $?', this.name]
+    // Without the subshell, a builtin such as `kill` would act on the processes outside.
+    return [...enter, "--no-fork", "sh", "-c", '(exec "$@"); exit $?', this.name]
   }
 
   /** The command prefix for a program that uses only its network, and so needs no power. */
@@ -210,10 +216,18 @@ export class Machine {
     signalAll(this.processes(), signal)
   }
 
+  /** kill -9 of every program that was started here. The machine stays on, unless it is a container. */
+  async kill(): Promise<void> {
+    const programs = this.#children.filter(
+      (child) => child.isRunning && (this.isContainer || child !== this.#power),
+    )
+    await Promise.all(programs.map((child) => child.kill()))
+  }
+
   /** Ends everything that was started here, and unmounts the disks. */
   async remove(): Promise<void> {
     await this.#halt()
-    await Promise.all(this.#children.filter(({ isRunning }) => isRunning).map((child) => child.kill()))
+    await this.kill()
     for (const disk of this.#disks.values()) disk.remove()
   }
 

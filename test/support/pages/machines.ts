@@ -1,10 +1,11 @@
 /**
- * An operator's computer and some hosts, on which nothing but the program is installed, in network namespaces. What needs
+ * An operator's computer and some hosts, on which nothing but the program is installed. What needs
  * the internet is replaced: /opt/quorumbeat is this program instead of a clone, and the witness is the one that
  * docs/installation.md runs, behind HTTPS, instead of the one that `npm run deploy` puts on Cloudflare.
  */
-import { execFileSync } from "node:child_process"
-import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs"
+import { execFileSync, spawn } from "node:child_process"
+import { once } from "node:events"
+import { closeSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { fetchStatus } from "../../../node-agent/cli/agent-client.ts"
 import { CommandFailure } from "../../../node-agent/cli/command.ts"
@@ -12,47 +13,80 @@ import { defaultPaths } from "../../../node-agent/cli/paths.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { waitFor } from "../cluster/waiting.ts"
 import type { Workplace } from "../cluster/workplace.ts"
-import { Namespaces } from "../namespaces.ts"
-import { Machine, type Outcome } from "./machine.ts"
+import { Machines } from "../machines/machines.ts"
 import { blocksOf } from "./pages.ts"
 
 /** `own` is the operator's computer, from which the witness is deployed. */
 export const addresses = { own: "10.0.0.9", a1: "10.0.0.1", a2: "10.0.0.2", a3: "10.0.0.3" }
 export type MachineName = keyof typeof addresses
 
-export class Machines {
-  readonly #workplace: Workplace
-  readonly #network: Namespaces
-  readonly #names: readonly MachineName[]
-  readonly #machines = new Map<MachineName, Machine>()
-  #witness = ""
-  #environment: Readonly<Record<string, string>> = {}
+export interface Outcome {
+  readonly status: number | null
+  readonly output: string
+}
 
-  /** `label`: as for `Namespaces`. */
-  constructor(workplace: Workplace, label: string, names: readonly MachineName[]) {
+export class PageMachines {
+  readonly #workplace: Workplace
+  readonly #machines: Machines
+  #environment: Readonly<Record<string, string>> = {}
+  #commands = 0
+
+  constructor(workplace: Workplace, names: readonly MachineName[]) {
     this.#workplace = workplace
-    this.#names = names
-    this.#network = new Namespaces(label)
     this.#install()
-    for (const name of names) this.#network.add(name, [`${addresses[name]}/24`])
+    const own = ["quorumbeat*"]
+    this.#machines = new Machines({
+      names,
+      folder: workplace.directory,
+      interfaces: (_, name) => [[`${addresses[name as MachineName]}/24`]],
+      disks: { home: { isVolatile: true } },
+      overlays: {
+        "/etc": [...own, "hosts"],
+        "/opt": own,
+        "/run": own,
+        "/usr/local/bin": own,
+        "/var/lib": own,
+      },
+      setup: `mkdir /opt/quorumbeat
+        mount --bind '${this.#file("installed")}' /opt/quorumbeat
+        cp '${this.#file("hosts")}' /etc/hosts`,
+    })
   }
 
   /** `witness` is the name of the witness's host, which the machines find at the operator's computer. */
   async start(witness: string, environment: Readonly<Record<string, string>> = {}): Promise<void> {
-    this.#witness = witness
-    this.#environment = environment
+    const certificate = this.#file("https.pem")
+    this.#environment = {
+      PATH: `${this.#file("stand-ins")}:${process.env.PATH}`,
+      NODE_EXTRA_CA_CERTS: certificate,
+      CURL_CA_BUNDLE: certificate,
+      ...environment,
+    }
     this.#makeCertificate(witness)
-    await Promise.all(this.#names.map((name) => this.#start(name)))
+    writeFileSync(this.#file("hosts"), `127.0.0.1 localhost\n${addresses.own} ${witness}\n`)
+    await this.#machines.turnOn()
   }
 
+  /** Runs `commands` in a shell that ends at the first failure. What they leave in the background goes on. */
   async on(name: string, commands: string): Promise<Outcome> {
-    return this.#machine(name).run(commands)
+    const machine = this.#machines.of(name)
+    const logFile = machine.folder(`${++this.#commands}.log`)
+    const log = openSync(logFile, "w")
+    const [program = "", ...enter] = machine.inside
+    const shell = spawn(program, [...enter, "sh", "-ec", `cd; ${commands}`], {
+      stdio: ["ignore", log, log],
+      env: { ...process.env, ...this.#environment, HOME: machine.folder("home") },
+    })
+    closeSync(log)
+    const [status] = await once(shell, "exit")
+    return { status, output: readFileSync(logFile, "utf8") }
   }
 
   /** What the agent of a machine says of its cluster. Undefined if none answers. */
   async status(name: MachineName): Promise<StatusAnswer | undefined> {
+    if (!this.#machines.of(name).isOn) return undefined
     try {
-      return await fetchStatus(this.#machine(name).path(defaultPaths.runtime))
+      return await fetchStatus(this.#machines.of(name).path(defaultPaths.runtime))
     } catch (cause) {
       if (cause instanceof CommandFailure) return undefined
       throw cause
@@ -87,12 +121,6 @@ export class Machines {
     await this.must(name, `echo '${line}' >>typed`)
   }
 
-  #machine(name: string): Machine {
-    const machine = this.#machines.get(name as MachineName)
-    if (machine === undefined) throw new Error(`there is no machine ${name}`)
-    return machine
-  }
-
   /** On the operator's computer, with the keys that are in its home. */
   async startWitness(): Promise<void> {
     const [witness] = blocksOf("docs/installation.md").filter(({ text }) =>
@@ -106,27 +134,25 @@ export class Machines {
 
   /** What a program is started through that uses the machine's network and nothing else of it. */
   onNetworkOf(name: MachineName): readonly string[] {
-    return ["ip", "netns", "exec", this.#network.name(name)]
+    return this.#machines.of(name).onNetwork
   }
 
   /** As by a power cut. */
   async cutPower(name: MachineName): Promise<void> {
-    await this.#machines.get(name)?.end()
+    await this.#machines.of(name).turnOff()
   }
 
   /** Cuts the power, and puts an empty machine with the same name and address in the place of this one. */
   async replace(name: MachineName): Promise<void> {
-    await this.cutPower(name)
-    renameSync(this.#file(name), this.#file(`${name}-lost`))
-    this.#network.run(name, "nft", ["flush", "ruleset"])
-    this.#network.run(name, "ip", ["link", "delete", "eth0"])
-    this.#network.connect(name, [`${addresses[name]}/24`])
-    await this.#start(name)
+    const machine = this.#machines.of(name)
+    await machine.turnOff()
+    machine.ip("link delete eth0")
+    this.#machines.network.connect(name, [`${addresses[name]}/24`])
+    await machine.turnOn()
   }
 
-  async end(): Promise<void> {
-    for (const machine of this.#machines.values()) await machine.end()
-    this.#network.remove()
+  end(): Promise<void> {
+    return this.#machines.remove()
   }
 
   /** What a clone has in /opt/quorumbeat after `npm ci`, as far as the pages use it. */
@@ -148,24 +174,6 @@ export class Machines {
       writeFileSync(join(this.#file("stand-ins"), name), `#!/bin/sh -e\n${script}\n`, { mode: 0o755 })
     write("apt", "ln -s /opt/quorumbeat/dist/quorumbeat /usr/local/bin/quorumbeat")
     write("systemctl", '[ "$*" = "start quorumbeat" ]; quorumbeat agent &')
-  }
-
-  async #start(name: MachineName): Promise<void> {
-    const certificate = this.#file("https.pem")
-    const machine = await Machine.start({
-      name,
-      network: this.#network,
-      folder: join(this.#workplace.directory, name),
-      program: this.#file("installed"),
-      hosts: `${addresses.own} ${this.#witness}`,
-      environment: {
-        PATH: `${this.#file("stand-ins")}:${process.env.PATH}`,
-        NODE_EXTRA_CA_CERTS: certificate,
-        CURL_CA_BUNDLE: certificate,
-        ...this.#environment,
-      },
-    })
-    this.#machines.set(name, machine)
   }
 
   #makeCertificate(host: string): void {

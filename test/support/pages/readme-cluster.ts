@@ -3,21 +3,21 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { waitFor } from "../cluster/waiting.ts"
 import type { Workplace } from "../cluster/workplace.ts"
-import type { Outcome } from "./machine.ts"
-import { type MachineName, Machines } from "./machines.ts"
+import type { Outcome } from "./machines.ts"
+import { type MachineName, PageMachines } from "./machines.ts"
 import { type Block, blocksOf } from "./pages.ts"
 
 const machineNames = ["own", "a1", "a2"] as const
 
 export class ReadmeCluster {
   readonly #workplace: Workplace
-  readonly #machines: Machines
+  readonly #machines: PageMachines
   /** Printed by `quorumbeat init`, for the page's TOKEN. */
   #token = ""
 
   constructor(workplace: Workplace) {
     this.#workplace = workplace
-    this.#machines = new Machines(workplace, "docs", machineNames)
+    this.#machines = new PageMachines(workplace, machineNames)
   }
 
   /** All of README.md, in its order. */

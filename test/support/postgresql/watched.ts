@@ -1,8 +1,8 @@
 /** A client of databases in the network of some machines, and what it was told. */
 import { join } from "node:path"
-import { Child } from "../cluster/child.ts"
+import type { Child } from "../cluster/child.ts"
 import { now, waitFor } from "../cluster/waiting.ts"
-import { type Machines, third } from "./machines.ts"
+import type { Machines } from "../machines/machines.ts"
 import { longestPause, type Write, Writes } from "./writes.ts"
 
 export interface WatchedPlan {
@@ -33,24 +33,17 @@ export class Watched {
     const { machines, folder, port, addresses, others, interval, site } = plan
     this.#plan = plan
     const suffix = site === undefined ? "" : `-${site}`
-    machines.addGuest(`client${suffix}`, site ?? third)
     const first = 1 + numbersPerClient * (1 + machines.sites.findIndex(({ name }) => name === site))
     const logFile = join(folder, `writes${suffix}.log`)
     const all = new Set([...addresses, ...others])
-    this.#client = new Child({
-      name: "client",
-      // The client shares the processors with everything that it measures.
-      program: [
-        ...["ip", "netns", "exec", machines.network.name(`client${suffix}`), "chrt", "--rr", "60"],
-        ...[
-          process.execPath,
-          join(import.meta.dirname, "client.ts"),
-          ...[port, interval, first].map(String),
-          ...all,
-        ],
-      ],
-      logFile,
-    })
+    const client = [
+      process.execPath,
+      join(import.meta.dirname, "client.ts"),
+      ...[port, interval, first].map(String),
+    ]
+    // The client shares the processors with everything that it measures.
+    const program = ["chrt", "--rr", "60", ...client, ...all]
+    this.#client = machines.addGuest(`client${suffix}`, site).startOnNetwork("client", program, logFile)
     this.#writes = new Writes(logFile)
   }
 
