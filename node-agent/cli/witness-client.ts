@@ -9,11 +9,20 @@ import { configOption } from "./paths.ts"
 import { corosyncClusterHere } from "./qnetd/corosync-file.ts"
 import { authorityOption, trustAuthority } from "./witness-authority.ts"
 
+/** For requests that a credential of one cluster does not allow. */
+export const operatorCredentialOption = {
+  "credential-file": {
+    value: "FILE",
+    required: true,
+    about: "credential of the witness's operator (quorumbeat keygen --credential)",
+  },
+} as const satisfies Options
+
 export const credentialOptions = {
   "credential-file": {
     value: "FILE",
     required: true,
-    about: "credential of the witness's operator, or one of this cluster if that is enough for the request",
+    about: "credential of the witness's operator, or one of this cluster",
   },
   ...authorityOption,
 } as const satisfies Options

@@ -12,7 +12,7 @@ import { action, type Options, type Values } from "./command-line/description.ts
 import { command } from "./command-line/parse.ts"
 import { readConfiguration } from "./config/this-node.ts"
 import { coreAction } from "./operator/action.ts"
-import { findWitness, readCredential, witnessOptions } from "./witness-client.ts"
+import { findWitness, operatorCredentialOption, readCredential, witnessOptions } from "./witness-client.ts"
 import { readCredentialDigest, readReceiverKeys } from "./witness-secrets.ts"
 
 const serveOptions = {
@@ -27,11 +27,7 @@ const serveOptions = {
     value: "FILE",
     about: "the key that will replace it, while clusters change over (quorumbeat key rotate-witness)",
   },
-  "credential-file": {
-    value: "FILE",
-    required: true,
-    about: "credential of the operator (quorumbeat keygen --credential)",
-  },
+  ...operatorCredentialOption,
   "receiver-key": {
     value: "FILE",
     multiple: true,
@@ -49,8 +45,10 @@ const serveOptions = {
   },
 } as const satisfies Options
 
+const requestOptions = { ...witnessOptions, ...operatorCredentialOption } as const satisfies Options
+
 const moveOptions = {
-  ...witnessOptions,
+  ...requestOptions,
   location: {
     value: "REGION",
     about:
@@ -89,7 +87,7 @@ network with the sites.`,
     }),
     "key-status": action({
       summary: "show which clusters still need the old key of the witness, during a key rotation",
-      options: witnessOptions,
+      options: requestOptions,
       exitStatus: "0 none does; 1 some do, or the request failed; 2 wrong use.",
       run: ({ values }) => showKeyStatus(values),
     }),
@@ -168,7 +166,7 @@ async function move(values: Values<typeof moveOptions>): Promise<number> {
   return exitStatus.done
 }
 
-async function showKeyStatus(values: Values<typeof witnessOptions>): Promise<number> {
+async function showKeyStatus(values: Values<typeof requestOptions>): Promise<number> {
   const credential = readCredential(values)
   // The request is about all clusters, so with --url it needs no configuration.
   const url = values.url ?? findWitness(readConfiguration(values.config), values, credential).url

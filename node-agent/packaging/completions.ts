@@ -100,9 +100,10 @@ function bashValue(value: Exclude<Value, "none">): string {
 
 function zsh(all: readonly Choices[]): string {
   const cases = all.map(({ path, actions, options }) => {
-    const words = actions.length === 0 ? "'*:file:_files'" : "'1:action:{_describe action actions}'"
+    const words =
+      actions.length === 0 ? "'*:file:_files'" : "'1:action:{_describe action quorumbeat_actions}'"
     return `    ${quoted(path)})
-      actions=(${actions.map(([name, summary]) => quoted(`${name}:${summary}`)).join(" ")})
+      quorumbeat_actions=(${actions.map(([name, summary]) => quoted(`${name}:${summary}`)).join(" ")})
       _arguments ${[...options.map(([name, option]) => zshOption(name, option)), words].join(" \\\n        ")}
       ;;`
   })
@@ -110,7 +111,8 @@ function zsh(all: readonly Choices[]): string {
 # Completions of quorumbeat for zsh.
 _quorumbeat() {
   local at=quorumbeat index=2
-  local -a actions
+  # _arguments has a variable of its own that is called actions.
+  local -a quorumbeat_actions
   while (( index < CURRENT )); do
     case "$at $words[index]" in
       ${pathsOf(all).join("|")}) at+=" $words[index]"; words[index]=(); (( CURRENT-- )) ;;

@@ -24,6 +24,8 @@ const unique = [
   ["quorumbeat serv", "service"],
   ["quorumbeat service mo", "move"],
   ["quorumbeat config ch", "check"],
+  ["quorumbeat qnetd device --config-dir /etc up", "update"],
+  ["quorumbeat config check --r", "--resources"],
   ["quorumbeat agent --log-level de", "debug"],
   ["quorumbeat witness register --credential", "--credential-file"],
 ] as const

@@ -5,7 +5,7 @@ import { action, type Options } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
 import { defaultPaths } from "../paths.ts"
 import { authorityOption } from "../witness-authority.ts"
-import { credentialOptions } from "../witness-client.ts"
+import { operatorCredentialOption } from "../witness-client.ts"
 import { corosyncFile } from "./corosync-file.ts"
 import { addDevice, removeDevice, updateDevice } from "./device.ts"
 import { serve } from "./serve.ts"
@@ -118,7 +118,8 @@ client-ca.pem, the authority of the clients' certificates if they have to show o
         "Tells the witness about the cluster. Run it on one node. Prints the next commands, and a token for the other nodes.",
       options: {
         url: { value: "URL", required: true, about: "address of the witness" },
-        ...credentialOptions,
+        ...operatorCredentialOption,
+        ...authorityOption,
         name: {
           value: "NAME",
           about: "name at the witness (default: the current one, or the name in Corosync's configuration)",
