@@ -8,7 +8,7 @@ import { postgresqlDriver } from "./postgresql/driver.ts"
 import type { Driver } from "./resource.ts"
 import { systemdDriver } from "./systemd/driver.ts"
 
-const drivers: { readonly [Name in KindName]: Driver<Extract<KnownResource, { kind: Name }>> } = {
+export const drivers: { readonly [Name in KindName]: Driver<Extract<KnownResource, { kind: Name }>> } = {
   command: commandDriver,
   ip: ipDriver,
   ocf: ocfDriver,

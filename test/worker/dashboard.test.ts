@@ -141,7 +141,10 @@ describe("the dashboard of the witness", () => {
     const resource = { kind: "command", name: "d", start: secret, stop: secret, monitor: secret }
     const plain = {
       ...{ cluster: "pumps", version: 1, site: [{ name: "north" }], node: nodes },
-      service: [{ name: "pump", proof: "operator", resource: [resource] }],
+      service: [
+        { name: "pump", proof: "operator", resource: [resource] },
+        { name: "proxy", clone: true, resource: [resource] },
+      ],
     }
     const deflated = new Blob([JSON.stringify({ text: "", plain })])
       .stream()

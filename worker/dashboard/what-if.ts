@@ -1,7 +1,6 @@
 /** What the simulator in the browser needs of a configuration. */
-import { kinds } from "../../node-agent/resources/kinds.ts"
-import { virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
-import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { kindOf } from "../../node-agent/resources/kinds.ts"
+import type { CloneConfig, ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { Page } from "./pages/index.ts"
 import type { WhatIfPart } from "./pages/what-if.ts"
 
@@ -25,17 +24,19 @@ function partsToLose(config: ClusterConfig): readonly WhatIfPart[] {
 
 /** Without programs, variables and passwords: the simulator runs no programs. */
 function forSimulation(config: ClusterConfig): object {
-  const { fences = [], services, ...rest } = config
+  const { fences = [], services, clones = [], ...rest } = config
   return {
     ...rest,
     fences: fences.map(({ name, nodes, level }) => ({ name, nodes, level })),
-    services: services.map(({ resources, ...service }) => ({
-      ...service,
-      resources: resources.map((resource) => ({
-        ...virtualIpsOf({ resources: [resource] }, kinds)[0],
-        kind: resource.kind,
-        name: resource.name,
-      })),
-    })),
+    services: services.map(withoutSecrets),
+    clones: clones.map(withoutSecrets),
   }
+}
+
+function withoutSecrets(service: CloneConfig): object {
+  const resources = service.resources.map((resource) => {
+    const { keys } = kindOf(resource)
+    return Object.fromEntries(Object.entries(resource).filter(([field]) => !keys[field]?.isSecret))
+  })
+  return { ...service, resources }
 }

@@ -55,7 +55,7 @@ export async function makeSteps(steps: readonly Step[], making: Making): Promise
 
 /** Each step with those that follow it. */
 export function ordersOf(steps: readonly Step[], own: SiteId, making: Making): readonly Order[] {
-  const lastVersion = steps.at(-1)?.to.version ?? 0
+  const { version: lastVersion = 0, newestKey } = steps.at(-1)?.to ?? {}
   const orders: Order[] = []
   let nextStep: NextStep | undefined
   for (const step of steps.toReversed()) {
@@ -69,7 +69,13 @@ export function ordersOf(steps: readonly Step[], own: SiteId, making: Making): r
     const destroyed = making.destroyed.filter((site) => from.sites.some(({ name }) => name === site))
     const timeout = Math.max(from.timings.wanSilent + knownLinksTimeout, newLinksTimeout)
     orders.unshift({ step, nextStep, runtimeDirectory: making.runtimeDirectory, destroyed, timeout })
-    nextStep = { document: documentOf(text, nextStep), site: change.site ?? own, destroyed, lastVersion }
+    nextStep = {
+      document: documentOf(text, nextStep),
+      site: change.site ?? own,
+      destroyed,
+      lastVersion,
+      newestKey,
+    }
   }
   return orders
 }

@@ -83,11 +83,12 @@ export function readDocument(document: string): ConfigurationDocument | undefine
   }
 }
 
-function isNextStep({ document, site, destroyed, lastVersion }: NextStep): boolean {
+function isNextStep({ document, site, destroyed, lastVersion, newestKey }: NextStep): boolean {
   return (
     typeof document === "string" &&
     typeof site === "string" &&
     Array.isArray(destroyed) &&
-    Number.isInteger(lastVersion)
+    Number.isInteger(lastVersion) &&
+    (newestKey === undefined || Number.isInteger(newestKey.since))
   )
 }

@@ -132,5 +132,13 @@ function recorded(page: string): string {
   return tables.reduce((text, [title, column, rows]) => {
     const { lines, from, to } = placeOf(text, title, column)
     return [...lines.slice(0, from), ...rows, ...lines.slice(to)].join("\n")
-  }, page)
+  }, withNewKinds(page))
+}
+
+/** A kind that the page lacks gets a heading and an empty table after those of the other kinds. */
+function withNewKinds(page: string): string {
+  const sections = described
+    .filter((table) => table.kind !== undefined && !page.includes(`\n### \`${titleOf(table)}\`\n`))
+    .map((table) => `\n### \`${titleOf(table)}\`\n\n| Key |\n`)
+  return page.replace(/(?=\n## `\[\[fence\]\]`)/, sections.join(""))
 }
