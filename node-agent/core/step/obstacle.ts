@@ -19,8 +19,6 @@ export const inabilities = [
   "isolated",
   /** A program, an agent or a unit is missing, or cannot be run. */
   "no-program",
-  /** An external service that a resource needs, for example a DNS server, is unreachable or refuses. */
-  "external-service",
   /** A service outside the cluster that a resource needs, such as a DNS server, is unreachable or refuses. */
   "external-service",
   /** The agent cannot write a file without which it starts nothing. */
