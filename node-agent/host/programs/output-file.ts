@@ -25,8 +25,8 @@ export type ProgramOutput = number | "ignore"
 
 export class OutputFile {
   readonly #directory: string
-  /** Opened for appending. `undefined` if the file cannot be opened. */
-  readonly #descriptor: number | undefined
+  /** Opened for appending. `undefined` if the file cannot be opened, or is closed. */
+  #descriptor: number | undefined
   readonly #line: (text: string) => void
   readonly #timer: NodeJS.Timeout
   /** Why the last program's output was not kept. */
@@ -71,6 +71,8 @@ export class OutputFile {
     if (this.#descriptor === undefined) return
     this.drain()
     closeSync(this.#descriptor)
+    // A program may end later, when the number belongs to another file.
+    this.#descriptor = undefined
   }
 
   /** A service must stop, and may run, even if its output cannot be kept. */

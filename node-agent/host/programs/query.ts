@@ -27,6 +27,7 @@ export interface Answer {
 
 /** Rejects if the program cannot be run, is killed, exceeds its time limit or is cancelled. */
 export async function ask(query: Query): Promise<Answer> {
+  if (query.signal?.aborted === true) throw new Error("cancelled")
   const [name = "", ...parameters] = query.program
   const inherited = query.isBare === true ? { PATH: process.env.PATH } : process.env
   const child = spawn(name, parameters, {

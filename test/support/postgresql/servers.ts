@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process"
 import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import type { DriverContext } from "../../../node-agent/resources/context.ts"
 import { asOwner, ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import { PostgresqlReplica } from "../../../node-agent/resources/postgresql/replica.ts"
 import { runningServer } from "../../../node-agent/resources/postgresql/server.ts"
@@ -35,6 +36,7 @@ export class Server {
   /** As the ring keys of its node give them. */
   passwords: readonly string[] = ["of the ring key"]
   resource: PostgresqlReplica
+  #context: DriverContext | undefined
   readonly #address: string
   readonly #folder: string
 
@@ -73,10 +75,10 @@ export class Server {
       nodes: () => nodes,
       replicationPasswords: () => this.passwords,
     }
-    return new PostgresqlReplica(
-      config,
-      contextOf(this.runtimeDirectory, cluster, (text) => this.said.push(text)),
-    )
+    // That of a previous control process would keep reading the output of programs.
+    this.#context?.close()
+    this.#context = contextOf(this.runtimeDirectory, cluster, (text) => this.said.push(text))
+    return new PostgresqlReplica(config, this.#context)
   }
 
   get runtimeDirectory(): string {
