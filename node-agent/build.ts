@@ -1,10 +1,9 @@
-// Builds the files that are installed: the agent for Node, behind an entry that an old Node can read and a
-// launcher that finds the right one, and the witness for workerd. Packages are bundled in. Run directly, this
-// program builds to dist/ and prints the sizes.
+// Builds the installed files: the agent for Node, with an entry point that an old Node can parse and a
+// launcher that finds the right Node, and the witness for workerd. Dependencies are bundled. Run directly,
+// this script builds to dist/ and prints the sizes.
 //
-// A build can replace pieces of source text by patches. The demo does so to show what happens without one
-// safety rule. The build fails if a patch does not match the source, so a demo never runs the unpatched
-// program by mistake.
+// A build can patch the source text. The demo does so to show what happens without one safety rule. The build
+// fails if a patch does not match the source, so a demo never runs the unpatched program by mistake.
 
 import { chmod, copyFile, readFile } from "node:fs/promises"
 import { builtinModules } from "node:module"
@@ -14,7 +13,7 @@ import * as esbuild from "esbuild"
 import { reasonOf } from "../protocol/result.ts"
 
 /**
- * Replaces `find` by `replace` in `file`, a path from the repository root. `find` must occur exactly once.
+ * Replaces `find` with `replace` in `file`, a path from the repository root. `find` must occur exactly once.
  */
 export interface Patch {
   readonly file: string
@@ -26,15 +25,15 @@ export interface BuildOptions {
   /** Directory for the bundles: absolute, or relative to the repository root. */
   readonly outdir: string
   readonly patches?: readonly Patch[]
-  /** Builds the files of the agent's two processes and no others, which have to be there. */
+  /** Builds only the bundles of the agent's two processes. The other files must already exist. */
   readonly only?: "processes"
 }
 
 /**
  * Writes into `outdir`: the launcher `quorumbeat`, `quorumbeat.js`, the files it loads (`commands.js`,
- * `realtime.js`, `control.js`, `simulation.js`), `witness.js`, and the scripts and the style of the
- * dashboard. Returns the paths of the scripts and the style. Throws an error that names the cause if one
- * cannot be built.
+ * `realtime.js`, `control.js`, `simulation.js`), `witness.js`, and the dashboard's scripts and stylesheet.
+ * Returns the paths of the scripts and the stylesheet. Throws an error that names the cause if one cannot be
+ * built.
  */
 export async function build(options: BuildOptions): Promise<readonly string[]> {
   const outdir = isAbsolute(options.outdir) ? options.outdir : join(root, options.outdir)
@@ -54,7 +53,7 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
   await chmod(join(outdir, "quorumbeat.js"), 0o755)
   await copyFile(join(root, "node-agent/launcher.sh"), join(outdir, "quorumbeat"))
   await chmod(join(outdir, "quorumbeat"), 0o755)
-  // In one go, so that each source is read once, although most of them are in several of the files.
+  // A single build, so that each source file is read once, although most appear in several bundles.
   const agent = await bundleAgent(patcher, outdir, { commands: "node-agent/main.ts", ...apart })
   const witness = await bundle(patcher, outdir, {
     entryPoints: { witness: "worker/index.ts" },
@@ -65,7 +64,7 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
     external: ["cloudflare:*", "node:*", ...builtinModules],
     minify: true,
   })
-  // What browsers load. The folder is deployed to Cloudflare as it is, so nothing else may be in it.
+  // The browser assets. The directory is deployed to Cloudflare as is, so it must contain nothing else.
   const dashboard = await bundle(patcher, join(outdir, "dashboard/assets"), {
     entryPoints: {
       browser: "worker/dashboard/browser/main.ts",
@@ -89,17 +88,16 @@ function bundleAgent(
     entryPoints,
     platform: "node",
     target: "node24",
-    // V8 keeps a text with other characters in twice the memory.
+    // V8 needs twice the memory for a string with other characters.
     charset: "ascii",
-    // Packages with native code stay installed packages: the program workerd, and koffi with a library
-    // for each platform.
+    // Packages with native code stay external: the workerd binary, and koffi with its per-platform libraries.
     external: ["workerd", "koffi"],
     banner: { js: agentBanner },
     plugins: [loadedApart, builtinsByName],
   })
 }
 
-/** What only one command or process loads, in a file of its own, by the name of that file. */
+/** Code that only one command or process loads gets its own bundle. The key is the bundle's name. */
 const apart = {
   realtime: "node-agent/processes/realtime.ts",
   control: "node-agent/processes/control.ts",
@@ -109,7 +107,7 @@ const apart = {
 const loadedApart: esbuild.Plugin = {
   name: "loaded-apart",
   setup: (pluginBuild) => {
-    // By the names of the files, because each call of this function takes esbuild longer than an import.
+    // Filter by file name, because each call of this callback costs esbuild more than an import.
     const filter = filterFor(Object.values(apart))
     pluginBuild.onResolve({ filter }, ({ kind, path, resolveDir }) => {
       const found = Object.entries(apart).find(
@@ -121,14 +119,14 @@ const loadedApart: esbuild.Plugin = {
   },
 }
 
-/** Fits paths that end with the name of one of the files. */
+/** Matches paths that end with the name of one of the files. */
 function filterFor(files: readonly string[]): RegExp {
   return new RegExp(`/(${files.map((file) => basename(file).replaceAll(".", "\\.")).join("|")})$`)
 }
 
 /**
- * Takes from each of Node's own modules only the exports that the program uses. An `import` would read all of
- * them, and Node computes some when they are read: `tls.rootCertificates` takes as long as the start of Node.
+ * Takes only the used exports from Node's built-in modules. An `import` would read all of them, and Node
+ * computes some lazily: reading `tls.rootCertificates` takes as long as starting Node.
  */
 const builtinsByName: esbuild.Plugin = {
   name: "builtins-by-name",
@@ -153,7 +151,7 @@ function namedExports(path: string, names: readonly string[]): string {
 
 const root = resolve(import.meta.dirname, "..")
 
-// CommonJS packages in an ES module still call `require` for Node's own modules.
+// CommonJS packages in an ES module still call `require` for Node's built-in modules.
 const agentBanner = [
   'import { createRequire as createRequireForBundle } from "node:module";',
   "const require = createRequireForBundle(import.meta.url);",

@@ -1,9 +1,9 @@
 #!/usr/bin/env node
-// Entry of the installed program. Checks the version of Node, then loads what the command needs. The agent's
-// two processes run for months, so each has a file of its own with nothing but its code.
+// Entry point of the installed program. Checks the Node version, then loads what the command needs. The
+// agent's two processes run for months, so each has its own bundle with only its own code.
 //
-// Plain JavaScript with a single import, because an old Node would otherwise fail with an error about a name
-// it does not know.
+// Plain JavaScript with a single import, because an old Node would otherwise fail with an error about an
+// unknown name.
 
 import "./require-node.js"
 

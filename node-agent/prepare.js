@@ -1,16 +1,16 @@
-// Builds the program when npm has installed the packages of a clone, or is about to pack it.
+// Builds the program after npm has installed a clone's dependencies, or before it packs the clone.
 //
-// `npm install -g GIT-URL` clones the repository and calls `npm install` there, but hands its own settings
-// on. So that command puts a link to the clone into the global folder, where the program is to be unpacked,
-// and installs no packages. This script installs them, and replaces the link by an empty folder. npm runs it
-// again before it packs the clone, so it builds nothing the first time.
+// `npm install -g GIT-URL` clones the repository and runs `npm install` there, but passes on its own
+// settings. That inner command therefore links the clone into the global directory, where the program is to
+// be unpacked, and installs no dependencies. This script installs them and replaces the link with an empty
+// directory. npm runs it again before packing the clone, so it builds nothing the first time.
 //
-// It relies on `bundleDependencies` in package.json. npm unpacks a program that has some before anything
-// else, so nothing is in that folder yet. Source: pacote/lib/git.js and
+// This relies on `bundleDependencies` in package.json: npm unpacks a package with bundled dependencies before
+// anything else, so that directory is still empty. Source: pacote/lib/git.js and
 // @npmcli/arborist/lib/arborist/reify.js of npm 9 to 11.
 //
-// npm 9, which Debian 13 and Ubuntu 24.04 have, forgets the command `node` of the package that has the pinned
-// Node, because the package for another architecture has a command of that name, too.
+// npm 9 (Debian 13, Ubuntu 24.04) does not link the `node` command of the pinned Node package, because the
+// package for another architecture has a command of the same name.
 //
 // Plain JavaScript, because an old Node must be able to read it.
 

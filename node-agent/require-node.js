@@ -1,4 +1,4 @@
-// Ends the process if Node is older than 24, which cannot run the TypeScript sources directly.
+// Exits if Node is older than 24, which cannot run the TypeScript sources directly.
 //
 // Plain JavaScript, because an old Node must be able to read it. The installed program and every npm script
 // run this file first: npm puts the pinned Node (optionalDependencies) on the PATH only where that package
@@ -8,7 +8,7 @@ const oldest = 24
 
 if (Number(process.versions.node.split(".")[0]) < oldest) {
   console.error(
-    `quorumbeat needs Node ${oldest} or newer, and this is ${process.versions.node} (${process.execPath}): ` +
+    `quorumbeat needs Node ${oldest} or newer, but this is ${process.versions.node} (${process.execPath}): ` +
       "use the one that `npm ci` installs for Linux x64 and arm64, through `npm run` or `npx`, or with " +
       "node_modules/.bin first on the PATH.",
   )

@@ -1,6 +1,6 @@
 /**
- * The work of the host about once a second: it supervises the control process, samples the machine's health
- * and reports the status. All of it is done together, when the loop is awake anyway or `beatPatience` later.
+ * The host's periodic work, about once a second: supervise the control process, sample the machine's health
+ * and report the status. It runs as one batch when the loop is awake anyway, or at most `beatPatience` late.
  */
 import { after, earliest, type Instant, millis } from "../../protocol/units.ts"
 import type { NodeState } from "../core/state.ts"
@@ -28,7 +28,7 @@ export interface HousekeeperOptions {
   readonly watchdog: Watchdog
   readonly realtime: RealtimeReport
   readonly serviceManager: ServiceManager
-  /** What else is done about once a second. */
+  /** Further checks to run about once a second. */
   readonly checks: readonly (() => void)[]
   /** A function, because the loop is created after the housekeeper that it runs. */
   readonly loop: () => RunLoop
@@ -37,7 +37,7 @@ export interface HousekeeperOptions {
 
 const beatInterval = millis(1_000)
 const beatPatience = millis(100)
-/** Longest time between a change and the status that shows it. */
+/** Maximum delay between a change and the status that shows it. */
 const statusDelay = millis(200)
 
 export class Housekeeper implements Housekeeping {
@@ -77,7 +77,7 @@ export class Housekeeper implements Housekeeping {
     } else if (this.#statusDue !== undefined && now >= this.#statusDue) this.reportStatus(now)
   }
 
-  /** Takes a sample from the control process. */
+  /** Records a sample from the control process. */
   noteHealth({ clockAsked, ...health }: HealthSample): void {
     this.#health = health
     if (clockAsked === undefined || (health.clockSource !== "ntp" && health.clockSource !== "ptp")) return
@@ -86,17 +86,17 @@ export class Housekeeper implements Housekeeping {
     this.#rate.note({ at, wall, deviation: health.clockDeviationMicros / 1000 })
   }
 
-  /** The machine was suspended. */
+  /** Called after the machine resumes from suspend. */
   noteSuspend(): void {
     this.#rate.restart()
   }
 
-  /** Notes the effects of a step. The status follows soon if they change what it shows. */
+  /** Schedules an early status report if the effects of a step change the status. */
   noteEffects(effects: readonly NodeEffect[], at: Instant): void {
     if (effects.some(isShown)) this.#statusDue ??= after(at, statusDelay)
   }
 
-  /** Somebody looks at the status all the time. */
+  /** Schedules an early status report for a client that is watching the status. */
   wantStatus(now: Instant): void {
     this.#statusDue ??= after(now, statusDelay)
   }
@@ -151,7 +151,7 @@ export class Housekeeper implements Housekeeping {
   }
 }
 
-/** Effects of other kinds are the regular traffic of the ring. */
+/** All other effects are routine ring traffic. */
 function isShown(effect: NodeEffect): boolean {
   return effect.kind === "log" || effect.kind === "start-service" || effect.kind === "stop-service"
 }

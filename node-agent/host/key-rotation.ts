@@ -1,6 +1,6 @@
 /**
- * Carries out what the core decides about ring keys (SPEC KR): makes keys, seals copies for other nodes,
- * and changes the key files. The cryptography of the datagrams gets a key before the core hears of it.
+ * Executes the core's ring key decisions (SPEC KR): generates keys, seals copies for other nodes and updates
+ * the key files. A key is installed for datagrams before it is reported to the core.
  */
 import { randomBytes } from "node:crypto"
 import { assert } from "../../protocol/assert.ts"
@@ -42,7 +42,7 @@ export interface KeyRotationOptions {
   /** The configuration in use, which has the public keys of the other nodes. */
   readonly config: () => ClusterConfig
   readonly deliver: (event: NodeEvent) => void
-  /** The passwords of replicas follow the ring keys (SPEC PG5). */
+  /** Replication passwords are derived from the ring keys (SPEC PG5). */
   readonly replicationPasswords: (passwords: readonly string[]) => void
   readonly log: (level: LogLevel, event: string, fields: LogFields) => void
 }
@@ -53,7 +53,7 @@ export class KeyRotation {
   readonly cryptography: HostCryptography
   readonly #options: KeyRotationOptions
   #stored: StoredRingKeys
-  /** The requests of this node for the newest key that it has heard of, by the node that was asked. */
+  /** This node's requests for the newest key that it knows of, indexed by the node that was asked. */
   readonly #requests = new Map<NodeId, OpenRequest>()
 
   constructor(options: KeyRotationOptions) {
@@ -81,7 +81,7 @@ export class KeyRotation {
 
   async #change(change: RingKeyChange): Promise<RingKeys> {
     const { rotating } = this.#stored
-    assert(rotating !== undefined, "the core changes no keys that people change by restarts")
+    assert(rotating !== undefined, "the core never rotates manually managed keys")
     const { file } = rotating
     switch (change.kind) {
       case "create":
@@ -100,12 +100,12 @@ export class KeyRotation {
     return this.#takeUp(file)
   }
 
-  /** Reads the files again, so that the agent works with what a restart would find. */
+  /** Rereads the files, so that the agent uses the same keys as it would after a restart. */
   #takeUp(file: string): RingKeys {
     const stored = readRingKeys([file])
     if (stored.kind === "error") throw new Error(stored.error)
     const { keys, rotating } = stored.value
-    assert(rotating !== undefined, "one file can be changed")
+    assert(rotating !== undefined, "a single key file can be rotated")
     this.#stored = stored.value
     this.cryptography.replaceRingKeys(keys)
     this.#options.replicationPasswords(keys.map(replicationPassword))
@@ -119,7 +119,7 @@ export class KeyRotation {
 
   #opened({ from, key, copy }: RingKeyChange & { readonly kind: "take" }): RingKey {
     const request = this.#requests.get(from)
-    if (request?.key !== key) throw new Error("no copy of this key was asked for")
+    if (request?.key !== key) throw new Error("this key was not requested")
     const opened = openCopy(request, copy, this.#publicKeyOf(from))
     if (opened.kind === "error") throw new Error(opened.error)
     return opened.value
@@ -130,7 +130,7 @@ export class KeyRotation {
     const { privateKey: signing } = await ownKey(nodeKeyFile, this.#publicKeyOf(self))
     const cluster = config().name
     if (letter.kind === "request") {
-      // The copy for a request that was repeated may still be on its way.
+      // Reuse a repeated request, because the reply to the first one may still be in flight.
       const known = this.#requests.get(to)
       const request =
         known?.key === key ? known : writeRequest({ cluster, key, sender: to, receiver: self }, signing)
@@ -138,7 +138,7 @@ export class KeyRotation {
       return request.text
     }
     const own = this.#stored.keys.find((each) => ringKeyName(each) === key)
-    if (own === undefined) throw new Error(`the ring key ${ringKeyId(key)} is not here any more`)
+    if (own === undefined) throw new Error(`this node no longer has ring key ${ringKeyId(key)}`)
     const transfer: Transfer = { cluster, key, sender: self, receiver: to }
     const sealed = sealCopy(transfer, own, letter.request, { publicKey: this.#publicKeyOf(to), signing })
     if (sealed.kind === "error") throw new Error(sealed.error)
@@ -147,7 +147,7 @@ export class KeyRotation {
 
   #publicKeyOf(id: NodeId): string {
     const node = this.#options.config().nodes.find((each) => each.id === id)
-    if (node === undefined) throw new Error(`node ${id} left the configuration`)
+    if (node === undefined) throw new Error(`node ${id} is no longer in the configuration`)
     return node.publicKey
   }
 }

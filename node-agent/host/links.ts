@@ -1,4 +1,4 @@
-/** All links of a node: its networks, and its serial lines and disks, which have the numbers after them. */
+/** All links of a node. The networks are numbered first, followed by the serial lines and disks. */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../protocol/units.ts"
 import type { LinkId } from "../core/step/events.ts"
@@ -30,7 +30,7 @@ export class Links {
     })
   }
 
-  /** Never throws or waits. */
+  /** Never throws or blocks. */
   send({ to, link, bytes, slot }: Extract<HostEffect, { kind: "send" }>): void {
     if (this.#isSpare(link)) this.spares.send(link, bytes, slot)
     else this.udp.send(to, link, bytes)

@@ -1,5 +1,5 @@
 /**
- * Keeps the gate from closing a virtual IP that this machine has as an address of its own (SPEC G8.4). Such
+ * Stops the gate from blocking a virtual IP that is also one of the machine's own addresses (SPEC G8.4). Such
  * addresses come and go while the agent runs, for example when a DHCP client starts after the agent.
  */
 
@@ -16,12 +16,12 @@ import { removeUnmarkedAddresses, type UnmarkedOptions } from "./unmarked-addres
 
 export class OwnAddresses {
   readonly #self: UnmarkedOptions["self"]
-  /** `undefined` if the kernel cannot be asked. The gate then closes all virtual IPs. */
+  /** `undefined` if the kernel cannot be queried. The gate then blocks all virtual IPs. */
   #watch: InterfaceWatch | undefined
   #config: ClusterConfig
   #own: readonly string[] = []
 
-  /** Must come before the gate, because it reads the gate that an older release has left. */
+  /** Must be created before the gate, because it reads the gate rules that an older release left behind. */
   constructor(options: UnmarkedOptions & { readonly native: Native | undefined }) {
     const { native, self, config } = options
     this.#self = self
@@ -35,7 +35,7 @@ export class OwnAddresses {
       writeLogLine(self, { at: wallNow(), level: "error", event: "addresses-unknown", fields: { reason } })
   }
 
-  /** What the gate closes with this configuration, which `check` uses from now on. */
+  /** Returns the gated services of this configuration, and remembers the configuration for `check`. */
   gated(config: ClusterConfig): GatedServices {
     this.#config = config
     attempt(() => this.#watch?.update())
@@ -44,7 +44,7 @@ export class OwnAddresses {
     return gatedServices(config, this.#self, this.#own)
   }
 
-  /** To be called about once a second. Takes the kernel's notifications without waiting. */
+  /** Call about once a second. Reads the kernel's notifications without blocking. */
   check(gate: Gate): void {
     let hasChanged = false
     attempt(() => {
@@ -53,7 +53,7 @@ export class OwnAddresses {
     if (hasChanged) gate.configure(this.gated(this.#config))
   }
 
-  /** An address that the machine gives up may be started as a virtual IP at once, and then needs the gate. */
+  /** An address that the machine releases may immediately become a virtual IP, which needs the gate. */
   afterStep(gate: Gate): void {
     if (this.#own.length > 0) this.check(gate)
   }

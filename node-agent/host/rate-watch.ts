@@ -1,31 +1,31 @@
 /**
- * Measures the error of the clock on which rights are counted (SPEC A15).
+ * Measures the rate error of the rights clock (SPEC A15).
  *
- * The wall clock is right whenever the time daemon says so, however it was corrected until then. Between two
- * such instants, the clock of rights must have gained what the wall clock gained. A comparison with
- * CLOCK_MONOTONIC would not do, because a large correction that lasts for an hour looks there like a crystal
- * that is off.
+ * The wall clock is correct whenever the time daemon reports it as synchronized, regardless of how it was
+ * adjusted before. Between two such instants, the rights clock must have advanced as much as the wall clock.
+ * CLOCK_MONOTONIC is no use as a reference, because a large correction that lasts an hour would look like an
+ * inaccurate crystal.
  */
 import { elapsed, type Instant, type WallTime } from "../../protocol/units.ts"
 
-/** What a time daemon said of the wall clock, and what both clocks showed then. */
+/** The wall clock's offset as reported by a time daemon, with simultaneous readings of both clocks. */
 export interface SourceReading {
   readonly at: Instant
   readonly wall: WallTime
-  /** In ms. A daemon may have corrected a part of it since it asked its source. */
+  /** In ms. The daemon may have corrected part of it since it last polled its source. */
   readonly deviation: number
 }
 
-/** Shortest time in ms between two readings that are compared. */
+/** Minimum time in ms between two readings that are compared. */
 const interval = 3_600_000
-/** In ms. The wall clock is not right yet while it is further from its source. */
+/** In ms. With a larger offset from its source, the wall clock is not yet synchronized. */
 const deviationMax = 500
 
 export class RateWatch {
   #from: SourceReading | undefined
   /**
-   * How much too fast the clock certainly runs, in ppm; negative if it is too slow. Undefined before the
-   * first measurement.
+   * A lower bound on how much too fast the clock runs, in ppm; negative if it is too slow. Undefined before
+   * the first measurement.
    */
   errorPpm: number | undefined
 
@@ -37,7 +37,7 @@ export class RateWatch {
     if (from !== undefined) this.errorPpm = errorBetween(from, reading)
   }
 
-  /** The machine was suspended, and the clock of rights stood still. */
+  /** Called after a suspend, during which the rights clock stood still. */
   restart(): void {
     this.#from = undefined
   }

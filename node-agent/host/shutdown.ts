@@ -1,19 +1,19 @@
 /**
- * The end of the real-time process by a signal (SPEC R13, H22). The core limits how long the node takes to
- * leave, and `controlTimeout` what follows. Until then systemd is asked to wait.
+ * Shuts the real-time process down on a signal (SPEC R13, H22). The core limits how long the node takes to
+ * leave the ring, and `controlTimeout` limits the rest. Meanwhile systemd is asked to extend its timeout.
  */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { stopTimeOf } from "../../protocol/configuration/stop-times.ts"
 import { type Millis, millis, type NodeId } from "../../protocol/units.ts"
 import type { ServiceManager } from "./kernel/service-manager.ts"
 
-/** Exit status of an agent that ends before its node has left in order. */
+/** Exit status of an agent that exits before its node has left the ring cleanly. */
 export const exitUnfinished = 75
 
-/** Time in ms for the control process to end, in addition to its stops. */
+/** Time in ms for the control process to exit, on top of its stop timeouts. */
 const controlMargin = 10_000
 
-/** systemd waits this long from each request on, so it still ends an agent that hangs. */
+/** systemd waits this long after each request, so it still kills an agent that hangs. */
 const extension = millis(60_000)
 const extensionInterval = millis(5_000)
 
@@ -21,7 +21,7 @@ export class Shutdown {
   readonly #serviceManager: ServiceManager
   readonly #self: NodeId
   isRequested = false
-  /** Time for the control process to stop replicas, clones and what the core left running, and to end. */
+  /** Time for the control process to stop replicas, clones and anything the core left running, and exit. */
   controlTimeout: Millis = millis(0)
 
   constructor(serviceManager: ServiceManager, config: ClusterConfig, self: NodeId) {
@@ -30,14 +30,14 @@ export class Shutdown {
     this.configure(config)
   }
 
-  /** The timeout never falls, because the control process may still be stopping what a change removed. */
+  /** The timeout never shrinks, because the control process may still be stopping a removed service. */
   configure({ services, clones = [] }: ClusterConfig): void {
     const isHere = ({ nodes }: { readonly nodes: readonly NodeId[] }) => nodes.includes(this.#self)
     const stops = stopTimeOf(services.filter(isHere)) + stopTimeOf(clones.filter(isHere))
     this.controlTimeout = millis(Math.max(this.controlTimeout, controlMargin + stops))
   }
 
-  /** The first signal calls `requested`. A second one ends the process. */
+  /** The first signal calls `requested`. A second one exits the process. */
   listen(requested: (signal: string) => void): void {
     for (const signal of ["SIGTERM", "SIGINT"] as const) {
       process.on(signal, () => {

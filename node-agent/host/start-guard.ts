@@ -1,6 +1,6 @@
 /**
- * Finds out whether this machine may be a copy of the node (SPEC CP1, CP2), and tells the core when the doubt
- * is gone: a ring address has appeared, or an operator has moved the node to this machine.
+ * Detects whether this machine may be a copy of the node (SPEC CP1, CP2), and notifies the core once that is
+ * ruled out: a ring address has appeared, or an operator has moved the node to this machine.
  */
 import { readFileSync, readlinkSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -16,14 +16,14 @@ import { readBootId } from "./trace.ts"
 export interface StartGuardOptions {
   readonly stateDirectory: string
   readonly runtimeDirectory: string
-  /** One of these has to be on the machine. Empty if the node needs none. */
+  /** The machine must have one of these addresses. Empty if the node needs none. */
   readonly ringAddresses: readonly string[]
   readonly hasAddress: (host: string) => boolean
   readonly changed: (hold: StartHold | undefined) => void
   readonly log: (level: LogLevel, event: string, fields: LogFields) => void
 }
 
-/** In the runtime directory: the boot in which the machine had a ring address. */
+/** This file in the runtime directory records the boot during which the machine had a ring address. */
 const addressSeenFileName = "ring-address-seen"
 
 export class StartGuard {
@@ -44,7 +44,7 @@ export class StartGuard {
     return this.#hold
   }
 
-  /** To be called about once a second. Does nothing once the node has begun. */
+  /** Call about once a second. Does nothing once the node has started. */
   check(): void {
     if (this.#hold === undefined) return
     const hold = this.#reason()
@@ -58,10 +58,10 @@ export class StartGuard {
     const problem = this.#store(readMachineIdentity())
     if (problem !== undefined) return { kind: "refused", reason: "not-written", message: problem }
     this.#difference = undefined
-    return { kind: "done", message: "the node belongs to this machine from now on" }
+    return { kind: "done", message: "the node now belongs to this machine" }
   }
 
-  /** A full disk does not stop the start. The next start tries again. */
+  /** A full disk does not prevent the start. The next start tries again. */
   #store(identity: MachineIdentity): string | undefined {
     try {
       storeMachine(this.#options.stateDirectory, identity)
@@ -80,29 +80,29 @@ export class StartGuard {
   }
 
   /**
-   * An address that the machine had earlier in this boot counts. With a direct cable, a network manager
-   * removes the survivor's address when its partner dies, and the survivor's agent may restart after that.
+   * An address that the machine had earlier in this boot is enough. With a direct cable, a network manager
+   * removes the survivor's address when its peer dies, and the survivor's agent may restart after that.
    */
   #hadAddress(): boolean {
     const { ringAddresses: addresses, hasAddress, runtimeDirectory } = this.#options
     const path = join(runtimeDirectory, addressSeenFileName)
     const isThere = addresses.some(hasAddress)
     try {
-      // Containers share the boot of their host.
+      // Containers share their host's boot id.
       const boot = `${readBootId()} ${readlinkSync("/proc/self/ns/net")}\n`
       if (isThere) writeFileSync(path, boot, { mode: 0o600 })
       return isThere || readFileSync(path, "utf8") === boot
     } catch {
-      // No address was seen yet, or the directory is full. Only the present addresses count then.
+      // No address has been seen yet, or the directory is full. Go by the current addresses alone.
       return isThere
     }
   }
 }
 
 /**
- * The addresses by which a machine shows that it is the node. Behind address translation that is `wan_bind`,
- * and a wildcard there shows nothing. A node that is alone in its site does not use its links, so it needs an
- * address only if it listens to other sites on a particular one.
+ * The addresses that identify a machine as this node. Behind NAT that is `wan_bind`, unless it is a wildcard.
+ * The only node of a site does not use its links, so it needs an address only if it listens for other sites
+ * on a specific one.
  */
 export function ringAddresses({ nodes }: ClusterConfig, self: NodeId): readonly string[] {
   const node = nodes.find(({ id }) => id === self)

@@ -1,15 +1,15 @@
 /**
- * Trace lines on their way to the control process. Steps come in groups, several for each round of the token,
- * and each message wakes that process. So the lines of a group are sent together.
+ * Batches trace lines for the control process. Steps come in bursts, several per token rotation, and each
+ * message wakes that process, so the lines of a burst are sent together.
  *
- * A step that does more than keep the ring and the rights as they are is sent at once. So the trace of an
- * agent that is killed right after it gave something up says so.
+ * A step that does more than maintain the ring and the rights is sent immediately. If an agent is killed
+ * right after it gives up a right, its trace therefore shows that.
  */
 import type { NodeEffect } from "../core/step/effects.ts"
 
-/** Time in ms that lines may wait. */
+/** Maximum time in ms that a line is buffered. */
 export const traceDelay = 25
-/** Limit for the lines that wait, far below the longest message (`lineCharactersMax`). */
+/** Limit for the buffered lines, far below the maximum message size (`lineCharactersMax`). */
 const charactersMax = 100_000
 
 export class TraceBatch {

@@ -1,9 +1,9 @@
 /**
- * Virtual IPs that an agent of a release before 0.3.0 left on the machine (SPEC G8.5). They have no mark, so
- * they would count as the machine's own, and pass the gate while another node runs the service.
+ * Handles virtual IPs that an agent older than 0.3.0 left on the machine (SPEC G8.5). They have no mark, so
+ * they would be treated as the machine's own and pass the gate while another node runs the service.
  *
- * A starting agent removes them, before it replaces the two things that name them: that agent's gate and its
- * activation files. Neither counts after a reboot.
+ * The agent removes them at startup, before it replaces the two places that list them: the old agent's gate
+ * and its activation files. Neither is valid after a reboot.
  */
 
 import { isAddressOf, virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"

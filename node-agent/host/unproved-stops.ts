@@ -1,8 +1,8 @@
 /**
- * Services that nodes which are away may still run, although the members would stop them. The cluster refuses
- * to change such a service (SPEC LC8), so `quorumbeat config apply` has to know before it stops one.
+ * Finds the services that absent nodes may still be running even after the members have stopped them. The
+ * cluster refuses to change such a service (SPEC LC8), so `quorumbeat config apply` must know in advance.
  *
- * There is no rule here. The core judges this node's state as it would be after the stop.
+ * This file has no rule of its own: the core evaluates this node's state as it would be after the stop.
  */
 import { isOver, stoppedOn } from "../core/configuration/removed-services.ts"
 import type { NodeState } from "../core/state.ts"
@@ -25,7 +25,7 @@ export function unprovedStops(node: NodeState): readonly UnprovedStop[] {
     }
   })
   return config.services.flatMap(({ name: service }) => {
-    // A service that is not over even then may run at another site, whatever happens here.
+    // A service that is not finished even then may be running at another site, whatever happens here.
     if (isOver(here, service) || !isOver(everywhere, service)) return []
     const open = without.filter(({ state }) => !isOver(state, service))
     return [{ service, nodes: open.map(({ name }) => name) }]

@@ -1,4 +1,4 @@
-/** Who made the packaged version and when, so that the same commit always gives the same package. */
+/** The author and time of the packaged commit, so that builds are reproducible. */
 import { execFileSync } from "node:child_process"
 
 export interface Commit {

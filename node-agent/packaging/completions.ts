@@ -1,6 +1,6 @@
 /**
- * Completions for bash, zsh and fish, from the descriptions of the commands. Each script first finds the
- * command or action that has been typed so far, then offers its actions and options.
+ * Generates bash, zsh and fish completions from the command descriptions. Each script first finds the command
+ * or action typed so far, then offers its actions and options.
  */
 import {
   type Entry,
@@ -12,14 +12,14 @@ import {
 } from "../cli/command-line/description.ts"
 import { loadCommands } from "../cli/commands.ts"
 
-/** What can be typed after `path`. */
+/** The actions and options that can follow `path`. */
 interface Choices {
   readonly path: string
   readonly actions: readonly (readonly [name: string, summary: string])[]
   readonly options: readonly (readonly [name: string, option: Option])[]
 }
 
-/** By the name of the shell. */
+/** Returns the scripts by shell name. */
 export async function completions(): Promise<Readonly<Record<"bash" | "zsh" | "fish", string>>> {
   const commands = await loadCommands()
   const all: readonly Choices[] = [
@@ -46,7 +46,7 @@ function choicesOf(entry: Entry): Choices {
   }
 }
 
-/** What can follow an option. */
+/** The kind of value that follows an option. */
 type Value = "none" | "file" | "directory" | "other" | readonly string[]
 
 function valueAfter(option: Option): Value {
@@ -90,7 +90,7 @@ complete -o default -F _quorumbeat quorumbeat
 `
 }
 
-/** Without a reply, bash itself completes names of files. */
+/** Without a reply, bash falls back to completing file names. */
 function bashValue(value: Exclude<Value, "none">): string {
   if (value === "file") return "return"
   if (value === "directory") return 'compopt -o filenames; COMPREPLY=($(compgen -d -- "$word")); return'
@@ -177,7 +177,7 @@ function pathsOf(all: readonly Choices[]): readonly string[] {
   return all.map(({ path }) => quoted(path))
 }
 
-/** One word for each of the three shells. */
+/** Quotes text as a single word for all three shells. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`
 }

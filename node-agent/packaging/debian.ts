@@ -1,4 +1,4 @@
-/** The Debian package: the installed files with their description and the scripts of `debian/`. */
+/** Builds the Debian package from the installed files, a control file and the scripts in `debian/`. */
 import { execFileSync } from "node:child_process"
 import { createHash } from "node:crypto"
 import { chmodSync, mkdirSync, readdirSync, readFileSync } from "node:fs"
@@ -7,13 +7,13 @@ import type { Commit } from "./commit.ts"
 import { type Architecture, compressed, install, write } from "./installation.ts"
 
 export interface DebianOptions {
-  /** An empty folder for the contents. */
+  /** An empty staging directory. */
   readonly workplace: string
   readonly outdir: string
   readonly architecture: Architecture
   readonly version: string
   readonly commit: Commit
-  /** The others are faster, for tests. */
+  /** `gzip` and `none` are faster, for tests. */
   readonly compression: "xz" | "gzip" | "none"
   /** As for `install`. */
   readonly built?: string
@@ -71,8 +71,8 @@ Description: high-availability cluster agent
  machine dies, the service starts on another one. When the link between two
  sites is cut, exactly one site continues.
  .
- This package has the agent, which every node of a cluster runs, with a Node.js
- of its own. The witness is installed separately.
+ This package contains the agent that runs on every cluster node, with its own
+ Node.js runtime. The witness is installed separately.
 `
 }
 

@@ -1,6 +1,6 @@
 /**
- * The installed files: the agent with its own Node, which needs neither npm nor a Node of the system, and
- * what belongs to it. They are the same in the Debian package and in the archive, below another prefix.
+ * The installed files: the agent with a bundled Node, so it needs neither npm nor a system Node, and its
+ * supporting files. The Debian package and the archive contain the same files under different prefixes.
  */
 import {
   chmodSync,
@@ -22,20 +22,20 @@ import { licences } from "./licences.ts"
 import { manualPages } from "./manual.ts"
 import { unpackNpmPackage } from "./npm-package.ts"
 
-/** Names that Debian and npm give to the same processor. */
+/** Maps Debian's architecture names to npm's. */
 export const architectures = { amd64: "x64", arm64: "arm64" } as const
 export type Architecture = keyof typeof architectures
 
 export interface Installation {
-  /** Folder that stands for `/`. */
+  /** The staging directory that represents `/`. */
   readonly root: string
-  /** `/usr` for a package of the distribution, `/usr/local` for what an administrator installs. */
+  /** `/usr` for a distribution package, `/usr/local` for a manual installation. */
   readonly prefix: "/usr" | "/usr/local"
   readonly architecture: Architecture
   readonly version: string
-  /** Folder with the built program. Without one, it is built. */
+  /** Directory with the built program. If omitted, the program is built. */
   readonly built?: string | undefined
-  /** Folder with the package of Node, as npm has installed it. Without one, the registry's is unpacked. */
+  /** Directory with the Node package as installed by npm. If omitted, it is fetched from the registry. */
   readonly node?: string | undefined
 }
 
@@ -108,7 +108,7 @@ export function koffiPackages(architecture: Architecture): readonly string[] {
   return ["koffi", `@koromix/koffi-linux-${architectures[architecture]}`]
 }
 
-/** Leaves out sources, documentation and the library for musl, which Node itself does not run on. */
+/** Omits sources, documentation and the musl library, because Node itself does not run on musl. */
 export function copyRuntimeFiles(from: string, to: string): void {
   for (const entry of readdirSync(from, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name).slice(from.length + 1)

@@ -25,7 +25,7 @@ Quorumbeat contains the following programs and libraries, each with its own lice
 
 function withDependencies(names: readonly string[]): readonly string[] {
   const found = new Set(names)
-  // Names are added while the loop runs: packages that a found one depends on.
+  // The set grows during the loop as dependencies are found.
   for (const name of found) {
     const { dependencies = {} } = JSON.parse(readFileSync(join(modules, name, "package.json"), "utf8"))
     for (const each of Object.keys(dependencies)) found.add(each)

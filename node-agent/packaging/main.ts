@@ -22,7 +22,7 @@ async function main(names: readonly string[]): Promise<number> {
     process.stderr.write(`unknown architecture ${unknown.join(", ")}: expected ${known.join(" or ")}\n`)
     return 2
   }
-  // Folders of the packages must be open to all users.
+  // The packages' directories must be readable by all users.
   process.umask(0o022)
   mkdirSync(outdir, { recursive: true })
   const commit = lastCommit()
@@ -39,7 +39,7 @@ async function main(names: readonly string[]): Promise<number> {
   return 0
 }
 
-/** To unpack in `/usr/local`. */
+/** Builds an archive to be unpacked in `/usr/local`. */
 async function buildArchive(
   workplace: string,
   architecture: Architecture,
@@ -48,7 +48,7 @@ async function buildArchive(
   await install({ root: workplace, prefix: "/usr/local", architecture, version })
   const path = join(outdir, `quorumbeat-${version}-linux-${architectures[architecture]}.tar.gz`)
   const reproducible = [`--mtime=@${time}`, "--owner=0", "--group=0", "--numeric-owner"]
-  // Without folders, because unpacking would change those that the machine has.
+  // Omit directories, because unpacking them would modify the existing ones.
   const root = join(workplace, "usr/local")
   const files = readdirSync(root, { recursive: true, withFileTypes: true })
     .filter((entry) => !entry.isDirectory())

@@ -1,6 +1,6 @@
 /**
- * The manual pages. Those of commands have the text of `--help`, and quorumbeat(5) has the keys of
- * cluster.toml from the description that also reads the file.
+ * Generates the manual pages. Command pages use the `--help` text, and quorumbeat(5) lists the keys of
+ * cluster.toml from the same schema that parses the file.
  */
 
 import { fileOf } from "../../protocol/configuration/keys.ts"
@@ -13,7 +13,7 @@ import { loadCommands } from "../cli/commands.ts"
 import { defaultPaths } from "../cli/paths.ts"
 import { kinds } from "../resources/kinds.ts"
 
-/** By the name of the file, for example `quorumbeat-agent.1`. */
+/** Returns the pages by file name, for example `quorumbeat-agent.1`. */
 export async function manualPages(version: string): Promise<ReadonlyMap<string, string>> {
   const loaded = await loadCommands()
   return new Map([
@@ -37,10 +37,10 @@ function overview(version: string, loaded: readonly (readonly [string, Entry])[]
       ]),
     ]),
     ...section("FILES", [
-      ...entry(defaultPaths.config, "Configuration of the cluster, see quorumbeat(5)."),
-      ...entry(defaultPaths.nodeKey, "Key of this node."),
-      ...entry(defaultPaths.ringKey, "Key that all nodes share."),
-      ...entry(defaultPaths.state, "What the node must not forget. Never copy or delete it."),
+      ...entry(defaultPaths.config, "The cluster configuration; see quorumbeat(5)."),
+      ...entry(defaultPaths.nodeKey, "This node's private key."),
+      ...entry(defaultPaths.ringKey, "The ring key, shared by all nodes."),
+      ...entry(defaultPaths.state, "The node's durable state. Never copy or delete it."),
     ]),
   ])
 }
@@ -88,11 +88,11 @@ function verbatim(text: string): readonly string[] {
 
 function configurationPage(version: string): string {
   const tables = describeTables({ heading: "cluster.toml", groups: fileOf(kinds).groups })
-  return page(version, "quorumbeat", 5, "configuration of a cluster", [
+  return page(version, "quorumbeat", 5, "cluster configuration file", [
     ...section("DESCRIPTION", [
       plain(
         `${defaultPaths.config} describes the whole cluster in TOML and is the same file on every node. ` +
-          "`quorumbeat config check FILE` finds every mistake in it.",
+          "`quorumbeat config check FILE` reports all errors in it.",
       ),
     ]),
     ...tables.flatMap((table) => section(titleOf(table), keyLines(table))),
@@ -142,7 +142,7 @@ function entry(left: string, about: string): readonly string[] {
   return [".TP", `\\fB${plain(left)}\\fR`, plain(about)]
 }
 
-/** Text that troff prints as it is. What stands between backticks becomes bold. */
+/** Escapes text for troff. Text between backticks becomes bold. */
 function plain(text: string): string {
   return text
     .replaceAll("\\", "\\e")

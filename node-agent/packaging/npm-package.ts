@@ -1,6 +1,4 @@
-/**
- * Packages of the npm registry for any architecture. npm installs only those for the machine it runs on.
- */
+/** Fetches npm packages for any architecture, because npm installs only those for the local machine. */
 import { execFileSync } from "node:child_process"
 import { createHash } from "node:crypto"
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
@@ -14,13 +12,13 @@ interface Lockfile {
 const root = resolve(import.meta.dirname, "../..")
 
 /**
- * Unpacks the version that package-lock.json names into the new folder `to`. Throws if the registry's file is
- * not the one that the lock file expects.
+ * Unpacks the version pinned in package-lock.json into the new directory `to`. Throws if the downloaded file
+ * does not match the lock file's checksum.
  */
 export function unpackNpmPackage(name: string, to: string): void {
   const lockfile: Lockfile = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"))
   const locked = lockfile.packages[`node_modules/${name}`]
-  if (locked?.integrity === undefined) throw new Error(`package-lock.json has no checksum of ${name}`)
+  if (locked?.integrity === undefined) throw new Error(`package-lock.json has no checksum for ${name}`)
   const folder = mkdtempSync(join(tmpdir(), "quorumbeat-npm-"))
   try {
     const options = ["--prefer-offline", "--silent", "--pack-destination", folder]

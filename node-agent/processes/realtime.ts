@@ -10,6 +10,6 @@ export async function realtime([file = ""]: readonly string[]): Promise<number> 
     if (cause instanceof LaunchFailure) return complain(exitStatus.failed, cause.message)
     throw cause
   }
-  // Sockets and timers may still be open, and the process would otherwise stay.
+  // Open sockets and timers would otherwise keep the process alive.
   process.exit(exitStatus.done)
 }

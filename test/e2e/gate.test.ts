@@ -412,7 +412,7 @@ describe("the gate", () => {
     await ready(driver)
     await driver.says("open 60000")
     const second = JSON.parse(await gateOf().line())
-    expect(second).toMatchObject({ kind: "missing", reason: "another agent has the gate of this machine" })
+    expect(second).toMatchObject({ kind: "missing", reason: "another agent owns the gate of this machine" })
     expect(tables()).not.toMatch(/starting/)
     expect(open()).toEqual([true, true])
   })

@@ -106,7 +106,7 @@ it("two hosts become a cluster with a floating address, with four commands and w
   await machines.must("own", "ping -c 1 -W 2 10.0.0.50")
   expect(performance.now() - from).toBeLessThan(60_000)
   const again = await machines.on("a3", `quorumbeat join ${token}`)
-  expect(again).toMatchObject({ status: 1, output: expect.stringContaining("nobody waits for a new node") })
+  expect(again).toMatchObject({ status: 1, output: expect.stringContaining("no invitation is open") })
 })
 
 it("[M9] a lost machine is replaced by one without a record, and the service stays as it is", async () => {
@@ -202,7 +202,7 @@ it("a third machine joins while the service runs, and the service stays as it is
   const before = await healthyService("a1", 2)
   const code = /invite ([a-z0-9-]{24})/.exec(await machines.must("a3", "cat join.log"))?.[1] ?? ""
   const wrong = await machines.on("a1", `quorumbeat invite ${code.slice(0, -1)}`)
-  expect(wrong).toMatchObject({ status: 2, output: expect.stringContaining("one of them is wrong") })
+  expect(wrong).toMatchObject({ status: 2, output: expect.stringContaining("this one is mistyped") })
   await machines.must("a1", `quorumbeat invite ${code}`)
   await hasJoined("a3")
   expect(await machines.must("a3", "cat join.log")).toMatch(/network +ok: this machine reaches 10.0.0.1/)

@@ -93,15 +93,15 @@ describe("quorumbeat witness register", () => {
 
   it("says what to do about an unknown authority", async () => {
     await expect(register()).rejects.toThrow(
-      /does not know the authority that issued its certificate; name the file .* with --witness-ca/,
+      /does not trust the authority that issued its certificate; pass the file .* to --witness-ca/,
     )
-    await expect(register("--witness-ca", stranger.file)).rejects.toThrow(/does not know the authority/)
+    await expect(register("--witness-ca", stranger.file)).rejects.toThrow(/does not trust the authority/)
   })
 
   it.each<[RegExp, () => ServerCertificate]>([
     [/its certificate has expired; renew it/, () => authority.issue("localhost", -1)],
     [
-      /altnames: DNS:witness\.example; its certificate is for another name/,
+      /altnames: DNS:witness\.example; its certificate was issued for a different host name/,
       () => authority.issue("witness.example"),
     ],
   ])("says %s", async (message, issue) => {

@@ -133,7 +133,7 @@ describe("an agent ends before it has joined a ring", () => {
     writeFileSync(file, own)
     expect(status).toBe(1)
     expect(message).toMatch(
-      /^quorumbeat: .*: is the state of node 2 of cluster start, not of node 11 of start; use its own/,
+      /^quorumbeat: .*: belongs to node 2 of cluster start, not to node 11 of start; give each node its own/,
     )
   })
 
@@ -145,7 +145,7 @@ describe("an agent ends before it has joined a ring", () => {
     writeFileSync(configFile, toml)
     expect(status).toBe(1)
     expect(message).toContain(
-      "profile energy needs SCHED_FIFO and it was refused (switched off by --scheduling none)",
+      "profile energy requires SCHED_FIFO, which was denied (switched off by --scheduling none)",
     )
   })
 })

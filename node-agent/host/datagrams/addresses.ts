@@ -21,7 +21,7 @@ export function destinationKey(node: NodeId, link: LinkId): string {
 
 /**
  * The addresses from which peers send on a link, by `sourceKey`. Between sites a router may translate ports,
- * so only the host counts, and several nodes may share one host.
+ * so only the host is compared, and several nodes may share one host.
  */
 export function sourcesOf(
   config: ClusterConfig,

@@ -1,28 +1,28 @@
 /**
- * Recognizes datagrams that can be the next ones of a session: the clear header (protocol/frames/datagram.ts)
- * equals that of the last accepted frame, except for a slightly higher counter.
+ * Recognizes datagrams that could continue a session: their cleartext header (protocol/frames/datagram.ts)
+ * matches the last accepted frame's, except for a slightly higher counter.
  *
- * The same test exists as a filter for the kernel. It proves nothing about the sender; only the seal does.
+ * The same test is available as a kernel filter. It does not authenticate the sender; only the seal does.
  */
 import { headerBytes } from "../../../protocol/frames/datagram.ts"
 import { decide, type FilterProgram, passBetween, passNone, word } from "./socket-filter.ts"
 
 /**
- * Offsets in the clear header of the kind and of the counter's low half. Nothing before the latter changes
- * within a session.
+ * Offsets of the kind and of the counter's low half in the cleartext header. The bytes before the latter are
+ * constant within a session.
  */
 const kindAt = 3
 const sealed = 2
 const counterAt = 28
-/** Accepted distance to the last counter: the frames to one peer in at least two seconds. */
+/** How far the counter may advance: at least two seconds' worth of frames to one peer. */
 const ahead = 256
 const counterMax = 0xffff_ffff
 
 export class Continuation {
-  /** The last accepted header. All zero before the first one, which no real header equals. */
+  /** The last accepted header. Initially all zeros, which matches no real header. */
   readonly #last = Buffer.alloc(headerBytes)
 
-  /** Notes an accepted datagram as the last one of its session. */
+  /** Records an accepted datagram as the latest of its session. */
   follow(datagram: Uint8Array): void {
     if (datagram[kindAt] === sealed) this.#last.set(datagram.subarray(0, headerBytes))
   }

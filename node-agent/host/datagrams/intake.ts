@@ -1,41 +1,39 @@
 /**
- * Limits the time spent on datagrams that one source sends over one link and that are refused (SPEC LN11).
+ * Limits the time spent on rejected datagrams, per source and link (SPEC LN11).
  *
- * Opening the seal of a forged datagram costs a hundred times what sending it costs, and the kernel ends a
- * real-time process that never rests (H11). Each source therefore has a credit of time, which only refused
- * datagrams use up. When the credit is gone, a filter in the kernel shuts the socket for a while. The filter
- * still passes datagrams that continue the last accepted frame (`continuation.ts`), so an attacker who forges
- * a peer's address does not cut the peer off. An attacker who sees each frame can forge its continuation as
- * well; the socket then shuts completely.
+ * Verifying a forged datagram costs a hundred times as much as sending it, and the kernel kills a real-time
+ * process that never sleeps (H11). Each source therefore has a time credit, which only rejected datagrams
+ * consume. When the credit runs out, a kernel filter throttles the socket for a while. The filter still
+ * passes datagrams that continue the last accepted frame (`continuation.ts`), so an attacker who spoofs a
+ * peer's address cannot cut the peer off. An attacker who sees every frame can forge its continuation too;
+ * the socket is then blocked completely.
  */
 import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { Continuation } from "./continuation.ts"
 import { type FilterProgram, passNone } from "./socket-filter.ts"
 
 /**
- * Time in ms that refused datagrams may use at once: enough to open some hundred seals. Continuations may use
- * as much again.
+ * Time in ms that a burst of rejected datagrams may use: enough to verify a few hundred. Continuations may
+ * use the same amount again.
  */
 const creditMax = 10
 /** Credit regained per millisecond while the socket is open. */
 const regained = 0.25
 /** Time in ms to read a datagram from the kernel. */
 const readCost = 0.005
-/** Most that one datagram costs its source, in ms. A longer time is a pause of the machine. */
+/** Maximum charge for one datagram, in ms. Anything longer means that the machine paused. */
 const costMax = 1
 /**
- * Time in ms that a socket stays shut, per source that is shut. All sources together then use 10 to 20 % of
- * one core.
+ * Time in ms that a socket stays throttled, multiplied by the number of throttled sources. All sources
+ * together then use 10 to 20% of one core.
  */
 export const shutTime = 100
-/**
- * Time in ms without a shut socket after which the next shut socket counts, and is logged, as a new flood.
- */
+/** After this many ms without throttling, the next throttling is logged as a new flood. */
 const floodsApart = 10_000
 
 /** Shared by all intakes of one process. */
 export interface Floods {
-  /** Number of sources that are shut. */
+  /** Number of throttled sources. */
   shut: number
 }
 
@@ -44,7 +42,7 @@ export interface IntakeOptions {
   readonly now: () => AdjustedInstant
   /** `passes` has changed, so the kernel needs the new filter. */
   readonly changed: () => void
-  /** A flood has begun. */
+  /** Called when a flood starts. */
   readonly flooded: () => void
 }
 
@@ -63,12 +61,12 @@ export class Intake {
     this.#regainedAt = options.now()
   }
 
-  /** The filter for the kernel. `undefined` if everything passes. */
+  /** The kernel filter, or `undefined` if everything passes. */
   get passes(): FilterProgram | undefined {
     return this.#passes
   }
 
-  /** Whether the datagram may be opened. The clock is read only when the credit is used up. */
+  /** Whether the datagram may be decrypted. Reads the clock only when the credit is used up. */
   admits(bytes: Uint8Array): boolean {
     if (this.#state === "open") {
       if (this.#credit <= 0) this.#regain()
@@ -83,12 +81,12 @@ export class Intake {
     return false
   }
 
-  /** The datagram was opened and accepted, so it is genuine. */
+  /** Records a datagram that was decrypted and accepted, and so is authentic. */
   taken(bytes: Uint8Array): void {
     this.#last.follow(bytes)
   }
 
-  /** The datagram was refused after `spent` ms. */
+  /** Charges the source for a datagram that was rejected after `spent` ms. */
   refused(spent: number): void {
     this.#credit -= Math.min(spent, costMax) + readCost
   }

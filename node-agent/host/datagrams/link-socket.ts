@@ -1,6 +1,6 @@
 /**
- * The common socket of one link. It sends everything that leaves over the link, and receives from every
- * source that has no socket of its own. After an error it is closed and opened again.
+ * The common socket of one link. It sends all of the link's traffic, and receives from every source that has
+ * no dedicated socket. After an error it is closed and reopened.
  */
 import { type BindOptions, createSocket, type RemoteInfo, type Socket } from "node:dgram"
 import { isIPv6 } from "node:net"
@@ -21,10 +21,10 @@ import type { FilterProgram } from "./socket-filter.ts"
 import type { UdpOptions } from "./udp.ts"
 
 export interface LinkSocketOptions extends Pick<UdpOptions, "native" | "bindToDevice" | "log"> {
-  /** The present number of the link. */
+  /** The current number of the link. */
   readonly link: LinkId
   readonly own: UdpAddress
-  /** Returns the interface that has the own address now. */
+  /** Returns the interface that currently has the local address. */
   readonly ownInterface: () => InterfaceId | undefined
   readonly received: (bytes: Uint8Array, from: RemoteInfo) => void
   readonly opened: () => void
@@ -32,27 +32,27 @@ export interface LinkSocketOptions extends Pick<UdpOptions, "native" | "bindToDe
   readonly closed: () => void
 }
 
-/** Delay in ms before a failed socket is opened again: doubles from the first to the last. */
+/** Delay in ms before a failed socket is reopened. It doubles from the minimum up to the maximum. */
 const reopenDelayMin = 250
 const reopenDelayMax = 5_000
 
 export class LinkSocket {
   sendErrors = 0
   reopened = 0
-  /** The results of the requests to the kernel. Empty if the socket was made without the C library. */
+  /** The outcome of setting each socket option. Empty if the socket was created without the C library. */
   options: readonly SocketOption[] = []
   readonly #options: LinkSocketOptions
   #socket: Socket | undefined
   #isOpen = false
-  /** Descriptor and sending function of a socket that the C library made. */
+  /** Descriptor and send function, if the socket was created through the C library. */
   #descriptor: number | undefined
   #send: NativeSend | undefined
-  /** The interface that had the own address when the socket was made. */
+  /** The interface that had the local address when the socket was created. */
   #interface: InterfaceId | undefined
   #delay = reopenDelayMin
   #reopening: NodeJS.Timeout | undefined
   #lastSendError = ""
-  /** Why the socket was closed last. Empty once it has opened again. */
+  /** Why the socket was last closed. Empty once it has reopened. */
   #lastFailure = ""
 
   constructor(options: LinkSocketOptions) {
@@ -77,7 +77,7 @@ export class LinkSocket {
     }
   }
 
-  /** Makes the kernel drop datagrams that the program does not pass. Does nothing without the C library. */
+  /** Attaches a kernel filter to the socket. Does nothing without the C library. */
   filter(program: FilterProgram | undefined): void {
     const { native } = this.#options
     if (native !== undefined && this.#descriptor !== undefined)
@@ -85,8 +85,8 @@ export class LinkSocket {
   }
 
   /**
-   * Opens the socket again if its address is on another interface than before. An interface that was deleted
-   * and created again is another one, whatever its name. A socket that waits for its address opens at once.
+   * Reopens the socket if its address has moved to another interface. A deleted and recreated interface is a
+   * different one, even with the same name. A socket that was waiting for its address opens immediately.
    */
   follow(): void {
     const { link, own, ownInterface, log } = this.#options
@@ -109,7 +109,7 @@ export class LinkSocket {
     this.#socket = undefined
   }
 
-  /** Logs an error only if it differs from the last one, because a cut link would fill the log. */
+  /** Logs an error only if it differs from the last one, because a broken link would flood the log. */
   readonly #sent = (cause: unknown): void => {
     if (!(cause instanceof Error)) return
     this.sendErrors += 1
@@ -145,7 +145,7 @@ export class LinkSocket {
     })
   }
 
-  /** Makes the socket with the C library, or leaves that to Node. */
+  /** Creates the socket through the C library, or leaves that to Node. */
   #bindOptions(): BindOptions {
     const { link, own, ownInterface, native, bindToDevice } = this.#options
     if (native === undefined) return { address: own.host, port: own.port, exclusive: true }
@@ -178,7 +178,7 @@ export class LinkSocket {
 
 type LookupCallback = (error: NodeJS.ErrnoException | null, address: string, family: number) => void
 
-/** Addresses are literal. An immediate answer means that the datagram has left when `send` returns. */
+/** Addresses are literals. Answering synchronously means that the datagram has left when `send` returns. */
 function literalLookup(type: "udp4" | "udp6") {
   const family = type === "udp6" ? 6 : 4
   return (host: string, _options: unknown, callback: LookupCallback): void => callback(null, host, family)
@@ -188,6 +188,6 @@ function growReceiveBuffer(socket: Socket): void {
   try {
     socket.setRecvBufferSize(socketBufferBytes)
   } catch {
-    // The default buffer holds some hundred frames, which is enough unless the loop hangs.
+    // The default buffer holds a few hundred frames, which is enough unless the loop hangs.
   }
 }

@@ -1,5 +1,5 @@
 /**
- * A UDP socket made by the C library and handed to `dgram` with `bind({ fd })`. Some options must be set
+ * A UDP socket from the C library, passed to `dgram` with `bind({ fd })`. Some options must be set
  * before the socket is bound, and Node cannot set others at all.
  *
  * Only creating and binding the socket must succeed. Each option is tried, read back and reported.
@@ -20,7 +20,7 @@ export interface SocketWish {
   readonly trafficClass: TrafficClass
   /** Send and receive only through this interface. `undefined`: through any. */
   readonly device: InterfaceId | undefined
-  /** Receive only from this peer. A second socket with the same address receives from all others. */
+  /** Receive only from this peer. Another socket with the same address receives from everyone else. */
   readonly peer?: UdpAddress
 }
 
@@ -28,7 +28,7 @@ export interface SocketOption {
   readonly option: "dscp" | "priority" | "receive-buffer" | "send-buffer" | "device"
   readonly asked: string
   readonly got: string
-  /** Why the option is not as asked; empty if it is. */
+  /** Why the option differs from the request; empty if it does not. */
   readonly reason: string
 }
 
@@ -37,10 +37,10 @@ export interface NativeSocket {
   readonly options: readonly SocketOption[]
 }
 
-/** Room for some thousand frames while the loop is late. The kernel counts twice the number it is given. */
+/** Room for a few thousand frames while the loop is late. The kernel doubles the requested size. */
 export const socketBufferBytes = 1 << 20
 
-/** Constants of Linux, the same on x64 and arm64. */
+/** Linux constants, the same on x64 and arm64. */
 const inet = 2
 const inet6 = 10
 const datagram = 2
@@ -68,7 +68,7 @@ const codePoints: Readonly<Record<TrafficClass, number>> = { EF: 0xb8, CS6: 0xc0
 const priority = 6
 const deviceNameMax = 16
 
-/** Throws the kernel's error if the address cannot be bound. The socket is closed then. */
+/** Closes the socket and throws the kernel's error if the address cannot be bound. */
 export function openNativeSocket(native: Native, own: UdpAddress, wish: SocketWish): NativeSocket {
   const isV6 = isIPv6(own.host.split("%")[0] ?? "")
   const calls = callsOf(native)
@@ -126,10 +126,10 @@ function bind(
 }
 
 /**
- * Makes the kernel drop datagrams that the program does not pass; `undefined` removes the filter.
+ * Attaches a kernel filter to the socket; `undefined` removes the filter.
  *
  * Datagrams that have already arrived can still be read. If the kernel refuses the filter, the socket stays
- * open and the datagrams are read and refused one by one.
+ * open and the datagrams are read and rejected one by one.
  */
 export function filterSocket(native: Native, descriptor: number, program: FilterProgram | undefined): void {
   const { set } = callsOf(native)
@@ -143,14 +143,14 @@ export function filterSocket(native: Native, descriptor: number, program: Filter
 }
 
 /**
- * Returns `false` if Node has to send: Node can wait for buffer space and resolves interface names. Throws
- * any other error.
+ * Returns `false` if Node must send instead, because Node can wait for buffer space and resolve interface
+ * names. Throws on any other error.
  */
 export type NativeSend = (to: UdpAddress, bytes: Uint8Array) => boolean
 
 /**
- * Sends with one system call. Node's own `send` also makes an object and a callback for each datagram and
- * runs the callback in its own turn, which together costs half as much as the call itself.
+ * Sends with a single system call. Node's `send` also allocates an object and a callback for each datagram
+ * and runs the callback in a separate turn, which adds half the cost of the call itself.
  */
 export function nativeSend(native: Native, descriptor: number): NativeSend {
   const sendTo = native.declare("sendto", "long", ["int", "bytes", "size", "int", "bytes", "unsigned"])
@@ -193,8 +193,8 @@ function trafficClass(calls: Calls, descriptor: number, isV6: boolean, wanted: T
 }
 
 /**
- * Tries each way until one works, then reads the value back, because a kernel may grant less without an
- * error.
+ * Tries each option in `set` until one works, then reads the value back, because the kernel may silently
+ * grant less.
  */
 function numeric(
   calls: Calls,
@@ -213,7 +213,7 @@ function numeric(
     option,
     asked: String(asked),
     got: String(got),
-    reason: got >= asked ? "" : reason || "granted less",
+    reason: got >= asked ? "" : reason || "the kernel granted less",
   }
 }
 

@@ -6,7 +6,7 @@
  * socket, which also receives from the peer while this socket is closed.
  *
  * The kernel reports ICMP errors on a connected socket. Anyone can forge them, so they are ignored. If one
- * source causes many, this socket is closed for a while; the common socket gets no such errors.
+ * source causes many, this socket is closed for a while; the common socket does not receive such errors.
  */
 import { createSocket, type Socket } from "node:dgram"
 import { isIPv6 } from "node:net"
@@ -23,7 +23,7 @@ export interface PeerSocketOptions {
   readonly peer: UdpAddress
   readonly device: InterfaceId | undefined
   readonly received: (bytes: Uint8Array) => void
-  /** The kernel reported an error on the socket. */
+  /** Called when the kernel reports an error on the socket. */
   readonly failed: () => void
 }
 
@@ -32,7 +32,7 @@ export class PeerSocket {
   readonly #descriptor: number
   readonly #socket: Socket
 
-  /** Throws the kernel's error, for example if there is no route to the peer. Nothing stays open then. */
+  /** Throws the kernel's error, for example if there is no route to the peer, and leaves nothing open. */
   constructor({ native, own, peer, device, received, failed }: PeerSocketOptions) {
     const { descriptor } = openNativeSocket(native, own, { trafficClass: "EF", device, peer })
     this.#native = native

@@ -13,9 +13,7 @@ export type FilterProgram = Buffer
 export const instructionBytes = 8
 
 const [loadWord, loadHalf, jumpEqual, jumpGreater, returnConstant] = [0x20, 0x28, 0x15, 0x25, 0x06]
-/**
- * Offsets count from the UDP header. With this constant (SKF_NET_OFF) added, they count from the IP header.
- */
+/** Offsets are relative to the UDP header, or to the IP header if this constant (SKF_NET_OFF) is added. */
 const networkHeader = 0xfff0_0000
 const udpHeader = 8
 
@@ -53,7 +51,7 @@ export function passBetween(load: Buffer, least: number, most: number): FilterPr
   return Buffer.concat([load, above, beyond, passAll, passNone])
 }
 
-/** Conditions that are met by datagrams from this address and, if a port is given, from this port. */
+/** Conditions that match datagrams from this address and, if given, from this port. */
 export function sentFrom({ host }: UdpAddress, port: number | undefined): readonly FilterCondition[] {
   const address = withoutScope(host)
   const groups = isIPv6(address) ? ipv6Groups(address) : undefined

@@ -1,11 +1,11 @@
 /**
- * The peers that may send over one link, by their configured addresses (SPEC LN9). A datagram from another
- * address costs a comparison and not the opening of a seal.
+ * The peers that may send over one link, identified by their configured addresses (SPEC LN9). A datagram from
+ * any other address costs only a comparison, because it is not decrypted.
  *
- * On a link within a site each peer also gets a socket of its own (`peer-socket.ts`). The time spent on
- * refused datagrams is limited for each source (`intake.ts`, SPEC LN11). Between sites all sources use the
- * link's common socket, because routers may translate ports. Without the C library there are only common
- * sockets and no filters in the kernel.
+ * On a link within a site each peer also gets a dedicated socket (`peer-socket.ts`). The time spent on
+ * rejected datagrams is limited per source (`intake.ts`, SPEC LN11). Between sites all sources use the link's
+ * common socket, because routers may translate ports. Without the C library there are only common sockets and
+ * no kernel filters.
  */
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
@@ -20,11 +20,11 @@ import { decide, type FilterProgram, passAll, sentFrom } from "./socket-filter.t
 import type { UdpOptions } from "./udp.ts"
 
 export interface SourcesOptions extends UdpOptions {
-  /** The present number of the link. */
+  /** The current number of the link. */
   readonly link: LinkId
   /** This node's address on the link. */
   readonly own: UdpAddress
-  /** Returns the interface that has the own address now. */
+  /** Returns the interface that currently has the local address. */
   readonly ownInterface: () => InterfaceId | undefined
   readonly floods: Floods
   /** Sets the filter of the link's common socket. */
@@ -52,7 +52,7 @@ export class Sources {
   shed = 0
   readonly #options: SourcesOptions
   readonly #sources = new Map<string, Source>()
-  /** The limit for all addresses that no peer has. */
+  /** The shared limit for all addresses that belong to no peer. */
   readonly #strangers: Intake
   /** Whether the link's common socket is open. */
   #isOpen = false
@@ -70,13 +70,13 @@ export class Sources {
     this.#filterCommon()
   }
 
-  /** To be called when the common socket has opened. */
+  /** Call when the common socket has opened. */
   open(): void {
     this.#isOpen = true
     this.#openMissing()
   }
 
-  /** To be called before the common socket closes. Ends all limits and closes the peer sockets. */
+  /** Call before the common socket closes. Lifts all throttling and closes the peer sockets. */
   close(): void {
     this.#isOpen = false
     clearTimeout(this.#completing)
@@ -92,7 +92,7 @@ export class Sources {
     if (this.#strangers.admits(bytes)) this.#strangers.refused(0)
   }
 
-  /** Number of peers with a socket of their own, and of those that should have one and do not. */
+  /** How many peers have a dedicated socket, and how many should have one but do not. */
   get ownSockets(): { readonly peers: number; readonly missing: number } {
     const peers = [...this.#sources.values()].filter(({ socket }) => socket !== undefined).length
     const wanted = this.#options.native === undefined || this.#options.link === "wan" ? 0 : this.#sources.size
@@ -111,7 +111,7 @@ export class Sources {
     }
   }
 
-  /** Takes the peers of a configuration. Peers that stay keep their limits and sockets. */
+  /** Applies the peer list of a configuration. Remaining peers keep their limits and sockets. */
   #takePeers(config: ClusterConfig): void {
     const addresses = sourcesOf(config, this.#options.self, this.#options.link)
     for (const [key, source] of this.#sources) {
@@ -180,7 +180,7 @@ export class Sources {
   }
 
   /**
-   * Filters the common socket by all limits. That includes sources with a socket of their own, because that
+   * Applies all limits to the common socket. That includes sources with a dedicated socket, because such a
    * socket may close at any time.
    */
   #filterCommon(): void {

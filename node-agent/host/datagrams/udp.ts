@@ -1,5 +1,5 @@
 /**
- * The datagrams of a node: one UDP socket per link, with each peer's address from the configuration.
+ * A node's UDP transport: one socket per link, with each peer's address taken from the configuration.
  *
  * `LinkSocket` owns the socket of a link and sends. `Sources` knows which peers may send over the link, and
  * limits what each of them can cost.
@@ -34,30 +34,30 @@ export interface UdpOptions {
 export interface UdpCounters {
   readonly sendErrors: number
   readonly oversized: number
-  /** Datagrams from addresses that no peer has on the link. */
+  /** Datagrams from addresses that belong to no peer on the link. */
   readonly foreign: number
   /**
-   * Datagrams dropped unread because their source had used up its time. Those that the kernel drops are not
-   * counted.
+   * Datagrams dropped unread because their source had used up its time credit. Excludes datagrams that the
+   * kernel drops.
    */
   readonly shed: number
   readonly reopened: number
 }
 
-/** One link's socket, and the results of the requests to the kernel for it. */
+/** One link's socket and the outcome of setting its options. */
 export interface SocketReport {
   readonly link: LinkId
   readonly address: string
   readonly open: boolean
-  /** Number of peers with a socket of their own, and of those that should have one and do not. */
+  /** How many peers have a dedicated socket, and how many should have one but do not. */
   readonly peers: number
   readonly missing: number
-  /** Empty if the socket was made without the C library. */
+  /** Empty if the socket was created without the C library. */
   readonly options: readonly SocketOption[]
 }
 
 interface Link {
-  /** Changes when a live change gives the link another number. */
+  /** Changes when a live configuration change renumbers the link. */
   number: LinkId
   readonly address: UdpAddress
   readonly socket: LinkSocket
@@ -79,14 +79,14 @@ export class Udp {
     this.#followAddresses(options.config)
   }
 
-  /** Takes the addresses of another configuration. Sockets of addresses that this node keeps stay open. */
+  /** Applies the addresses of a new configuration. Sockets whose address is unchanged stay open. */
   configure(config: ClusterConfig): void {
     this.#addresses = destinationsOf(config)
     this.#followAddresses(config)
     for (const { sources } of this.#links.values()) sources.configure(config)
   }
 
-  /** Former sockets close first, because a new one may need the address of one of them. */
+  /** Old sockets close first, because a new one may need the same address. */
   #followAddresses(config: ClusterConfig): void {
     const wanted = ownAddresses(config, this.#options.self)
     const open = [...this.#links.values()]
@@ -106,7 +106,7 @@ export class Udp {
     )
   }
 
-  /** To be called about once a second. Sockets follow their addresses to other interfaces. Never throws. */
+  /** Call about once a second. Moves sockets whose address has moved to another interface. Never throws. */
   check(): void {
     attempt(() => {
       if (this.#watch?.update() !== true) return
@@ -115,8 +115,8 @@ export class Udp {
   }
 
   /**
-   * Whether an interface has the address. A socket that is bound to it proves less, because of
-   * `ip_nonlocal_bind`, so it counts only if the interfaces cannot be watched.
+   * Whether an interface has the address. A bound socket is weaker evidence because of `ip_nonlocal_bind`, so
+   * it is used only if the interfaces cannot be watched.
    */
   hasAddress(host: string): boolean {
     if (host.startsWith("127.") || host === "::1") return true
@@ -159,7 +159,7 @@ export class Udp {
     for (const { socket } of this.#links.values()) socket.close()
   }
 
-  /** The sources are made first, because the socket reports to them as soon as it opens or fails. */
+  /** The sources are created first, because the socket reports to them as soon as it opens or fails. */
   #openLink(number: LinkId, own: UdpAddress, config: ClusterConfig): Link {
     const ownInterface = () => this.#watch?.interfaceOf(own.host)
     const numbered = { number }
@@ -199,12 +199,12 @@ function ownAddresses(config: ClusterConfig, self: NodeId): ReadonlyMap<LinkId, 
   ])
 }
 
-/** Sockets between sites have other options than those within a site. */
+/** Sockets between sites have different options from sockets within a site. */
 function isSameSocket({ number, address }: Link, wanted: LinkId, own: UdpAddress): boolean {
   return (number === "wan") === (wanted === "wan") && formatUdpAddress(address) === formatUdpAddress(own)
 }
 
-/** The log numbers links as the status does. */
+/** The log numbers links from 1, as the status does. */
 function numberedFromOne(log: UdpOptions["log"]): UdpOptions["log"] {
   return (level, event, fields) => {
     const { link } = fields

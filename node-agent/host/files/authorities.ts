@@ -1,7 +1,7 @@
 /**
- * The file with the certificates of a private authority, which signs the certificate of the witness. It is a
- * matter of each machine and not of the cluster's configuration. Replies of the witness are signed by its own
- * key, so this file protects from eavesdroppers, not from a false witness.
+ * Reads the certificates of a private CA that signs the witness's certificate. The file is a per-machine
+ * setting and not part of the cluster configuration. The witness signs its replies with its own key, so this
+ * file protects against eavesdropping, not against a fake witness.
  */
 import { X509Certificate } from "node:crypto"
 import { readFileSync } from "node:fs"
@@ -19,7 +19,7 @@ export function readAuthorities(path: string): Result<readonly string[], string>
   }
   const found = text.match(certificates) ?? []
   if (found.length === 0)
-    return err(`${path}: contains no certificate in PEM form, which begins with -----BEGIN CERTIFICATE-----`)
+    return err(`${path}: contains no PEM certificate (expected -----BEGIN CERTIFICATE-----)`)
   for (const [index, certificate] of found.entries()) {
     const problem = problemOf(certificate)
     if (problem !== undefined) return err(`${path}: certificate ${index + 1} ${problem}`)
@@ -32,7 +32,7 @@ function problemOf(text: string): string | undefined {
     const certificate = new X509Certificate(text)
     const isAuthority = certificate.ca || certificate.checkIssued(certificate)
     const { subject } = certificate
-    return isAuthority ? undefined : `(${subject.replaceAll("\n", ", ")}) does not belong to an authority`
+    return isAuthority ? undefined : `(${subject.replaceAll("\n", ", ")}) is not a CA certificate`
   } catch (cause) {
     return `cannot be read: ${reasonOf(cause)}`
   }

@@ -1,10 +1,10 @@
-/** Reads files that people name, which may be a disk image or a device without an end by mistake. */
+/** Reads a user-supplied path with a size limit, in case it is a disk image or an endless device. */
 import { closeSync, openSync, readSync } from "node:fs"
 
-/** 4 MiB: several times the longest configuration, alert rules or list of certificates. */
+/** 4 MiB: several times the largest configuration, alert rules file or certificate list. */
 const bytesMax = 4 * 1_048_576
 
-/** Throws the error of `node:fs`, or one that says that the file is too large. Pipes are read as well. */
+/** Throws the error of `node:fs`, or an error if the file is too large. Also reads pipes. */
 export function readBounded(path: string): Uint8Array {
   const descriptor = openSync(path, "r")
   try {

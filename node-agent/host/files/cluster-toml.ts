@@ -1,9 +1,9 @@
 /**
- * Keeps `cluster.toml` equal to the active configuration (SPEC LC7), for operators and for the next start of
- * a node that has lost its durable record.
+ * Keeps `cluster.toml` in sync with the active configuration (SPEC LC7), for operators and for the next start
+ * of a node that has lost its durable record.
  *
- * The durable record decides what runs, so a file that cannot be written is reported and does no harm. All
- * nodes write their files at the same moment, while their rings run, so nobody waits for the disk.
+ * The durable record decides what runs, so a failed write is reported but harmless. All nodes write their
+ * files at the same moment while the ring is running, so no node may block on the disk.
  */
 import { readFile } from "node:fs/promises"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -12,7 +12,7 @@ import type { Millis } from "../../../protocol/units.ts"
 import { readDocument } from "./configuration-document.ts"
 import { replaceFile } from "./replace.ts"
 
-/** The file of an agent that runs. */
+/** The configuration file of a running agent. */
 export class ConfigFile {
   readonly #path: string
   readonly #failed: (reason: string) => void
@@ -23,7 +23,7 @@ export class ConfigFile {
     this.#failed = failed
   }
 
-  /** Writes the text of the document after what is being written. */
+  /** Queues a write of the document's text behind any write in progress. */
   replace(document: string): void {
     this.#written = this.#written.then(async () => {
       const reason = await replaceConfigFile(this.#path, document)
@@ -31,7 +31,7 @@ export class ConfigFile {
     })
   }
 
-  /** Resolves when the file is written, or after `patience`, because a disk that dies may never answer. */
+  /** Resolves when the file is written, or after `patience`, because a failing disk may never respond. */
   async finish(patience: Millis): Promise<void> {
     await Promise.race([this.#written, sleep(patience, undefined, { ref: false })])
   }

@@ -15,13 +15,13 @@ import { kinds } from "../../resources/kinds.ts"
 import { decodeText } from "./text.ts"
 import { plainOfText, sha256Hex } from "./toml-file.ts"
 
-/** Size after inflating: twice the largest configuration file. */
+/** Maximum inflated size: twice the largest configuration file. */
 const contentBytesMax = 1_048_576
 
 interface Content {
   readonly text: string
   readonly plain: unknown
-  /** Agents before 0.3.0 ignore it, and pass it on. */
+  /** Agents before 0.3.0 ignore this field but pass it on. */
   readonly nextStep?: NextStep | undefined
 }
 
@@ -31,32 +31,32 @@ export interface ConfigurationDocument {
   readonly text: string
 }
 
-/** Makes a document from a file that has been read without errors. */
+/** Creates a document from a file that has already been validated. */
 export function documentOfFile(path: string): string {
   const read = decodeText(readFileSync(path))
   assert(read.kind === "ok", "the file has been read before")
   return documentOf(read.value)
 }
 
-/** Makes a document from the text of a file without errors. */
+/** Creates a document from the text of a valid file. */
 export function documentOf(text: string, nextStep?: NextStep): string {
   const content: Content = { text, plain: plainOfText(text), nextStep }
   return deflateRawSync(JSON.stringify(content), { level: 9 }).toString("base64")
 }
 
-/** Says why a file without errors cannot be applied while agents run. `undefined`: it can, by its size. */
+/** Explains why a valid file is too large to apply to a running cluster, or returns `undefined`. */
 export function tooLongToApply(text: string): string | undefined {
   const { length } = documentOf(text)
   if (length <= bounds.documentCharacters) return undefined
   return (
     `the file has ${length} characters after compression, expected at most ${bounds.documentCharacters}: ` +
-    "it cannot be applied while agents run; shorten its comments"
+    "it cannot be applied to a running cluster; shorten its comments"
   )
 }
 
 /**
- * Reads documents for the core, which asks for the same one several times. A large one takes 20 ms, so the
- * last result is kept.
+ * Reads documents for the core, which requests the same one several times. A large one takes 20 ms, so the
+ * last result is cached.
  */
 export function configurationReader(): (document: string) => ClusterConfig | undefined {
   let last: { readonly document: string; readonly config: ClusterConfig | undefined } | undefined

@@ -1,5 +1,5 @@
 /**
- * The core's `Cryptography`, by `node:crypto`, and the text format of ring key files.
+ * Implements the core's `Cryptography` with `node:crypto`, and defines the text format of ring key files.
  *
  * Keys are key objects, because OpenSSL sets up a raw key for each call. That costs four times as much as the
  * sealing itself (63 instead of 15 microseconds per packet, measured). Webcrypto is asynchronous and even
@@ -17,14 +17,14 @@ import type { RingKeyName } from "../../core/step/ring-keys.ts"
  * A key that all nodes of the cluster share. The keys that seal traffic between nodes are derived from it.
  */
 export interface RingKey {
-  /** 1 to 255, sent in the clear header. Two keys are valid while one replaces the other. */
+  /** 1 to 255, sent in the cleartext header. Two keys are valid during a rotation. */
   readonly id: number
   /** 32 random bytes. */
   readonly bytes: Uint8Array
 }
 
 export interface HostCryptography extends Cryptography {
-  /** Replaces all ring keys. The core must be told in the same turn. Keys derived before stay usable. */
+  /** Replaces all ring keys. Notify the core in the same turn. Previously derived keys remain usable. */
   replaceRingKeys(ringKeys: readonly RingKey[]): void
 }
 
@@ -44,14 +44,13 @@ export function createCryptography(initial: readonly RingKey[]): HostCryptograph
 }
 
 /**
- * A password that all nodes of the cluster know and no one else, for the replicas of a database. It does not
- * give the ring key away.
+ * The replication password for databases, known only to the cluster's nodes. It does not reveal the ring key.
  */
 export function replicationPassword({ bytes }: RingKey): string {
   return Buffer.from(hkdfSync("sha256", bytes, "quorumbeat replication", "", keyBytes)).toString("base64url")
 }
 
-/** Tells this key from all others, and does not give it away. */
+/** Identifies the key uniquely without revealing it. */
 export function ringKeyName({ id, bytes }: RingKey): RingKeyName {
   const mark = Buffer.from(hkdfSync("sha256", bytes, "quorumbeat ring key name", "", ringKeyMarkBytes))
   return `${id}.${mark.toString("hex")}`
@@ -77,7 +76,7 @@ function rootsOf(ringKeys: readonly RingKey[]): ReadonlyMap<number, KeyObject> {
   for (const { id, bytes } of ringKeys) {
     assertInteger(id, 1, ringKeyIdMax)
     assert(bytes.length === keyBytes, "a ring key has 32 bytes")
-    assert(!roots.has(id), "two ring keys have two ids")
+    assert(!roots.has(id), "ring key ids are unique")
     roots.set(id, createSecretKey(bytes))
   }
   return roots

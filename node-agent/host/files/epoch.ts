@@ -1,11 +1,11 @@
 /**
- * A file with the highest epoch that has acted on a shared resource. It lies next to that resource.
+ * A file, stored next to a shared resource, with the highest epoch that has acted on that resource.
  *
- * A caller with a lower epoch is refused. A node that was frozen and wakes up late therefore cannot change
- * what another node has taken over, as long as it asks here first.
+ * A caller with a lower epoch is refused. A node that was frozen and wakes up late therefore cannot change a
+ * resource that another node has taken over, provided that it checks here first.
  *
- * The file is read and raised under a lock (flock(2) on `<file>.lock`; a network file system must support it
- * between hosts). A new epoch is on the disk before the caller may act.
+ * The file is read and updated under a lock (flock(2) on `<file>.lock`; a network file system must support
+ * that across hosts). A new epoch is on disk before the caller may act.
  */
 import { closeSync, readFileSync } from "node:fs"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
@@ -44,7 +44,7 @@ export function recordEpoch(path: string, epoch: string): EpochOutcome {
 
 function raise(path: string, epoch: string): EpochOutcome {
   const recorded = readRecorded(path)
-  if (!isActivationEpoch(recorded)) return { kind: "failed", reason: `${path} does not hold an epoch` }
+  if (!isActivationEpoch(recorded)) return { kind: "failed", reason: `${path} does not contain an epoch` }
   const order = compareActivations(epoch, recorded)
   if (order < 0) return { kind: "over", recorded }
   if (order > 0) replaceFileNow(path, `${epoch}\n`, { mode: 0o644, survives: "replacement" })

@@ -24,13 +24,13 @@ export interface NodeKey {
   readonly publicKey: string
 }
 
-/** An error is one line for people: the file, what is wrong and what to do. */
+/** An error is one line for the operator: the file, what is wrong and what to do. */
 export function readNodeKey(path: string): Result<NodeKey, string> {
   const text = readSecret(path)
   return text.kind === "error" ? text : nodeKeyIn(path, text.value)
 }
 
-/** Like `readNodeKey`, for the real-time process, which may not wait for a disk. */
+/** Like `readNodeKey`, for the real-time process, which must not block on a disk. */
 export async function loadNodeKey(path: string): Promise<Result<NodeKey, string>> {
   let file: FileHandle | undefined
   try {
@@ -51,10 +51,10 @@ function nodeKeyIn(path: string, text: string): Result<NodeKey, string> {
   try {
     jwk = JSON.parse(meaningfulLines(text).join("\n"))
   } catch {
-    return err(`${path}: expected a key in JWK format (JSON); make one with \`quorumbeat keygen\``)
+    return err(`${path}: expected a key in JWK format (JSON); create one with \`quorumbeat keygen\``)
   }
   if (jwk.kty !== "OKP" || jwk.crv !== "Ed25519" || typeof jwk.d !== "string" || typeof jwk.x !== "string") {
-    return err(`${path}: expected an Ed25519 private key; make one with \`quorumbeat keygen\``)
+    return err(`${path}: expected an Ed25519 private key; create one with \`quorumbeat keygen\``)
   }
   try {
     return ok({ privateKey: createPrivateKey({ key: jwk, format: "jwk" }), publicKey: jwk.x })
@@ -95,8 +95,8 @@ export function createCredential(path: string): Result<string, string> {
 }
 
 /**
- * Writes a key that seals the receivers' secrets at the witness. To rotate keys, the witness's secret holds
- * several, the newest first.
+ * Writes a key that encrypts the receivers' secrets at the witness. For rotation, the witness's secret can
+ * hold several keys, newest first.
  */
 export function createReceiverKey(path: string, id: number): Result<undefined, string> {
   return writeSecret(path, `k${id}:${randomBytes(32).toString("base64")}\n`)
@@ -104,7 +104,7 @@ export function createReceiverKey(path: string, id: number): Result<undefined, s
 
 /**
  * Reads a file that only its owner can read. The mode is checked on the open descriptor, so the file cannot
- * be exchanged in between. With `warn`, a file that is not UTF-8 is accepted.
+ * be swapped in between. With `warn`, a file that is not UTF-8 is accepted.
  */
 export function readSecret(path: string, warn?: Warn): Result<string, string> {
   let descriptor: number
@@ -130,12 +130,12 @@ export function readSecret(path: string, warn?: Warn): Result<string, string> {
 function refusalOf(path: string, mode: number): string | undefined {
   if ((mode & 0o077) === 0) return undefined
   const shown = (mode & 0o777).toString(8).padStart(4, "0")
-  return `${path}: group or others may access it (mode ${shown}); run \`chmod 0400 ${path}\``
+  return `${path}: accessible by group or others (mode ${shown}); run \`chmod 0400 ${path}\``
 }
 
 /**
- * The one line of a secret file that is neither empty nor a comment. The error never shows any part of the
- * file.
+ * Returns the only line of a secret file that is neither empty nor a comment. Errors never quote the file's
+ * content.
  */
 export function readSecretLine(path: string): Result<string, string> {
   const text = readSecret(path)
@@ -143,9 +143,11 @@ export function readSecretLine(path: string): Result<string, string> {
   const [line, ...others] = meaningfulLines(text.value)
   if (line === undefined) return err(`${path}: the file is empty, expected one line`)
   if (others.length > 0)
-    return err(`${path}: found ${others.length + 1} lines, expected one; begin comments with #`)
+    return err(`${path}: found ${others.length + 1} lines, expected one; start comments with #`)
   if (/[\p{C}\p{Pi}\p{Pf}„‚]/u.test(line))
-    return err(`${path}: found a character that no key or credential has, such as a typographic quote`)
+    return err(
+      `${path}: found a character that is invalid in a key or credential, such as a typographic quote`,
+    )
   return ok(line)
 }
 
@@ -156,9 +158,9 @@ function writeSecret(path: string, content: string): Result<undefined, string> {
   } catch (cause) {
     switch (codeOf(cause)) {
       case "EEXIST":
-        return err(`${path}: exists already, and a key is never overwritten; move the file away first`)
+        return err(`${path}: already exists, and keys are never overwritten; move the file away first`)
       case "ENOENT":
-        return err(`${path}: its folder does not exist; make it first`)
+        return err(`${path}: its directory does not exist; create it first`)
       default:
         return err(`${path}: ${reasonOf(cause)}`)
     }

@@ -6,15 +6,15 @@
  * nothing.
  *
  * The file is replaced by rename, never changed in place. The token passes all members twice and then rests
- * until the next heartbeat. Each pass renews the rights, but the first of the two only gains the time between
- * them. Skipping such small gains halves the cost.
+ * until the next heartbeat. Each pass renews the rights, but the first of the two extends them only by the
+ * time between the passes. Skipping such small extensions halves the cost.
  *
- * If the directory is in memory, as /run is, a write is four system calls that do not wait, so it is done at
- * once. Other file systems may wait for their journal, so the write is done outside the loop: one write at a
- * time for each service, then the newest of those that came in meanwhile.
+ * If the directory is in memory, as /run is, a write is four non-blocking system calls and is done
+ * immediately. Other file systems may wait for their journal, so the write happens outside the loop: one at a
+ * time per service, followed by the newest of those requested in the meantime.
  *
- * A file that cannot be written ends the right of a service although its node has it (SPEC H20). `LeaseFiles`
- * therefore tells when that begins and ends, also while no service runs.
+ * If its file cannot be written, a service loses its right even though the node still holds it (SPEC H20).
+ * `LeaseFiles` therefore reports when write failures start and stop, even while no service is running.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, statfsSync } from "node:fs"
 import { rm } from "node:fs/promises"
@@ -42,8 +42,8 @@ export interface Lease {
 }
 
 /**
- * Until when a start may begin its next step. It may take longer than the deadline that it came with, as long
- * as the lease is renewed.
+ * The deadline for a start to begin its next step. A start may outlast its original deadline as long as the
+ * lease is renewed.
  */
 export function rightUntil(
   directory: string,
@@ -55,13 +55,13 @@ export function rightUntil(
   return latest(renewed, deadline) ?? deadline
 }
 
-/** Time in ms. The core gives a right up after one more lease, which is 2 s in the slowest profile. */
+/** In ms. The core gives up a right after one more lease period, which is 2 s in the slowest profile. */
 const renewalPatience = 2_000
 const renewalPoll = 20
 
 /**
- * Whether a start may begin its next step. On a busy machine a right lapses for a moment, and a start that is
- * given up then has to end what it has started.
+ * Whether a start may begin its next step. Waits for a renewal, because on a busy machine a right can lapse
+ * briefly, and an aborted start has to stop everything that it has started.
  */
 export async function isRenewed(until: () => AdjustedInstant, isCancelled: () => boolean): Promise<boolean> {
   for (let waited = 0; waited < renewalPatience && !isCancelled(); waited += renewalPoll) {
@@ -91,8 +91,8 @@ export function createRuntimeDirectory(directory: string): void {
 }
 
 /**
- * Creates a directory inside the runtime directory for files that are nobody else's business. Another program
- * may have removed both.
+ * Creates a directory for private files inside the runtime directory. Another program may have removed both
+ * directories.
  */
 export function createPrivateDirectory(directory: string): void {
   createRuntimeDirectory(dirname(directory))
@@ -112,15 +112,15 @@ export function closeLeases(directory: string, services: readonly ServiceName[])
     try {
       replaceFileNow(path, leaseText(closed), replacement)
     } catch {
-      // A full disk still allows to delete the file, which means the same.
+      // Deleting the file has the same effect, and works even on a full disk.
       rmSync(path, { force: true })
     }
   }
 }
 
 /**
- * The content of the file. `undefined`, also if the file is missing or unreadable, means that the service may
- * not act.
+ * Reads the lease file. `undefined` means that the service may not act, and is also returned if the file is
+ * missing or unreadable.
  */
 export function readLease(directory: string, service: ServiceName): Lease | undefined {
   let text: string
@@ -134,13 +134,13 @@ export function readLease(directory: string, service: ServiceName): Lease | unde
   return { epoch, deadline: deadline === "0" ? undefined : adjustedInstant(Number(deadline) / 1e6) }
 }
 
-/** Smallest gain in ms that is written. In a site of ten nodes, two passes lie closer together. */
+/** Smallest extension in ms that is written. Even with ten nodes, two passes are closer together. */
 const gainMin = 20
 /** Remaining time in ms below which every renewal is written. */
 const pressing = 50
-/** Time in ms after which a write that has not returned counts as failed. Disks may stall for a second. */
+/** Time in ms after which a pending write is treated as failed. Disks may stall for a second. */
 const writePatience = 3_000
-/** Time in ms between two writes of a closed file, which show in advance whether a service could run here. */
+/** Interval in ms between test writes of a closed file, which show in advance if a service could run here. */
 const trialInterval = 10_000
 const recoveryTime = millis(5_000)
 
@@ -149,11 +149,11 @@ export interface LeaseFilesOptions {
   /** The services that may run on this node. Their files are closed. */
   readonly services: readonly ServiceName[]
   /**
-   * Called with the reason when a file that cannot be written keeps a service from its right, or would, and
-   * with `undefined` when all files can be written again.
+   * Called with the reason when an unwritable file denies, or would deny, a service its right, and with
+   * `undefined` when all files are writable again.
    */
   readonly changed: (unwritten: string | undefined) => void
-  /** Time without a failure after which files count as writable again. `undefined` for 5 s. */
+  /** Time without a failure after which the files are considered writable again. Defaults to 5 s. */
   readonly recoveryTime?: Millis
 }
 
@@ -161,7 +161,7 @@ export class LeaseFiles {
   readonly #options: LeaseFilesOptions
   readonly #isInMemory: boolean
   readonly #files = new Map<ServiceName, LeaseFile>()
-  /** Files that are being removed. A service that comes back gets the same one, so writes stay in order. */
+  /** Files that are being removed. A re-added service reuses its entry, so writes stay in order. */
   readonly #removed = new Map<ServiceName, LeaseFile>()
   #isUnwritten = false
   #lastObstacle: AdjustedInstant | undefined
@@ -172,7 +172,7 @@ export class LeaseFiles {
     for (const service of options.services) this.#files.set(service, this.#fileOf(service))
   }
 
-  /** New services get a closed file, and those that are gone lose theirs. The others are not touched. */
+  /** Creates closed files for new services and deletes the files of removed ones. Leaves the rest alone. */
   configure(services: readonly ServiceName[]): void {
     for (const [service, file] of this.#files) {
       if (services.includes(service)) continue
@@ -200,7 +200,7 @@ export class LeaseFiles {
     this.#judge()
   }
 
-  /** To be called about once a second. Repeats what failed, and tries the files of stopped services. */
+  /** Call about once a second. Retries failed writes and tests the files of stopped services. */
   check(): void {
     for (const file of this.#files.values()) file.check()
     for (const [service, file] of this.#removed) {
@@ -226,11 +226,11 @@ class LeaseFile {
   readonly #path: string
   readonly #isInMemory: boolean
   #ordered: Lease = closed
-  /** What a service can read. A file that is missing has no deadline. */
+  /** The content that a service would read. A missing file has no deadline. */
   #content: Lease = closed
   /** Why the last write failed. */
   #problem: string | undefined
-  /** When the last write began, and whether it still runs. */
+  /** When the last write started, and whether it is still in progress. */
   #begun = monotonicNow()
   #isWriting = false
 
@@ -239,7 +239,7 @@ class LeaseFile {
     this.#isInMemory = isInMemory
   }
 
-  /** Whether the last order is carried out. */
+  /** Whether the last requested write has completed. */
   get isSettled(): boolean {
     return !this.#isWriting && this.#problem === undefined
   }
@@ -257,12 +257,12 @@ class LeaseFile {
     if (this.#problem !== undefined || isTrialDue) this.#write()
   }
 
-  /** Why a service cannot learn its right from this file. `undefined` while the file allows it to act. */
+  /** Why a service cannot get its right from this file, or `undefined` while the file allows it to act. */
   obstacle(now: AdjustedInstant): string | undefined {
     const hangs = this.#isWriting && elapsed(this.#begun, now) > writePatience
     const { deadline, epoch } = this.#content
     const allows = deadline !== undefined && deadline > now && epoch === this.#ordered.epoch
-    return allows ? undefined : (this.#problem ?? (hangs ? `${this.#path}: a write does not end` : undefined))
+    return allows ? undefined : (this.#problem ?? (hangs ? `${this.#path}: a write is hanging` : undefined))
   }
 
   #write(): void {
@@ -290,7 +290,7 @@ class LeaseFile {
     }
   }
 
-  /** Also writes what is ordered meanwhile, the newest only. */
+  /** Also writes the newest lease requested in the meantime. */
   async #writeOutside(): Promise<void> {
     this.#isWriting = true
     let lease: Lease
@@ -324,14 +324,14 @@ class LeaseFile {
     this.#problem = undefined
   }
 
-  /** The file holds an older deadline, which ends by itself, or is deleted if it should have been closed. */
+  /** The file keeps its older deadline, which will expire. If it was to be closed, it is deleted instead. */
   #missed(lease: Lease, cause: unknown): void {
     this.#problem = reasonOf(cause)
     if (lease.deadline === undefined && removeQuietly(this.#path)) this.#content = closed
   }
 }
 
-/** Whether a lease says enough more, or less, than the one before. */
+/** Whether a lease differs enough from the previous one to be worth writing. */
 function isNews(before: Lease, lease: Lease): boolean {
   if (before.deadline === undefined || lease.deadline === undefined) return true
   if (before.epoch !== lease.epoch || lease.deadline < before.deadline) return true
@@ -350,7 +350,7 @@ function isInMemory(directory: string): boolean {
 const replacement = { mode: 0o644, survives: "nothing" } as const
 
 const closed: Lease = { epoch: "0", deadline: undefined }
-/** The order to delete the file. It is told from `closed` by its identity. */
+/** A request to delete the file. Distinguished from `closed` by object identity. */
 const removed: Lease = { ...closed }
 
 function leaseText(lease: Lease): string {

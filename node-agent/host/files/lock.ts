@@ -1,11 +1,11 @@
 /**
  * The lock that allows one agent per node: flock(2) on a file in the state directory.
  *
- * The kernel releases the lock when the last process with the descriptor ends, however it ends, so nothing
- * has to be cleaned up. (A pid file can be stale, an abstract socket guards a network namespace and not a
- * directory, and a socket file stays after its process.)
+ * The kernel releases the lock when the last process with the descriptor exits, for whatever reason, so no
+ * cleanup is needed. (A pid file can be stale, an abstract socket guards a network namespace and not a
+ * directory, and a socket file outlives its process.)
  *
- * Node has no flock. The lock belongs to the open file, so the program `flock` of util-linux takes it on an
+ * Node has no flock. The lock belongs to the open file, so util-linux's `flock` command takes it on an
  * inherited descriptor and exits, and the lock stays with this process. The control process inherits the
  * descriptor too, so a new agent waits until the old control process has stopped the services.
  */
@@ -25,8 +25,8 @@ export type LockResult =
   | { readonly kind: "failed"; readonly reason: string }
 
 /**
- * Waits at most `seconds` for the lock on the file `path`. Blocks, so it is for commands and for the time
- * before the loop starts.
+ * Waits at most `seconds` for the lock on the file `path`. Blocks, so use it only in commands or before the
+ * loop starts.
  */
 export function takeLock(path: string, seconds: number): LockResult {
   let descriptor: number
@@ -47,6 +47,6 @@ export function takeLock(path: string, seconds: number): LockResult {
   }
   closeSync(descriptor)
   if (status === heldStatus) return { kind: "held", holder: readFileSync(path, "utf8").trim() }
-  const reason = error === undefined ? stderr.trim() || `flock ended with status ${status}` : error.message
+  const reason = error === undefined ? stderr.trim() || `flock exited with status ${status}` : error.message
   return { kind: "failed", reason: `cannot run flock (util-linux): ${reason}` }
 }

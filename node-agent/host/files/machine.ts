@@ -1,6 +1,6 @@
 /**
- * `machine.json`: which machine a state directory belongs to (SPEC CP2). It is apart from `state.json`, so
- * that a copy whose record was removed is still known as a copy.
+ * `machine.json` records which machine a state directory belongs to (SPEC CP2). It is separate from
+ * `state.json`, so that a copy whose record was removed is still recognized as a copy.
  */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
@@ -11,9 +11,9 @@ import { replaceFileNow } from "./replace.ts"
 export const machineFileName = "machine.json"
 
 export type Ownership =
-  /** Also a directory without the file. `identity` is what to store; `undefined` if it is stored already. */
+  /** Includes a directory without the file. `identity` is to be stored; `undefined` if it already is. */
   | { readonly kind: "own"; readonly identity: MachineIdentity | undefined }
-  /** Also a file that cannot be read, because nothing says then that the directory is no copy. */
+  /** Includes an unreadable file, because the directory might then be a copy. */
   | { readonly kind: "other"; readonly detail: string }
 
 export function ownershipOf(directory: string, present: MachineIdentity): Ownership {
@@ -27,13 +27,13 @@ export function ownershipOf(directory: string, present: MachineIdentity): Owners
   if (!isIdentity(stored)) return { kind: "other", detail: `${machineFileName} is not valid` }
   const detail = machineDifference(stored, present)
   if (detail !== undefined) return { kind: "other", detail }
-  // What cannot be read at this start is kept, and cards may be replaced one after the other.
+  // Keep the values that cannot be read at this start. Network cards may be replaced one at a time.
   const { firmware = stored.firmware, macs = stored.macs, machineId = stored.machineId } = present
   const identity = { ...stored, firmware, macs, machineId }
   return { kind: "own", identity: JSON.stringify(identity) === JSON.stringify(stored) ? undefined : identity }
 }
 
-/** Blocks until the file is on the disk. Throws the error of `node:fs`. */
+/** Blocks until the file is on disk. Throws the error of `node:fs`. */
 export function storeMachine(directory: string, identity: MachineIdentity): void {
   const text = `${JSON.stringify(identity)}\n`
   replaceFileNow(join(directory, machineFileName), text, { mode: 0o600, survives: "replacement" })

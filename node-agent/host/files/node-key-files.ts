@@ -1,6 +1,6 @@
 /**
  * The files of a node's key while `quorumbeat key rotate-node` replaces it (SPEC LC15). The agent uses the
- * one that the configuration has, so it starts wherever the command was interrupted.
+ * key that matches the configuration, so it can start no matter where the command was interrupted.
  */
 import { existsSync } from "node:fs"
 import { readNodeKey } from "./key.ts"
@@ -10,7 +10,7 @@ export function nodeKeyFiles(file: string): readonly [file: string, previous: st
   return [file, `${file}.previous`, `${file}.next`]
 }
 
-/** The first of these files that has the key. Undefined if none has it. */
+/** Returns the first of these files that contains the key, if any. */
 export function fileWithKey(file: string, publicKey: string | undefined): string | undefined {
   return nodeKeyFiles(file).find((each) => {
     const key = readNodeKey(each)

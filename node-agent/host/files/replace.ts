@@ -1,12 +1,12 @@
 /**
- * Replaces files as a whole: the new content goes to `<path>.new`, which is then renamed. Readers see the old
- * or the new content and never a part of it, whatever happens to this process.
+ * Replaces files atomically: the new content goes to `<path>.new`, which is then renamed. Readers see either
+ * the old or the new content, never a partial file, whatever happens to this process.
  *
- * `survives` says what a power failure may do:
+ * `survives` says what is guaranteed after a power failure:
  *
  * - `nothing`: the file may be empty or missing afterwards. For files that only matter until the next boot.
  * - `content`: the file is complete afterwards, but may be the old one.
- * - `replacement`: once the function has returned, the new file stays.
+ * - `replacement`: once the function has returned, the new file is durable.
  */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { open, rename, writeFile } from "node:fs/promises"
@@ -17,7 +17,7 @@ export interface Replacement {
   readonly survives: "nothing" | "content" | "replacement"
 }
 
-/** Blocks until the file is replaced. Throws the error of `node:fs`; the old file is still there then. */
+/** Blocks until the file is replaced. On failure, throws the error of `node:fs` and leaves the old file. */
 export function replaceFileNow(path: string, content: string, { mode, survives }: Replacement): void {
   // With text in UTF-8, Node writes a file in one native call, which ignores `flush`.
   if (survives === "nothing") writeFileSync(`${path}.new`, content, { mode, encoding: "utf8" })
@@ -26,7 +26,7 @@ export function replaceFileNow(path: string, content: string, { mode, survives }
   if (survives === "replacement") flushDirectoryOf(path)
 }
 
-/** Makes a file that must not exist yet. It survives a power failure. Throws the error of `node:fs`. */
+/** Durably creates a file that must not exist yet. Throws the error of `node:fs`. */
 export function createFileNow(path: string, content: string, mode: number): void {
   writeFileSync(path, Buffer.from(content), { flag: "wx", mode, flush: true })
   flushDirectoryOf(path)
@@ -41,7 +41,7 @@ function flushDirectoryOf(path: string): void {
   }
 }
 
-/** Like `replaceFileNow`, without blocking. The caller must not replace the same file twice at a time. */
+/** Like `replaceFileNow`, without blocking. The caller must not replace the same file concurrently. */
 export async function replaceFile(
   path: string,
   content: string,
@@ -59,7 +59,7 @@ export async function replaceFile(
 }
 
 /**
- * Deletes a file, which a full disk still allows. Returns `false` if it may still be there, for example on a
+ * Deletes a file, which works even on a full disk. Returns `false` if it may still exist, for example on a
  * read-only file system.
  */
 export function removeQuietly(path: string): boolean {

@@ -1,9 +1,9 @@
 /**
- * How a new ring key travels (SPEC KR5): a node that lacks it writes a request, and a node that has it seals
- * a copy for this request alone. Both are signed with the keys of the nodes.
+ * Transfers a new ring key (SPEC KR5): a node that is missing the key writes a request, and a node that has
+ * it encrypts a copy for that request only. Both messages are signed with node keys.
  *
- * The frames that carry them are sealed with the former ring key. A stranger who has that key learns nothing
- * from these frames, and can neither ask for a copy nor make one.
+ * The frames that carry them are sealed with the old ring key. An attacker who has that key learns nothing
+ * from these frames, and can neither request nor forge a copy.
  */
 import {
   createCipheriv,
@@ -21,10 +21,10 @@ import type { NodeId } from "../../../protocol/units.ts"
 import type { RingKeyName } from "../../core/step/ring-keys.ts"
 import { formatRingKey, parseRingKey, type RingKey, ringKeyName } from "./cryptography.ts"
 
-/** Who sends which key to whom. It is part of all signatures and of the key of the copy. */
+/** Who sends which key to whom. Included in all signatures and in the key that encrypts the copy. */
 export interface Transfer {
   readonly cluster: string
-  /** The node that lacks the key. */
+  /** The node that is missing the key. */
   readonly receiver: NodeId
   /** The node that has it. */
   readonly sender: NodeId
@@ -42,7 +42,7 @@ export function writeRequest(transfer: Transfer, signing: KeyObject): OpenReques
   return { ...transfer, text: signed([own], "request", transfer, signing), secret: privateKey }
 }
 
-/** Seals `key` for the node that wrote the request. `publicKey`: of that node, as in the configuration. */
+/** Encrypts `key` for the requesting node. `publicKey` is that node's key from the configuration. */
 export function sealCopy(
   transfer: Transfer,
   key: RingKey,
@@ -50,7 +50,7 @@ export function sealCopy(
   { publicKey, signing }: { readonly publicKey: string; readonly signing: KeyObject },
 ): Result<string, string> {
   const [theirs] = partsOf(request, "request", transfer, publicKey) ?? []
-  if (theirs === undefined) return err("the request is not signed with the key of that node")
+  if (theirs === undefined) return err("the request is not signed with that node's key")
   const pair = generateKeyPairSync("x25519")
   const own = rawOf(pair.publicKey)
   const sealing = sealingKey(pair.privateKey, theirs, transfer)
@@ -59,24 +59,24 @@ export function sealCopy(
   return ok(signed([own, sealed.toString("base64url"), theirs], "copy", transfer, signing))
 }
 
-/** `publicKey`: of the node that sent the copy. */
+/** `publicKey` is the key of the node that sent the copy. */
 export function openCopy(request: OpenRequest, copy: string, publicKey: string): Result<RingKey, string> {
   const [theirs = "", sealed = "", asked] = partsOf(copy, "copy", request, publicKey) ?? []
   const [own] = request.text.split(" ")
   if (asked === undefined || asked !== own)
-    return err("the copy is not signed with the key of that node, or answers another request")
+    return err("the copy is not signed with that node's key, or answers another request")
   const bytes = Buffer.from(sealed, "base64url")
   const decipher = createDecipheriv(algorithm, sealingKey(request.secret, theirs, request), onlyNonce)
   decipher.setAuthTag(bytes.subarray(-tagBytes))
   const text = `${decipher.update(bytes.subarray(0, -tagBytes))}${decipher.final()}`
   const key = parseRingKey(text.trim())
   if (key.kind === "error") return key
-  return ringKeyName(key.value) === request.key ? key : err("the copy is of another key than was asked for")
+  return ringKeyName(key.value) === request.key ? key : err("the copy is not the requested key")
 }
 
 const algorithm = "aes-256-gcm"
 const tagBytes = 16
-/** Each copy has a key of its own, which seals once. */
+/** A fixed nonce is safe, because each copy has its own key, which is used once. */
 const onlyNonce = Buffer.alloc(12)
 
 function sealingKey(secret: KeyObject, other: string, transfer: Transfer): Buffer {
@@ -85,7 +85,7 @@ function sealingKey(secret: KeyObject, other: string, transfer: Transfer): Buffe
   return Buffer.from(hkdfSync("sha256", shared, "quorumbeat ring key copy", subjectOf("copy", transfer), 32))
 }
 
-/** The parts and the signature, separated by blanks. */
+/** The parts and the signature, separated by spaces. */
 function signed(
   parts: readonly string[],
   kind: "request" | "copy",
@@ -96,7 +96,7 @@ function signed(
   return `${text} ${sign(null, statement(text, kind, transfer), signing).toString("base64url")}`
 }
 
-/** Returns the parts without their signature, or undefined if it is wrong. */
+/** Returns the parts without their signature, or undefined if the signature is invalid. */
 function partsOf(
   text: string,
   kind: "request" | "copy",

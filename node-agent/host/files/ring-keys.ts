@@ -1,8 +1,8 @@
 /**
- * The ring keys of a node on its disk (SPEC KR7). `ring.key` holds the key that seals. While the key is being
- * replaced, `ring.key.next` or `ring.key.previous` beside it holds the other one.
+ * A node's ring keys on disk (SPEC KR7). `ring.key` holds the key for sending. During a rotation,
+ * `ring.key.next` or `ring.key.previous` in the same directory holds the other key.
  *
- * Each change ends with one rename or one removal, so the files are in order after a crash at any point.
+ * Each change ends with a single rename or removal, so the files are consistent after a crash at any point.
  */
 import { existsSync, realpathSync } from "node:fs"
 import { chown, link, open, rename, rm, stat } from "node:fs/promises"
@@ -16,11 +16,11 @@ import { replaceFile } from "./replace.ts"
 export interface StoredRingKeys {
   /** The key for sending comes first. */
   readonly keys: readonly RingKey[]
-  /** What `keys` are to each other, and their file. Undefined if the operator named several files (K7). */
+  /** The rotation state of `keys`, and their file. Undefined if the operator specified several files (K7). */
   readonly rotating: { readonly file: string; readonly keys: RingKeys } | undefined
 }
 
-/** An error is one line for people. */
+/** An error is one line for the operator. */
 export function readRingKeys(files: readonly string[]): Result<StoredRingKeys, string> {
   const [file = "", ...others] = files
   if (others.length === 0) return readRotating(file)
@@ -46,7 +46,7 @@ function readRotating(named: string): Result<StoredRingKeys, string> {
     const other = readRingKey(path)
     if (other.kind === "error") return other
     const name = ringKeyName(other.value)
-    // A step that was interrupted has left the present key under its next name, too.
+    // An interrupted step left a second link to the current key.
     if (name === key) continue
     const keys =
       companion === "next"
@@ -57,13 +57,13 @@ function readRotating(named: string): Result<StoredRingKeys, string> {
   return ok({ keys: [current.value], rotating: { file, keys: { kind: "settled", key } } })
 }
 
-/** Ends of the names of the files beside `ring.key`. */
+/** Suffixes of the files next to `ring.key`. */
 export const ringKeyCompanions = ["next", "previous"] as const
 
 const nextOf = (file: string): string => `${file}.next`
 const previousOf = (file: string): string => `${file}.previous`
 
-/** Adds a key that is only accepted. Who may read the present file may read the new one. */
+/** Adds a key that is accepted but not yet used for sending. It gets the current key file's owner. */
 export async function writeNextKey(file: string, key: RingKey): Promise<void> {
   const { mode, uid, gid } = await stat(file)
   const next = nextOf(file)
@@ -73,7 +73,7 @@ export async function writeNextKey(file: string, key: RingKey): Promise<void> {
   if (own.uid !== uid || own.gid !== gid) await chown(next, uid, gid)
 }
 
-/** The key that was only accepted seals from now on. This needs no space on the disk. */
+/** Starts sending with the key that was only accepted so far. Needs no free disk space. */
 export async function useNextKey(file: string): Promise<void> {
   await rm(previousOf(file), { force: true })
   await link(file, previousOf(file))

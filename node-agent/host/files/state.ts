@@ -1,5 +1,5 @@
 /**
- * The durable record of a node (SPEC D). It is replaced as a whole, outside the loop.
+ * The durable record of a node (SPEC D). It is replaced atomically, outside the loop.
  *
  * The first line is the record and the second its digest, which reveals a torn or altered file. The reader
  * reports what it finds and never guesses.
@@ -26,9 +26,9 @@ import { monotonicNow } from "../kernel/clock.ts"
 import { replaceFile } from "./replace.ts"
 
 export const stateFileName = "state.json"
-/** Without a write for so long, the disk is tried, so that people learn in time that it takes none. */
+/** After this long without a write, a test write warns operators early if the disk is not writable. */
 const trialInterval = millis(30_000)
-/** Delays in ms between attempts: doubled from the first to the last. */
+/** Retry delay in ms. It doubles from the minimum up to the maximum. */
 const retryDelayMin = 200
 const retryDelayMax = 5_000
 
@@ -79,8 +79,8 @@ export function encodeState(state: DurableState): string {
 }
 
 /**
- * The record of a new node. It has never voted, so it may vote at once. The witness may remember another
- * machine with this id, which the present one has to outnumber (SPEC D3).
+ * The record of a new node. It has never voted, so it may vote immediately. Its incarnation must exceed that
+ * of any earlier machine with this id that the witness may remember (SPEC D3).
  */
 export function freshState(config: ClusterConfig, self: NodeConfig, now: WallTime): DurableState {
   return {
@@ -107,11 +107,11 @@ export function replaceState(directory: string, state: DurableState): Promise<vo
 
 export interface StateWriterOptions {
   readonly directory: string
-  /** This write and all earlier ones are on the disk. */
+  /** This write and all earlier ones are on disk. */
   readonly persisted: (write: number) => void
-  /** This write is not on the disk. It, or a newer one, will be tried again. */
+  /** This write is not on disk. It, or a newer one, will be retried. */
   readonly failed: (write: number, reason: string) => void
-  /** `undefined` for 30 s. */
+  /** Defaults to 30 s. */
   readonly trialInterval?: Millis
 }
 
@@ -139,12 +139,12 @@ export class StateWriter {
     void this.#run()
   }
 
-  /** To be called about once a second. A disk that dies may never answer. */
+  /** Call about once a second. A failing disk may never respond. */
   check(): void {
     const last = this.#last
     const least = this.#options.trialInterval ?? trialInterval
     if (last === undefined || elapsed(this.#lastAt, monotonicNow()) < least) return
-    if (this.#busy) this.#options.failed(last.write, "a write does not end")
+    if (this.#busy) this.#options.failed(last.write, "a write is hanging")
     else if (this.#waiting === undefined) this.write(last.write, last.state)
   }
 

@@ -1,6 +1,6 @@
 /**
- * Text files as people and their editors save them: UTF-8 or UTF-16, with or without a byte order mark, with
- * line ends of Windows or Unix. Every file that a person writes is read through this module.
+ * Decodes text files as editors save them: UTF-8 or UTF-16, with or without a byte order mark, with Windows
+ * or Unix line endings. Every hand-written file is read through this module.
  */
 import { err, ok, type Result } from "../../../protocol/result.ts"
 
@@ -12,10 +12,10 @@ export function decodeText(bytes: Uint8Array): Result<string, string> {
   return ok(text)
 }
 
-/** Receives what is accepted in a file, but should be corrected. */
+/** Receives a warning about something in a file that is accepted but should be corrected. */
 export type Warn = (warning: string) => void
 
-/** Reads what is not UTF-8 as U+FFFD, with a warning, so that a comment in Latin-1 does no harm. */
+/** Decodes invalid UTF-8 as U+FFFD, with a warning, so that a comment in Latin-1 does no harm. */
 export function decodeLeniently(bytes: Uint8Array, warn: Warn): string {
   const text = decodeText(bytes)
   if (text.kind === "ok") return text.value
@@ -24,8 +24,8 @@ export function decodeLeniently(bytes: Uint8Array, warn: Warn): string {
 }
 
 /**
- * The lines that say something, without white space around them. Lines that begin with # are comments, unless
- * the file has no other line.
+ * Returns the non-blank lines, trimmed. Lines that start with # are skipped as comments, unless the file has
+ * no other lines.
  */
 export function meaningfulLines(text: string): readonly string[] {
   const lines = text

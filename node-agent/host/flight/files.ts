@@ -1,12 +1,11 @@
 /**
  * Flight records on disk: files in the state directory that only their owner can read.
  *
- * Only the newest records are kept: of those that somebody asked for, and of the others. An automatic record
+ * Only the newest records are kept, counted separately for requested and automatic ones. An automatic record
  * is skipped if the last one is only seconds old, because that one already shows what led to the event. A
- * record is not written if it would leave little free space, because the durable record needs that space
- * more.
+ * record is not written if it would leave little free space, because the durable record needs it more.
  *
- * The ring runs in the same process, so nothing here waits for the disk unless the process is ending.
+ * The ring runs in the same process, so nothing here blocks on the disk unless the process is exiting.
  */
 import { mkdirSync, type StatsFs, statfsSync, writeFileSync } from "node:fs"
 import { mkdir, readdir, rm, statfs, writeFile } from "node:fs/promises"
@@ -23,14 +22,14 @@ const pause = millis(10_000)
 const takeoverPatience = 5_000
 const suffix = ".flight"
 const directoryMode = { recursive: true, mode: 0o700 } as const
-/** Why a record was kept for which somebody asked. These do not push out those of faults. */
+/** The reason of a record that an operator requested. Such records do not evict the records of faults. */
 export const asked = "asked"
 /**
- * Free space in bytes that a record must leave. The durable record has some KB and is written next to the old
- * one.
+ * Free space in bytes that a record must leave. The durable record is a few KB and is written next to its old
+ * version.
  */
 const roomMin = 16 << 20
-/** About as much as a record takes at most. */
+/** Approximate maximum size of a record. */
 const recordMax = 8 << 20
 
 export class FlightFiles {
@@ -52,13 +51,13 @@ export class FlightFiles {
     this.#now = now
   }
 
-  /** Calls `keep` a while after the loss of a node, because the record then shows the takeover too. */
+  /** Calls `keep` shortly after a node is lost, so that the record also shows the failover. */
   noteEffects(effects: readonly NodeEffect[], keep: (reason: string) => void): void {
     const isLost = effects.some((effect) => effect.kind === "log" && effect.event === "node-down")
     if (isLost) setTimeout(() => keep("node-down"), takeoverPatience).unref()
   }
 
-  /** Keeps a record because an operator asked for it. The answer has its path. */
+  /** Writes a record at an operator's request. The result contains its path. */
   keepAsked(): Promise<CommandResult> {
     return this.keep(asked).then(
       (path) => ({ kind: "done", message: path }),
@@ -81,7 +80,7 @@ export class FlightFiles {
     return path
   }
 
-  /** Keeps a record after an event. Returns `undefined` if another one was kept just before. */
+  /** Writes a record after an event. Returns `undefined` if another one was written just before. */
   async keepAfter(reason: string): Promise<string | undefined> {
     const now = this.#now()
     if (this.#last !== undefined && elapsed(this.#last, now) < pause) return undefined
@@ -89,7 +88,7 @@ export class FlightFiles {
     return this.keep(reason)
   }
 
-  /** Keeps a record while the process is ending, without waiting for anything. */
+  /** Writes a record synchronously while the process is exiting. */
   keepAtOnce(reason: string): string {
     mkdirSync(this.#directory, directoryMode)
     this.#requireRoom(statfsSync(this.#directory))
@@ -110,7 +109,7 @@ export class FlightFiles {
     return { path: join(this.#directory, `${time}-${reason}${suffix}`), parts: this.#recorder.dump(heading) }
   }
 
-  /** File names begin with the time, so the oldest come first. */
+  /** File names start with the time, so the oldest come first. */
   async #prune(isAsked: boolean): Promise<void> {
     const names = await readdir(this.#directory)
     const files = names.filter(

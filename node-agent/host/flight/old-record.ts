@@ -1,6 +1,6 @@
 /**
- * Reads the flight records of agents before 0.2.0, which held bytes instead of lines: for each segment its
- * state, then for each step its instant, event, bodies and effects, all with their lengths before them.
+ * Reads the binary flight records of agents before 0.2.0. Each segment has its state, followed by the
+ * instant, event, bodies and effects of each step. Every item is prefixed with its length.
  */
 import { deserialize } from "node:v8"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
@@ -22,7 +22,7 @@ export function isOldRecord(bytes: Buffer): boolean {
 
 export function parseOldRecord(bytes: Buffer): Result<FlightRecord, string> {
   const end = bytes.indexOf(10, magic.length)
-  if (end === -1) return err("cut off in its heading")
+  if (end === -1) return err("truncated in its header")
   try {
     const heading: RecordHeading = JSON.parse(bytes.toString("utf8", magic.length, end))
     const segments: RecordSegment[] = []
@@ -37,7 +37,7 @@ export function parseOldRecord(bytes: Buffer): Result<FlightRecord, string> {
     }
     return ok({ heading, segments })
   } catch (cause) {
-    return err(`damaged, or of another version: ${reasonOf(cause)}`)
+    return err(`damaged, or written by another version: ${reasonOf(cause)}`)
   }
 }
 
@@ -115,7 +115,7 @@ class Reader {
 
   #moved(length: number): number {
     const start = this.#offset
-    if (start + length > this.#bytes.length) throw new Error("it ends too early")
+    if (start + length > this.#bytes.length) throw new Error("unexpected end of file")
     this.#offset += length
     return start
   }

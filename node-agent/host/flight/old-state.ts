@@ -1,10 +1,9 @@
 /**
- * Converts a recorded node state to the shape that this version's core works on, because a flight record
- * holds the state as the version that kept the record had it.
+ * Migrates a recorded node state to the shape that the current core uses. A flight record holds the state in
+ * the shape of the version that wrote it.
  *
- * `conversions` lists what was changed, in the order of the changes. Each entry looks at the shape alone and
- * leaves a state that has the newer shape as it is, so a state of any version between two releases is
- * converted too.
+ * `conversions` lists the changes in order. Each entry checks only the shape and leaves an already migrated
+ * state alone, so states from any version between two releases are converted too.
  */
 import type { OrderedMessage } from "../../../protocol/frames/frame.ts"
 import { instant, nodeId } from "../../../protocol/units.ts"
@@ -16,8 +15,8 @@ import type { NodeState } from "../../core/state.ts"
 type Fields = Record<string, unknown>
 
 /**
- * Changes the parts of a state found at `path`: names joined by dots, `*` for each entry of a map, a list or
- * a record.
+ * Changes the parts of a state at `path`: names joined by dots, with `*` for every entry of a map, list or
+ * record.
  */
 interface Conversion {
   readonly path: string
@@ -28,7 +27,7 @@ interface Conversion {
 const notChecked = { reported: undefined, seen: "well", since: 0 }
 const isWell = { reported: "well", seen: "well", since: 0 }
 
-/** Older versions change the ring key by restarts. */
+/** Older versions rotate the ring key through restarts. */
 const keysUnknown = startRotation(nodeId(0), undefined, instant(0))
 
 const conversions: readonly Conversion[] = [
@@ -109,9 +108,7 @@ const conversions: readonly Conversion[] = [
   { path: "witness", convert: renamed({ stranger: "unknownWitness", strangerSince: "unknownSince" }) },
 ]
 
-/**
- * Changes `state` itself. `state` is what a flight record holds: without keys, functions and cryptography.
- */
+/** Modifies `state` in place. `state` comes from a flight record: no keys, functions or cryptography. */
 export function convertState(state: unknown): NodeState {
   for (const { path, convert } of conversions) {
     for (const part of partsAt([state], path)) convert(part)
@@ -119,14 +116,14 @@ export function convertState(state: unknown): NodeState {
   return state as NodeState
 }
 
-/** A field that older versions do not have, with the value that stands for "not known". */
+/** Adds fields that older versions do not have, with values that mean "unknown". */
 function added(defaults: Fields): Conversion["convert"] {
   return (part) => {
     for (const [name, value] of Object.entries(defaults)) if (!(name in part)) part[name] = value
   }
 }
 
-/** New names by old names. */
+/** Renames fields. `names` maps old names to new ones. */
 function renamed(names: Readonly<Record<string, string>>): Conversion["convert"] {
   return (part) => {
     for (const [old, name] of Object.entries(names)) {
@@ -137,14 +134,14 @@ function renamed(names: Readonly<Record<string, string>>): Conversion["convert"]
   }
 }
 
-/** Older versions have the sentence alone. */
+/** Older versions store only the `reason` text. */
 function withCause(part: Fields): void {
   if (typeof part.reason === "string" && !("cause" in part)) part.cause = causeOf({ reason: part.reason })
 }
 
 /**
- * Older versions parse an ordered message whenever they need it. Tokens share the messages, and keep them as
- * they are.
+ * Older versions parse an ordered message on every use. The messages are shared with tokens, so they are not
+ * modified in place.
  */
 function withParsed(name: string): Conversion["convert"] {
   return (part) => {
@@ -157,7 +154,7 @@ function withParsed(name: string): Conversion["convert"] {
 function inPhases(part: Fields): void {
   if (!("stopWanted" in part)) return
   const { phase, deadline, written, failed, failedResource: resource } = part
-  // A file that was written when its right ended is not written again, as in versions that do not say when.
+  // If `writtenAt` is missing, a file written at the end of its right is not rewritten, as in those versions.
   const { writtenAt = written } = part
   part.right = deadline === undefined || written === undefined ? undefined : { deadline, written, writtenAt }
   part.failure = failed === true ? { resource } : undefined
@@ -168,7 +165,7 @@ function inPhases(part: Fields): void {
     delete part[name]
 }
 
-/** A field of `from`, which is a part of this part, that belongs to this part in newer versions. */
+/** Moves a field from the nested object `from` up to this part, where newer versions store it. */
 function moved(from: string, name: string, to: string): Conversion["convert"] {
   return (part) => {
     const source = part[from]

@@ -1,6 +1,6 @@
 /**
  * Reads flight records. Any input yields a record or an error. `recorder.ts` describes the lines of a record,
- * and `old-record.ts` reads those that agents before 0.2.0 kept.
+ * and `old-record.ts` reads those written by agents before 0.2.0.
  */
 import { deserialize } from "node:v8"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
@@ -28,9 +28,9 @@ export interface RecordSegment {
 export interface RecordStep {
   readonly at: Instant
   readonly event: NodeEvent
-  /** Results of the attempts to open the event's datagram. */
+  /** Results of the attempts to decrypt the event's datagram. */
   readonly opened: readonly (Uint8Array | undefined)[]
-  /** Bodies that were sealed for sending, in the clear. */
+  /** The plaintext of the bodies that were sealed for sending. */
   readonly sealed: readonly Uint8Array[]
   /** Datagrams hold only their header; the rest is zero. */
   readonly effects: readonly NodeEffect[]
@@ -42,11 +42,11 @@ export function parseFlightRecord(bytes: Buffer): Result<FlightRecord, string> {
   if (!first.startsWith('{"record":')) return err("not a flight record")
   try {
     const { record, ...heading }: RecordHeading & { readonly record: number } = JSON.parse(first)
-    if (record !== recordFormat) return err(`it has format ${record}, which a later version wrote`)
-    if (lines.at(-1) !== "" || lines.at(-2) !== '{"end":true}') return err("cut off")
+    if (record !== recordFormat) return err(`it has format ${record}, written by a newer version`)
+    if (lines.at(-1) !== "" || lines.at(-2) !== '{"end":true}') return err("truncated")
     return ok({ heading, segments: segmentsOf(lines.slice(0, -2)) })
   } catch (cause) {
-    return err(`damaged, or of another version: ${reasonOf(cause)}`)
+    return err(`damaged, or written by another version: ${reasonOf(cause)}`)
   }
 }
 

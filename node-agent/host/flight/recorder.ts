@@ -5,11 +5,11 @@
  * A record can be read and replayed: the core has no clock and no random source of its own, so the same state
  * and events give the same effects (`replay.ts`).
  *
- * A record is lines of JSON: `{"record","cluster","node",...}`, then segments, then `{"end":true}`. Each
- * segment begins with the node's complete state (`{"state"}`), followed by the line that a trace has for each
- * step, so each segment can be replayed. Memory has two segments that are used in turn. Of a datagram the
- * recorder keeps the clear header and the opened body instead of the sealed one. A record can therefore be
- * read without a key and contains none.
+ * A record consists of JSON lines: `{"record","cluster","node",...}`, then segments, then `{"end":true}`.
+ * Each segment starts with the node's complete state (`{"state"}`), followed by one trace line per step, so
+ * it can be replayed on its own. Two segments are used alternately in memory. For a datagram, the recorder
+ * stores the cleartext header and the decrypted body. A record can therefore be read without a key, and
+ * contains none.
  */
 import { serialize } from "node:v8"
 import type { Instant, NodeId } from "../../../protocol/units.ts"
@@ -21,15 +21,15 @@ import type { NodeEvent } from "../../core/step/events.ts"
 import { StepLog } from "./step-log.ts"
 
 /**
- * Size of one segment. Both together hold some minutes of a node with a few peers and the profile
+ * Size of one segment. The two together hold a few minutes for a node with a few peers and the profile
  * `industrial`.
  */
 const segmentBytes = 3 << 18
-/** One part in this many of a segment stays free at its end, so that nearly every step has room. */
+/** The last 1/reserveShare of a segment is held in reserve, so that nearly every step fits. */
 const reserveShare = 8
 export const recordFormat = 2
 
-/** The first line of a record, after its format. */
+/** The first line of a record, apart from its format number. */
 export interface RecordHeading {
   readonly cluster: string
   readonly node: string
@@ -74,18 +74,18 @@ export class FlightRecorder {
     }
   }
 
-  /** To be called before the first step. Earlier changes are part of the recorded state. */
+  /** Call before the first step. Earlier changes are part of the recorded state. */
   begin(node: NodeState): void {
     this.#node = node.self.id
     this.#current.state = snapshotOf(node)
     this.#forget()
   }
 
-  /** To be called after each step, when all its effects are done. */
+  /** Call after each step, when all its effects are done. */
   record(node: NodeState, event: NodeEvent, effects: readonly NodeEffect[], at: Instant): void {
     const { steps } = this.#current
     const step = { at, event, effects, opened: this.#opened, sealed: this.#sealed }
-    // The next segment begins with the state after a step that was too long.
+    // If a step does not fit, the next segment starts with the state after it.
     const isAdded = steps.add(node.self.id, step)
     this.#forget()
     if (!isAdded || steps.room < this.#reserve) this.#turn(node)
@@ -104,7 +104,7 @@ export class FlightRecorder {
     this.#current = next
   }
 
-  /** A copy of everything remembered, oldest first, in parts that are made one after the other. */
+  /** A copy of everything recorded, oldest first, in lazily generated chunks. */
   dump(heading: RecordHeading): Iterable<Buffer> {
     const [first, second] = this.#segments
     const older = this.#current === first ? second : first

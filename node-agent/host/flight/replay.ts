@@ -1,9 +1,8 @@
 /**
- * Replays a flight record: gives the recorded state and events to the core of this program and compares the
+ * Replays a flight record: feeds the recorded state and events to the current core and compares the resulting
  * effects.
  *
- * Cryptography is played back: opening returns the recorded result, and sealed bodies are compared in the
- * clear.
+ * Cryptography is stubbed: opening returns the recorded result, and sealed bodies are compared as plaintext.
  */
 
 import { sealTagBytes } from "../../../protocol/frames/datagram.ts"
@@ -22,18 +21,18 @@ export interface Replay {
   readonly differences: readonly Difference[]
 }
 
-/** What this program does differently, in one step or in several. */
+/** One way in which this version behaves differently, in one or more steps. */
 export interface Difference {
-  /** What differs, without values of fields, so that the same difference in several steps is one. */
+  /** Describes the difference without field values, so that repeated differences are grouped. */
   readonly what: string
   readonly steps: number
-  /** The first step that differs, counted from 1 in its segment, and the values of a field in it. */
+  /** The first step that differs, numbered from 1 in its segment, with both values of the field. */
   readonly first: { readonly step: number; readonly recorded?: string; readonly found?: string }
 }
 
 /**
- * Goes on after a difference, because most differences change no decision. Ends a segment where the core
- * breaks.
+ * Continues after a difference, because most differences change no decision. Abandons a segment if the core
+ * throws.
  */
 export function replay(record: FlightRecord): Replay {
   const differences = new Map<string, Difference>()
@@ -63,7 +62,7 @@ function* replaySegment(segment: RecordSegment): Generator<StepDifference> {
   }
 }
 
-/** One step of the core, again. `node` is the state after it, and changes with the next one. */
+/** One replayed step. `node` is the state after it, and is mutated by the next step. */
 export interface PlayedStep {
   readonly node: NodeState
   readonly recorded: RecordStep
@@ -71,7 +70,7 @@ export interface PlayedStep {
   readonly sealed: readonly Uint8Array[]
 }
 
-/** Gives the recorded events to the core, one after the other, until one breaks it. */
+/** Feeds the recorded events to the core in order, until one makes it throw. */
 export function* playSteps(segment: RecordSegment): Generator<PlayedStep> {
   const player = new Player()
   const state = segment.state()
@@ -131,7 +130,7 @@ function differencesOf(
     return [{ what: `${recorded.event.kind} gives ${kinds(now)} instead of ${kinds(then)}` }]
   const fields = then
     .flatMap((effect, index) => fieldDifferences(effect.kind, effect, now[index]))
-    // Records of 0.2.0 lack most slots. A slot follows from the kind of frame, which is compared below.
+    // Most slots are missing in 0.2.0 records. A slot follows from the frame kind, which is compared below.
     .filter(({ what, recorded: value }) => what !== "send.slot" || value !== "nothing")
   const frames = (bodies: readonly Uint8Array[]): string =>
     bodies.map((body) => Buffer.from(body).toString("hex")).join(" ")

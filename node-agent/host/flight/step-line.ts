@@ -5,8 +5,8 @@ import type { NodeEvent } from "../../core/step/events.ts"
 import { nanosecondsOf } from "../kernel/clock.ts"
 
 /**
- * `{"t_ns","node","event","effects"}`. Of `bytes` only the length is shown. `more` is what a flight record
- * needs to replay the step.
+ * `{"t_ns","node","event","effects"}`. `bytes` is reduced to its length. `more` holds the extra fields that a
+ * flight record needs to replay the step.
  */
 export function stepLine(
   node: NodeId,

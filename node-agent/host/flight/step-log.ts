@@ -1,27 +1,26 @@
 /**
- * Steps in a buffer, until their lines are wanted. An agent that has nothing to do receives and sends
- * datagrams all the time. These steps are kept as plain bytes, which takes a fraction of the time of a line
- * of JSON.
+ * Buffers steps until their lines are needed. Even an idle agent constantly sends and receives datagrams.
+ * Such steps are stored in binary, which takes a fraction of the time needed for a line of JSON.
  */
 import { type Instant, instant, type NodeId, nodeId } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { LinkId, NodeEvent } from "../../core/step/events.ts"
 import { stepLine } from "./step-line.ts"
 
-/** Bytes of a datagram that are kept: its clear header. */
+/** Only this many bytes of a datagram are stored: its cleartext header. */
 export const keptHeaderBytes = 32
 
 export interface LoggedStep {
   readonly at: Instant
   readonly event: NodeEvent
   readonly effects: readonly NodeEffect[]
-  /** Results of the attempts to open the event's datagram. */
+  /** Results of the attempts to decrypt the event's datagram. */
   readonly opened: readonly (Uint8Array | undefined)[]
-  /** Bodies that were sealed for sending, in the clear. */
+  /** The plaintext of the bodies that were sealed for sending. */
   readonly sealed: readonly Uint8Array[]
 }
 
-/** Nothing but datagrams: what most steps are. */
+/** A step that involves only datagrams, as most steps do. */
 interface PlainStep extends LoggedStep {
   readonly event: NodeEvent & { readonly kind: "datagram-received" | "deadline-reached" }
   readonly effects: readonly Sending[]
@@ -31,12 +30,12 @@ type Sending = NodeEffect & { readonly kind: "send" }
 
 const plain = 1
 const text = 2
-/** `"wan"` among the numbers of links. */
+/** The link number that encodes `"wan"`. */
 const wan = 0xff
 const noSlot = 0xff
-/** In place of the length of a body that could not be opened. */
+/** Stored instead of the length of a body that could not be decrypted. */
 const unopened = 0xffff
-/** A count takes one byte, and a length two. */
+/** The largest count. A count takes one byte, and a length takes two. */
 const most = 0xff
 
 export class StepLog {
@@ -49,7 +48,7 @@ export class StepLog {
     this.#view = new DataView(this.#bytes.buffer, this.#bytes.byteOffset, bytes)
   }
 
-  /** Bytes that are free. */
+  /** Number of free bytes. */
   get room(): number {
     return this.#bytes.length - this.#length
   }
@@ -121,13 +120,13 @@ export class StepLog {
     this.#length += bytes.length
   }
 
-  /** The lines of all steps until now, oldest first, in parts that are made one after the other. */
+  /** The lines of all steps so far, oldest first, in lazily generated chunks. */
   lines(node: NodeId): Iterable<Buffer> {
     return linesIn(Buffer.from(this.#bytes.subarray(0, this.#length)), node)
   }
 }
 
-/** Steps that become lines at once. The agent has a millisecond for that between two datagrams. */
+/** Steps formatted per chunk. The agent has about a millisecond for that between two datagrams. */
 const stepsOfPart = 50
 
 function* linesIn(bytes: Buffer, node: NodeId): Iterable<Buffer> {
@@ -140,7 +139,7 @@ function* linesIn(bytes: Buffer, node: NodeId): Iterable<Buffer> {
   }
 }
 
-/** At most, in bytes. */
+/** An upper bound on the size in bytes. */
 function sizeOf({ effects, opened, sealed }: PlainStep): number {
   const datagram = 3 + keptHeaderBytes
   let size = 13 + datagram + effects.length * (3 + datagram)
@@ -207,7 +206,7 @@ class Reader {
     return Array.from({ length: this.#byte() }, read)
   }
 
-  /** With zeros after its header. */
+  /** The bytes after the header are zero. */
   #datagram(): { readonly link: LinkId; readonly bytes: Uint8Array } {
     const link = this.#byte()
     const bytes = new Uint8Array(this.#short())

@@ -1,6 +1,6 @@
 /**
- * How a service came to its node, as the core decided it: the recorded events are given to the core again,
- * and what changes its state on the way is noted. So the account cannot contradict the code.
+ * Reconstructs how a service came to its node. The recorded events are replayed through the core and its
+ * state changes are noted, so the explanation cannot contradict the code.
  */
 import type { Instant, NodeId } from "../../../protocol/units.ts"
 import type { NodeState } from "../../core/state.ts"
@@ -8,13 +8,13 @@ import type { FlightRecord } from "./record.ts"
 import { type PlayedStep, playSteps } from "./replay.ts"
 
 export interface Takeover {
-  /** The node that ran the service before; undefined if the record does not tell. */
+  /** The node that ran the service before; undefined if the record does not show it. */
   readonly from: string | undefined
   readonly to: string
   readonly epoch: string
-  /** When the node of the record last heard of a former owner that is lost. */
+  /** If the old owner was lost: when the recording node last heard from it. */
   readonly lastHeard: Instant | undefined
-  /** If the former owner was lost: the node of the record left the ring with it, for this reason. */
+  /** If the old owner was lost: when and why the recording node left the ring that they shared. */
   readonly left: { readonly at: Instant; readonly reason: string } | undefined
   /** The membership that decided. */
   readonly view:
@@ -22,16 +22,16 @@ export interface Takeover {
         readonly at: Instant
         readonly members: readonly string[]
         readonly quorum: NonNullable<NodeState["view"]>["standing"]["kind"]
-        /** Until then, leases of an earlier membership could still count. */
+        /** Until this time, leases of an earlier membership could still be valid. */
         readonly activeAt: Instant
       }
     | undefined
   readonly assignedAt: Instant
-  /** When the service ran; undefined if it did not within the record. */
+  /** When the service was running; undefined if that is not within the record. */
   readonly ranAt: Instant | undefined
 }
 
-/** The last time until `until` at which the service got another node. Undefined if the record has none. */
+/** The service's last change of owner up to `until`, or undefined if the record has none. */
 export function lastTakeover(record: FlightRecord, service: string, until: Instant): Takeover | undefined {
   let found: Takeover | undefined
   let left: Takeover["left"]
@@ -75,14 +75,14 @@ export function lastTakeover(record: FlightRecord, service: string, until: Insta
   return found
 }
 
-/** Why the node left its ring in this step. A node that is left alone has the next ring in the same step. */
+/** Why the node left its ring in this step. A node left alone forms its next ring in the same step. */
 function leaveReason(effects: PlayedStep["effects"]): string | undefined {
   if ("broken" in effects) return undefined
   const gather = effects.done.find((each) => each.kind === "log" && each.event === "gather")
   return gather?.kind === "log" ? String(gather.fields.reason) : undefined
 }
 
-/** Whether the present membership has the node. */
+/** Whether the node is in the current membership. */
 function isMember({ membership, view }: NodeState, id: NodeId | undefined): boolean {
   return membership.kind === "operational" && id !== undefined && view?.members.includes(id) === true
 }

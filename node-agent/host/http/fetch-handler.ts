@@ -1,4 +1,4 @@
-/** Runs a handler of the Fetch API, for example a Hono app, within the limits of `createHttpServer`. */
+/** Runs a Fetch API handler, for example a Hono app, within the limits of `createHttpServer`. */
 
 import type { ServerResponse } from "node:http"
 import { pipeline } from "node:stream/promises"
@@ -9,7 +9,7 @@ import type { HttpService, ReceivedRequest } from "./http-server.ts"
 const forbiddenMethods = ["CONNECT", "TRACE", "TRACK"]
 
 export interface Connection {
-  /** Aborted when the client has gone. Unlike the signal of a `Request`, it survives garbage collection. */
+  /** Aborted when the client disconnects. Unlike a `Request`'s signal, it survives garbage collection. */
   readonly closed: AbortSignal
 }
 
@@ -44,7 +44,7 @@ function requestOf({ method, path, query, headers, body }: ReceivedRequest): Req
 async function send({ status, headers, body }: Response, target: ServerResponse): Promise<void> {
   target.writeHead(status, Object.fromEntries(headers))
   await pipeline(body ?? [], target).catch((cause: unknown) => {
-    // A client may leave at any time.
+    // A client may disconnect at any time.
     if (codeOf(cause) !== "ERR_STREAM_PREMATURE_CLOSE" && codeOf(cause) !== "ERR_STREAM_UNABLE_TO_PIPE")
       throw cause
   })

@@ -1,6 +1,6 @@
 /**
- * One HTTP request with a deadline, a limit for the size of the answer, and a word for each kind of failure.
- * Keeps connections open and honours HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+ * Sends HTTP requests with a deadline, a response size limit and a code for each kind of failure. Keeps
+ * connections alive and honours HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
  *
  * Uses Node's own client. The package undici would add 24 MB of memory to this process (measured: 88 instead
  * of 64 MB).
@@ -15,7 +15,7 @@ import { type CertificateFault, certificateFault } from "../witness/certificate-
 import { http, https, tls } from "./node-http.ts"
 
 /**
- * A reply has a few KB, plus a checkpoint ("memo") for each quorum lease. A longer answer is not from a
+ * A reply is a few KB, plus a checkpoint ("memo") for each quorum lease. A larger response is not from a
  * witness.
  */
 export const answerBytesMax = 256 * 1024
@@ -23,7 +23,7 @@ const socketsMax = 8
 
 export interface HttpAnswer {
   readonly status: number
-  /** The headers of `answerHeaders` that the answer has. */
+  /** The response's headers, limited to `answerHeaders`. */
   readonly headers: Readonly<Record<string, string>>
   readonly body: string
 }
@@ -37,7 +37,7 @@ export interface HttpQuestion {
   readonly body: string
 }
 
-/** Replaces the system's lookup, and may refuse addresses. */
+/** Replaces the system resolver, and may reject addresses. */
 export type Lookup = LookupFunction
 
 export type PostFault =
@@ -58,11 +58,11 @@ export interface HttpClientOptions {
 
 export class HttpClient {
   readonly #agents
-  /** For single connections that are closed at once. */
+  /** For one-off connections that are closed immediately. */
   readonly #newAgents
   readonly #lookup: Lookup | undefined
 
-  /** `authorities` are certificates in PEM form that count besides those of the system. */
+  /** `authorities` are PEM certificates to trust in addition to the system's. */
   constructor({ lookup, authorities = [] }: HttpClientOptions = {}) {
     const options = { keepAlive: true, maxSockets: socketsMax, proxyEnv: process.env }
     const trusted =
@@ -79,17 +79,15 @@ export class HttpClient {
     this.#lookup = lookup
   }
 
-  /**
-   * Returns the answer, whatever its status. Tries a second time if a kept connection turns out to be closed.
-   */
+  /** Returns the response regardless of its status. Retries once if a kept-alive connection was closed. */
   post(url: URL, body: string, timeout: AdjustedInstant): Promise<Result<HttpAnswer, PostFault>> {
     const headers = { "content-type": "application/json" }
     return this.ask({ method: "POST", url: url.href, headers, body }, timeout)
   }
 
   /**
-   * Tries whether a server can be reached, on the way that requests take: opens a new connection, sends no
-   * request and closes it. Returns the fault, if there is one.
+   * Checks that a server is reachable by the same path as requests: opens a new connection and closes it
+   * without sending a request. Returns the fault, if any.
    */
   connect(url: URL, patience: Millis): Promise<PostFault | undefined> {
     const isSecure = url.protocol === "https:"
@@ -111,7 +109,7 @@ export class HttpClient {
     })
   }
 
-  /** Redirects are returned like other answers and never followed. */
+  /** Redirects are returned like any other response and never followed. */
   async ask(question: HttpQuestion, timeout: AdjustedInstant): Promise<Result<HttpAnswer, PostFault>> {
     const first = await this.#attempt(question, timeout)
     return first.kind === "stale" ? asResult(await this.#attempt(question, timeout)) : asResult(first)
@@ -154,7 +152,7 @@ export class HttpClient {
   }
 }
 
-/** Behind a proxy the connection is complete before the request gets it. */
+/** Behind a proxy the connection is already established when the request gets it. */
 function isOpen(socket: Socket, isSecure: boolean): boolean {
   return isSecure ? (socket as TLSSocket).authorized : !socket.connecting
 }

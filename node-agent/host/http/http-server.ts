@@ -1,8 +1,8 @@
 /**
  * Creates every HTTP server of this program: the local API, the metrics, the dashboard and the join server.
  *
- * Routes never see the stream of a request, only a body that is complete and within the limit. Whatever a
- * route throws is answered with status 500. So no request can end the process or fill its memory.
+ * Routes never see the request stream, only a complete body within the size limit. Anything that a route
+ * throws becomes a 500 response. No request can therefore crash the process or exhaust its memory.
  */
 import type { IncomingHttpHeaders, IncomingMessage, Server, ServerResponse } from "node:http"
 import type { ServerOptions } from "node:https"
@@ -28,12 +28,12 @@ export interface HttpService {
   readonly failed: (reason: string) => void
 }
 
-/** In ms, for receiving a request. The answer may take longer. */
+/** Time limit in ms for receiving a request. The response may take longer. */
 const receiveTimeout = 30_000
 /** Leaves most of the usual 1024 file descriptors to the rest of the process. */
 const connectionsMax = 256
 
-/** With `tls` the server speaks HTTPS. */
+/** With `tls` the server uses HTTPS. */
 export function createHttpServer(service: HttpService, tls?: ServerOptions): Server {
   const limits = { headersTimeout: receiveTimeout, requestTimeout: receiveTimeout }
   const listener = (request: IncomingMessage, response: ServerResponse): void => {
@@ -48,7 +48,7 @@ export function createHttpServer(service: HttpService, tls?: ServerOptions): Ser
       ? http.createServer(limits, listener)
       : https.createServer({ ...tls, ...limits, handshakeTimeout: receiveTimeout }, listener)
   server.maxConnections = connectionsMax
-  // Errors of `listen` are for its caller.
+  // Errors from `listen` are handled by its caller.
   server.on("error", (cause) => server.listening && service.failed(reasonOf(cause)))
   return server
 }
@@ -66,13 +66,13 @@ async function answer(
   const { method = "", url: target = "", headers, socket } = request
   // Appended to an origin, because `//name` alone would be read as a host.
   const url = URL.parse(target.startsWith("/") ? `http://server${target}` : target)
-  if (url === null) return refuse(response, 400, "the request's target is not a path")
+  if (url === null) return refuse(response, 400, "the request target is not a path")
   const { pathname: path, searchParams: query } = url
   const { remoteAddress } = socket
   await service.serve({ method, path, query, headers, body: body.toString("utf8"), remoteAddress }, response)
 }
 
-/** The rest of a body that is too large is discarded, so that a client that still sends gets its answer. */
+/** The rest of an oversized body is discarded, so that a client that is still sending gets its response. */
 function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer | "too-large" | "aborted"> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = []

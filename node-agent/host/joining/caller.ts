@@ -1,4 +1,4 @@
-/** What a new node asks of the node that invited it (`door.ts`). */
+/** The client with which a new node calls the node that invited it (`door.ts`). */
 import type { TLSSocket } from "node:tls"
 import { codeOf, err, ok, type Result } from "../../../protocol/result.ts"
 import { https } from "../http/node-http.ts"
@@ -7,13 +7,13 @@ import type { NewNode } from "./new-node.ts"
 import type { Place } from "./reach.ts"
 import type { Invitation } from "./token.ts"
 
-/** Time limit in ms. A live change of the configuration takes some seconds. */
+/** In ms. A live configuration change takes several seconds. */
 const patience = 30_000
 
 export class Caller {
   readonly #invitation: Pick<Invitation, "host" | "port" | "secret">
   readonly #identity: string
-  /** Own address of the last connection: other nodes can reach this node at it. */
+  /** The local address of the last connection, at which other nodes can reach this node. */
   ownAddress = ""
 
   constructor(invitation: Pick<Invitation, "host" | "port" | "secret">, identity = tokenIdentity) {
@@ -25,7 +25,7 @@ export class Caller {
     return this.#ask("GET", "/welcome")
   }
 
-  /** Makes the other node send a probe to this place, over its link with this index. */
+  /** Asks the other node to send a probe to this address, over its link with the given index. */
   probe(place: Place, link: number): Promise<Result<object, string>> {
     return this.#ask("POST", "/probe", { ...place, link })
   }
@@ -48,7 +48,7 @@ export class Caller {
       const options = {
         ...{ ...sealed, host, port, method, path, timeout: patience, agent: false },
         pskCallback: () => ({ psk: Buffer.from(secret), identity: this.#identity }),
-        // The pre-shared key stands for the certificate.
+        // The pre-shared key replaces the certificate.
         checkServerIdentity: () => undefined,
       }
       const request = https.request(options)
@@ -74,8 +74,8 @@ export class Caller {
 function reasonFor(cause: Error, place: string): string {
   const code = codeOf(cause) ?? cause.message
   if (code === "ECONNREFUSED")
-    return `${place}: nobody waits for a new node; the invitation has ended or was used, so make another one there`
+    return `${place}: no invitation is open; it has expired or was already used, so create a new one on that node`
   if (code === "EPROTO" || code.startsWith("ERR_SSL"))
-    return `${place}: another invitation is open there; use its token`
-  return `${place}: cannot be reached with TCP (${code}); is the port open in both firewalls?`
+    return `${place}: a different invitation is open there; use its token`
+  return `${place}: cannot be reached over TCP (${code}); is the port open in both firewalls?`
 }

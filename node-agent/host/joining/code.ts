@@ -1,27 +1,27 @@
 /**
- * The code of a machine that waits in `quorumbeat join`. A person reads it there and types it on a node of
- * the cluster, where nothing can be copied from one machine to the other. The two machines find each other by
- * one hash of it, and recognize each other by another one.
+ * The code shown by a machine that is waiting in `quorumbeat join`. The operator types it on a cluster node,
+ * for cases where copy and paste between the machines is impossible. The two machines find each other by one
+ * hash of the code, and authenticate each other by another.
  */
 import { createHash, randomBytes } from "node:crypto"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 
-/** Without letters that look like others (Crockford's base 32). */
+/** Crockford's base 32, which omits look-alike letters. */
 const letters = "0123456789abcdefghjkmnpqrstvwxyz"
-/** 95 bits. Nobody finds the code from a hash. */
+/** 95 bits, so the code cannot be recovered from a hash. */
 const secretLetters = 19
 const groupLetters = 4
 
-/** The last letter shows most mistakes in the others. */
+/** The last character is a checksum that catches most typos. */
 export function createCode(): string {
   const secret = [...randomBytes(secretLetters)].map((byte) => letters[byte % letters.length]).join("")
   return (secret + checkOf(secret)).match(new RegExp(`.{${groupLetters}}`, "g"))?.join("-") ?? ""
 }
 
 export interface CodeKeys {
-  /** What both sides prove to know. */
+  /** The secret that both sides prove they know. */
   readonly secret: Uint8Array
-  /** By which the machine looks for the node that invites it. Everybody on the network may see it. */
+  /** Used by the machine to find the inviting node. Anyone on the network may see it. */
   readonly search: string
 }
 
@@ -32,7 +32,7 @@ export function readCode(text: string): Result<CodeKeys, string> {
   const isWhole = code.length === secretLetters + 1 && [...code].every((letter) => letters.includes(letter))
   if (!isWhole || code.slice(secretLetters) !== checkOf(secret))
     return err(
-      `a code has ${secretLetters + 1} letters and digits, and one of them is wrong; \`quorumbeat join\` shows it on the new machine`,
+      `a code has ${secretLetters + 1} letters and digits, and this one is mistyped; \`quorumbeat join\` shows it on the new machine`,
     )
   const keyFor = (purpose: string) => createHash("sha256").update(`quorumbeat ${purpose}\n${secret}`).digest()
   return ok({

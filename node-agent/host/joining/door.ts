@@ -1,7 +1,7 @@
 /**
- * Where a new node asks to join: HTTPS on a node of the cluster, for as long as one invitation lasts. Both
- * sides prove with TLS that they know the secret of the invitation (PSK), so neither needs a certificate, and
- * nobody else can read the ring key on its way. The first node that joins uses the invitation up.
+ * The join server: HTTPS on a cluster node for the lifetime of one invitation. Both sides prove with TLS-PSK
+ * that they know the invitation's secret, so neither needs a certificate, and no third party can read the
+ * ring key in transit. The first node that joins consumes the invitation.
  */
 import type { Server, ServerResponse } from "node:http"
 import type { Socket } from "node:net"
@@ -16,51 +16,51 @@ import type { VirtualIp } from "../kernel/machine-addresses.ts"
 import { bracketed, type NewNode } from "./new-node.ts"
 import { inZoneOf, type Place, sendProbe } from "./reach.ts"
 
-/** TLS 1.2, because Node has no pre-shared keys for later versions. ECDHE keeps recorded traffic secret. */
+/** TLS 1.2, because Node has no pre-shared keys for later versions. ECDHE gives forward secrecy. */
 export const sealed = {
   ciphers: "ECDHE-PSK-CHACHA20-POLY1305",
   minVersion: "TLSv1.2",
   maxVersion: "TLSv1.2",
 } as const
-/** What a machine with a token calls itself. */
+/** The PSK identity of a machine that has a token. */
 export const tokenIdentity = "new-node"
 
-/** What a new node learns before it joins. */
+/** The information that a new node receives before it joins. */
 export interface Welcome {
-  /** Public keys of the nodes by name, so that one can repeat its join. Nodes before 0.3.0 send none. */
+  /** Public keys by node name, so that a node can repeat its join. Nodes before 0.3.0 send none. */
   readonly keys?: Readonly<Record<string, string>>
   readonly program: string
   readonly versions: VersionRange
   readonly now: number
-  /** Names that are taken. */
+  /** Node names that are already in use. */
   readonly nodes: readonly string[]
   readonly sites: readonly string[]
-  /** The node that answers. */
+  /** The responding node. */
   readonly node: string
   readonly site: string
-  /** Where its ring listens. */
+  /** Its ring address. */
   readonly ring: Place
-  /** All its networks, of which `ring` is the first. Before 0.3.0 this and the next two are missing. */
+  /** All its links, starting with `ring`. Nodes before 0.3.0 omit this field and the next two. */
   readonly links?: readonly Place[]
-  /** Those that may run at its site. */
+  /** The virtual IPs that may run at its site. */
   readonly virtualIps?: readonly VirtualIp[]
-  /** The new machine takes the place of a node, whose addresses stay in the configuration. */
+  /** The new machine replaces a node, whose addresses stay in the configuration. */
   readonly isReplacement?: boolean
 }
 
-/** What a node needs to be one. */
+/** Everything that a machine needs to become a node. */
 export interface Admission {
   readonly configuration: string
   readonly ringKey: string
-  /** The other ring key, while one replaces another: by the end of its file's name (SPEC KR7). */
+  /** The other ring key during a rotation, indexed by its file name suffix (SPEC KR7). */
   readonly companions?: Readonly<Record<string, string>>
-  /** The cluster has never run, so no vote can have been given. */
+  /** The cluster has never run, so no vote can have been cast. */
   readonly isNew: boolean
 }
 
 export interface Host {
   readonly welcome: () => Omit<Welcome, "now" | "versions">
-  /** Datagrams of probes that have arrived at the ring's port. */
+  /** Number of probe datagrams that have arrived at the ring port. */
   readonly arrived: () => Promise<number>
   readonly admit: (node: NewNode) => Promise<Result<Admission, string>>
 }
@@ -83,7 +83,7 @@ export class Door {
   readonly #secrets = new Map<string, Uint8Array>()
   readonly #server: Server
   readonly #host: Host
-  /** The node that was admitted. It may ask again, because the answer can be lost. */
+  /** The node that was admitted. It may ask again, because the response can be lost. */
   #admitted: { readonly publicKey: string; readonly admission: Admission } | undefined
   readonly #joined: (name: string) => void
 
@@ -108,7 +108,7 @@ export class Door {
     this.#server = createHttpServer(service, { ...sealed, pskCallback })
   }
 
-  /** Opens to a machine that has this secret, and calls itself `name`. */
+  /** Accepts a machine that presents the identity `name` and has this secret. */
   know(name: string, secret: Uint8Array): void {
     this.#secrets.set(name, secret)
   }
@@ -146,7 +146,7 @@ export class Door {
     }
   }
 
-  /** Before 0.3.0 a machine names only the port, and means the address from which it asks. */
+  /** Before 0.3.0 a machine sends only the port, and means the source address of its request. */
   async #probe({ host, port, link }: v.InferOutput<typeof probe>, asking: string): Promise<void> {
     if (host === undefined) return await sendProbe({ host: asking, port })
     const own = this.#host.welcome().links?.[link]
@@ -159,7 +159,7 @@ export class Door {
   async #admit({ wan, ...node }: v.InferOutput<typeof newNode>): Promise<Admission> {
     if (this.#admitted?.publicKey === node.publicKey) return this.#admitted.admission
     if (this.#admitted !== undefined)
-      throw new Error("this invitation has been used; make another one with `quorumbeat invite`")
+      throw new Error("this invitation has already been used; create a new one with `quorumbeat invite`")
     const admission = await this.#host.admit({ ...node, wan })
     if (admission.kind === "error") throw new Error(admission.error)
     this.#admitted = { publicKey: node.publicKey, admission: admission.value }

@@ -1,6 +1,6 @@
 /**
- * Finds out whether datagrams as long as the longest of the ring arrive at a port, so that firewalls and a
- * smaller MTU are noticed before a node joins.
+ * Tests whether datagrams of the ring's maximum size reach a port, so that firewalls and a small MTU are
+ * detected before a node joins.
  */
 import { createSocket, type Socket } from "node:dgram"
 import { once } from "node:events"
@@ -12,10 +12,10 @@ export interface Place {
   readonly port: number
 }
 
-/** Datagrams of one probe. Some may be lost on a healthy network. */
+/** Datagrams per probe. Some may be lost even on a healthy network. */
 export const probeCount = 10
 
-/** Counts the datagrams of probes that arrive at a port where no agent listens. */
+/** Counts the probe datagrams that arrive at a port where no agent is listening. */
 export class Listener {
   readonly #socket: Socket
   #arrived = 0
@@ -27,7 +27,7 @@ export class Listener {
     })
   }
 
-  /** Rejects with the error of the system, for example if an agent has the port. */
+  /** Rejects with the system error, for example if an agent is using the port. */
   static open({ host, port }: Place): Promise<Listener> {
     return new Promise((resolve, reject) => {
       const socket = socketFor(host)
@@ -45,19 +45,19 @@ export class Listener {
   }
 }
 
-/** The place as seen from `own`: the zone of an IPv6 address names an interface of the sender. */
+/** The address as seen from `own`, because the zone of an IPv6 address names the sender's interface. */
 export function inZoneOf(own: Place, { host, port }: Place): Place {
   return { host: `${host.replace(/%.*/, "")}${/%.*/.exec(own.host)?.[0] ?? ""}`, port }
 }
 
 /**
- * Sends the datagrams of one probe, from the address `from` if it is given. Whether they arrive, only the
- * other side can tell.
+ * Sends the datagrams of one probe, from the address `from` if given. Only the other side can tell whether
+ * they arrive.
  */
 export async function sendProbe({ host, port }: Place, from?: string): Promise<void> {
   const socket = socketFor(host)
   if (from !== undefined) {
-    // Without that address nothing is sent, which shows in what arrives.
+    // If the address is missing, nothing is sent, and the receiver's count shows that.
     const isBound = await once(socket.bind(0, from), "listening").then(
       () => true,
       () => false,
@@ -66,7 +66,7 @@ export async function sendProbe({ host, port }: Place, from?: string): Promise<v
   }
   const datagram = Buffer.alloc(datagramBytesMax)
   for (let sent = 0; sent < probeCount; sent += 1) {
-    // An error, for example of a firewall on the way, shows in what arrives.
+    // An error, for example from a firewall, shows up in the receiver's count.
     await new Promise<void>((resolve) => socket.send(datagram, port, host, () => resolve()))
   }
   socket.close()

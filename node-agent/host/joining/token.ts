@@ -1,6 +1,6 @@
 /**
- * The token of an invitation, which an operator copies from one node to the next. It says where the inviting
- * node listens, and holds the secret by which both sides recognize each other.
+ * The invitation token, which an operator copies from one node to the next. It contains the inviting node's
+ * address and the secret with which both sides authenticate each other.
  */
 import { createHash } from "node:crypto"
 import * as v from "valibot"
@@ -8,7 +8,7 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 
 export interface Invitation {
   readonly cluster: string
-  /** Where the inviting node listens, with TCP. */
+  /** The TCP address of the inviting node. */
   readonly host: string
   readonly port: number
   /** Wall time in seconds. */
@@ -31,10 +31,10 @@ export function writeToken({ cluster, host, port, expires, secret }: Invitation)
 export function readToken(text: string): Result<Invitation, string> {
   const token = text.trim()
   if (!token.startsWith(prefix))
-    return err(`a token begins with ${prefix}; copy the whole command that the other node printed`)
+    return err(`a token starts with ${prefix}; copy the whole command that the other node printed`)
   const bytes = Buffer.from(token.slice(prefix.length), "base64url")
   const [sum, body] = [bytes.subarray(0, sumBytes), bytes.subarray(sumBytes)]
-  if (!sum.equals(sumOf(body))) return err("a part of the token is missing or differs; copy it again")
+  if (!sum.equals(sumOf(body))) return err("the token is incomplete or corrupted; copy it again")
   const [cluster, host, port, expires] = v.parse(
     content,
     JSON.parse(body.subarray(secretBytes).toString("utf8")),

@@ -1,10 +1,10 @@
 /**
  * The clocks of the host.
  *
- * The core counts everything, rights included, on CLOCK_MONOTONIC_RAW, because no time daemon adjusts that
- * clock. Services, timers, timeouts of the kernel and the control process use CLOCK_MONOTONIC, whose rate
- * time daemons change by up to a tenth. Only `RightsClock` converts a deadline from the raw clock to the
- * adjusted one (SPEC Q6). The wall clock is for people.
+ * The core measures everything, including rights, on CLOCK_MONOTONIC_RAW, because no time daemon adjusts that
+ * clock. Services, timers, kernel timeouts and the control process use CLOCK_MONOTONIC, which time daemons
+ * slew by up to 10%. Only `RightsClock` converts a deadline from the raw clock to the adjusted one (SPEC Q6).
+ * The wall clock is for display.
  */
 import { type BothClocks, handedOver } from "../../../protocol/handover.ts"
 import {
@@ -42,8 +42,7 @@ export const clockBoottime = 7
 export function clockReader(native: Native, clock: number): () => number {
   const getTime = native.declare("clock_gettime", "int", ["int", "bytes"])
   const bytes = Buffer.alloc(16)
-  // Seconds since the boot fit into 32 bits for a century. Both platforms of the agent store the lower half
-  // first.
+  // Seconds since boot fit into 32 bits for a century. Both supported platforms are little-endian.
   const words = new Uint32Array(bytes.buffer, bytes.byteOffset, 4)
   return () => {
     getTime(clock, bytes)
@@ -52,8 +51,8 @@ export function clockReader(native: Native, clock: number): () => number {
 }
 
 /**
- * Longest time in ms between two readings of the adjusted clock that still show its rate. A pause of this
- * process between them hides the rate.
+ * Maximum gap in ms between the two readings of the adjusted clock. A longer pause of this process makes the
+ * sample useless for measuring the rate.
  */
 const pauseMax = 1
 
@@ -61,7 +60,7 @@ const pauseMax = 1
 type Readings = BothClocks & { readonly adjustedAfter: AdjustedInstant }
 
 export class RightsClock {
-  /** `monotonic` if the C library cannot be called, so rights are counted on the adjusted clock. */
+  /** `monotonic` if the C library cannot be called, so rights are measured on the adjusted clock. */
   readonly source: "raw" | "monotonic"
   readonly now: () => Instant
   readonly #adjusted: () => AdjustedInstant
@@ -88,25 +87,25 @@ export class RightsClock {
   }
 
   /**
-   * What the raw clock showed when the adjusted one showed `at`, a moment ago. For measurements only: time
-   * daemons may have changed the rate since.
+   * The raw clock's reading at the recent instant `at` on the adjusted clock. For measurements only, because
+   * a time daemon may have changed the rate since.
    */
   rawAt(at: AdjustedInstant): Instant {
     const { adjusted, raw } = this.#read()
     return after(raw, elapsed(adjusted, at))
   }
 
-  /** Timers count on the adjusted clock. Returns the value to set so that `wait` passes on the raw clock. */
+  /** Timers run on the adjusted clock. Returns the delay to set so that `wait` passes on the raw clock. */
   readonly timerFor = (wait: number): number => wait * this.#pace
 
-  /** How much faster the adjusted clock ran than the raw one when its rate was last seen, in ppm. */
+  /** How much faster the adjusted clock ran than the raw one at the last measurement, in ppm. */
   get adjustment(): number {
     return Math.round((this.#pace - 1) * 1e6)
   }
 
   /**
-   * Returns by how much the adjusted clock ran slower than the raw one since the last call, in ppm: at least,
-   * whatever pauses there were between the readings. To be called about once a second.
+   * Returns how much slower the adjusted clock ran than the raw one since the last call, in ppm. This is a
+   * lower bound, regardless of pauses between the readings. Call about once a second.
    */
   compare(): number {
     const before = this.#readings
@@ -127,7 +126,7 @@ export function rawClock(native: Native | undefined): (() => Instant) | undefine
   return () => instant(read())
 }
 
-/** An effect as the host carries it out. Its deadline is a reading of the adjusted clock. */
+/** An effect as the host executes it, with its deadline on the adjusted clock. */
 export type HostEffect = NodeEffect<AdjustedInstant>
 
 /** Converts the deadline of an effect, if it has one, to the adjusted clock. */

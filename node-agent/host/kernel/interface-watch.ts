@@ -1,22 +1,22 @@
 /**
- * Knows which interfaces have this node's own addresses, also after they change.
+ * Tracks which interfaces have this node's addresses.
  *
- * The kernel's notifications wait in a socket until `update` reads them. The real-time process does not ask
- * the kernel instead, because the answer may wait for another program that changes interfaces. Only the first
- * look asks, and one after the kernel had to drop notifications.
+ * The kernel's notifications are queued in a socket until `update` reads them. The real-time process avoids
+ * querying the kernel, because a query may block behind another process that is changing interfaces. It
+ * queries only at startup, and after the kernel has dropped notifications.
  */
 import { addressBytes } from "../../../protocol/configuration/address.ts"
 import { type AddressEntry, addressEntries, addressEntryIn, indexOfName, nameOfIndex } from "./interface.ts"
 import type { Native } from "./native.ts"
 import { NetlinkSocket, netlinkRoute } from "./netlink.ts"
 
-/** An interface as sockets are bound to it. One that was deleted and created again has another index. */
+/** Identifies the interface that a socket is bound to. A deleted and recreated one has a new index. */
 export interface InterfaceId {
   readonly index: number
   readonly name: string
 }
 
-/** linux/rtnetlink.h: groups of notifications, as bits. */
+/** linux/rtnetlink.h: notification groups, as bit masks. */
 const ipv4Addresses = 0x10
 const ipv6Addresses = 0x100
 /** The kernel gives this index to the loopback interface. */
@@ -31,12 +31,12 @@ export class InterfaceWatch {
   constructor(native: Native) {
     this.#native = native
     this.#socket = new NetlinkSocket(native, netlinkRoute)
-    // Subscribed before the first look, so that no change is missed.
+    // Subscribe before the first query, so that no change is missed.
     this.#socket.subscribe(ipv4Addresses | ipv6Addresses)
     this.#entries = addressEntries(native)
   }
 
-  /** Takes the changes since the last call. Returns whether there were any. Throws `NativeFailure`. */
+  /** Applies the changes since the last call and returns whether there were any. Throws `NativeFailure`. */
   update(): boolean {
     const notifications = this.#socket.notifications()
     if (notifications === undefined) this.#entries = addressEntries(this.#native)
@@ -52,9 +52,9 @@ export class InterfaceWatch {
   }
 
   /**
-   * The interface through which other machines reach an own address, which may name its interface
-   * (`fe80::1%eth0`). If several have it, the one that had it first. `undefined` for a loopback or wildcard
-   * address, and if no interface has it.
+   * The interface through which other machines reach a local address, which may include a zone
+   * (`fe80::1%eth0`). If several have the address, the one that had it first. `undefined` for a loopback or
+   * wildcard address, and if no interface has it.
    */
   interfaceOf(host: string): InterfaceId | undefined {
     const [address = "", scope] = host.split("%")
@@ -68,7 +68,7 @@ export class InterfaceWatch {
     return undefined
   }
 
-  /** As `interfaceOwning` finds, but not while an agent has added the address as well. */
+  /** Like `interfaceOwning`, but false while an agent has added the address as well. */
   isOwn({ address, device }: { readonly address: string; readonly device: string | undefined }): boolean {
     const wanted = addressBytes(address)
     const entries = this.#entries.filter(({ bytes }) => Buffer.compare(bytes, wanted) === 0)
@@ -76,7 +76,7 @@ export class InterfaceWatch {
     return entries.some(({ index }) => index !== loopback || device === "lo")
   }
 
-  /** Whether any interface has the address, also one without a carrier or the loopback interface. */
+  /** Whether any interface has the address, including loopback and interfaces without a carrier. */
   has(host: string): boolean {
     const wanted = addressBytes(host.split("%")[0] ?? "")
     return this.#entries.some(({ bytes }) => Buffer.compare(bytes, wanted) === 0)

@@ -1,8 +1,8 @@
 /**
- * Network interfaces and their addresses, by rtnetlink. No program is started and nothing blocks.
+ * Network interfaces and their addresses, via rtnetlink. Runs no commands and never blocks.
  *
  * Each address that the agent adds carries a mark, and only such an address is a virtual IP (SPEC G8.4). The
- * mark is a metric. The kernel has kept it with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs
+ * mark is a metric. The kernel has stored it with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs
  * 5.18 and labels exist only for IPv4. Unlike a file, it appears and disappears together with the address.
  */
 import { addressBytes, addressText } from "../../../protocol/configuration/address.ts"
@@ -27,12 +27,12 @@ export interface NetworkInterface {
   /** The kernel's name, even if the interface was found by an alternative one. */
   readonly name: string
   readonly index: number
-  /** Six bytes, filled with zeros or cut. */
+  /** Six bytes, zero-padded or truncated. */
   readonly hardwareAddress: Uint8Array
   /** Whether the interface is up and has a carrier. */
   readonly isRunning: boolean
   readonly isLoopback: boolean
-  /** How often the carrier came or went. */
+  /** Number of carrier changes. */
   readonly carrierChanges: number
 }
 
@@ -42,7 +42,7 @@ export interface PrefixedAddress {
   readonly prefix: number
 }
 
-/** An interface that has an address, and the prefix length with which it has the address. */
+/** An interface that has an address, and the prefix length that it uses for it. */
 export interface Holder extends Pick<AddressEntry, "prefix" | "origin"> {
   readonly on: NetworkInterface
 }
@@ -113,7 +113,7 @@ function interfaceIn(link: Uint8Array): NetworkInterface {
   }
 }
 
-/** Sends a question to rtnetlink and returns the answers. Throws `NativeFailure`. */
+/** Sends a query to rtnetlink and returns the replies. Throws `NativeFailure`. */
 function askRoute(native: Native, question: Uint8Array): readonly Uint8Array[] {
   const socket = new NetlinkSocket(native, netlinkRoute)
   try {
@@ -137,7 +137,7 @@ function requestRoute(native: Native, command: Uint8Array): void {
  * The interface that has another address of the same network, if possible one with a carrier. For a /32 or
  * /128 it is the interface with the smallest network that contains the address. `undefined` if there is none.
  * If the prefix spans several networks of the machine, one that contains the address is preferred.
- * A loopback interface is not in the network, even if people gave it such addresses.
+ * A loopback interface is never chosen, even if it has addresses in the network.
  */
 export function interfaceOfNetwork(
   native: Native,
@@ -175,15 +175,15 @@ export function holdersOf(native: Native, address: string): readonly Holder[] {
   })
 }
 
-/** Where an agent has added the address. Only these may be removed. Throws `NativeFailure`. */
+/** The interfaces where an agent added the address. Only these may lose it. Throws `NativeFailure`. */
 export function markedHoldersOf(native: Native, address: string): readonly Holder[] {
   return holdersOf(native, address).filter(({ origin }) => origin === "agent")
 }
 
 /**
- * The interface on which the machine has a virtual IP as an address of its own, or `undefined`. An address on
- * a loopback interface counts only if `device` is `lo`, because people add a virtual IP there so
- * that programs can bind to it on every node. Throws `NativeFailure`.
+ * The interface on which a virtual IP is one of the machine's own addresses, or `undefined`. A loopback
+ * interface qualifies only if `device` is `lo`, because administrators add a virtual IP there so that
+ * programs can bind to it on every node. Throws `NativeFailure`.
  */
 export function interfaceOwning(
   native: Native,
@@ -194,7 +194,7 @@ export function interfaceOwning(
   )?.on
 }
 
-/** An address of an interface in the kernel's form, as an answer or as a notification. */
+/** An interface address as the kernel reports it in a reply or a notification. */
 export interface AddressEntry {
   readonly bytes: Uint8Array
   readonly prefix: number
@@ -203,8 +203,8 @@ export interface AddressEntry {
   /** `false` if the address was removed. */
   readonly isAdded: boolean
   /**
-   * `agent`: it has the mark. `plain`: it has nothing that releases before 0.3.0 did not set, so one of them
-   * may have added it. `other`: it has a lifetime, a broadcast address, a metric or the like.
+   * `agent`: has the mark. `plain`: has only the attributes that releases before 0.3.0 set, so one of them
+   * may have added it. `other`: has a lifetime, a broadcast address, a metric or similar.
    */
   readonly origin: "agent" | "plain" | "other"
 }
@@ -246,7 +246,7 @@ function numberAttribute(type: number, value: number): Uint8Array {
   return attribute(type, new Uint8Array(Uint32Array.of(value).buffer))
 }
 
-/** Takes a name, an alternative name or an index as text. Returns 0 if there is no such interface. */
+/** Accepts a name, an alternative name or an index as text. Returns 0 if there is no such interface. */
 export function indexOfName(native: Native, name: string): number {
   if (/^\d+$/.test(name)) return Number(name)
   return native.declare("if_nametoindex", "int", ["bytes"])(Buffer.from(`${name}\0`))
@@ -281,13 +281,13 @@ const labelAttribute = 3
 const broadcastAttribute = 4
 const flagsAttribute = 8
 const metricAttribute = 9
-/** "Qb". Above the metrics of network managers, so the route of a virtual IP displaces none of theirs. */
+/** "Qb". Higher than network managers' metrics, so a virtual IP's route never displaces theirs. */
 const markMetric = 0x5162
 const permanentFlag = 0x80
 const noPrefixRoute = 0x200
 /**
- * Turns off the kernel's check for duplicates, which blocks an IPv6 address for a second. The agent does its
- * own check.
+ * Disables duplicate address detection, which blocks an IPv6 address for a second. The agent does its own
+ * check.
  */
 const noDuplicateCheck = 0x02
 
@@ -316,8 +316,8 @@ export function addAddress(native: Native, on: NetworkInterface, { address, pref
 }
 
 /**
- * Whether the machine has a route of its own to the network. The virtual IP then brings none, because with an
- * IPv6 address the kernel removes the first route to its network, whoever added that route.
+ * Whether the machine already has its own route to the network. The virtual IP then adds none, because
+ * removing an IPv6 address also removes the first route to its network, whoever added that route.
  */
 function hasOwnRoute(native: Native, on: NetworkInterface, { address, prefix }: PrefixedAddress): boolean {
   // The address itself may be local, on a loopback interface.
@@ -328,7 +328,7 @@ function hasOwnRoute(native: Native, on: NetworkInterface, { address, prefix }: 
 
 /** The default gateway behind this interface, for the family of `address`. Throws `NativeFailure`. */
 export function gatewayOf(native: Native, on: NetworkInterface, address: string): string | undefined {
-  // Addresses for documentation have no route of their own. Nothing is sent to them.
+  // Documentation addresses have no specific route. Nothing is sent to them.
   const anywhere = addressBytes(address.includes(":") ? "3fff::1" : "198.51.100.1")
   const gateway = routeTo(native, on, anywhere)?.gateway
   return gateway && addressText(gateway)
@@ -350,14 +350,14 @@ const outputAttribute = 4
 const gatewayAttribute = 5
 const priorityAttribute = 6
 
-/** The route through this interface. A dump could have a million routes. Throws `NativeFailure`. */
+/** Looks up one route via this interface, since a dump could be a million routes. Throws `NativeFailure`. */
 function routeTo(native: Native, on: NetworkInterface, destination: Uint8Array): Route | undefined {
   const header = Buffer.alloc(routeHeader)
   header.set([destination.length === 4 ? inet : inet6, 8 * destination.length])
   header.writeUInt32LE(tableEntryFlag, routeFlagsOffset)
   const parts = [attribute(destinationAttribute, destination), numberAttribute(outputAttribute, on.index)]
   let route: Uint8Array | undefined
-  // The last two are the answers for routes of the types `prohibit` and `blackhole`.
+  // The last two are the errors for `prohibit` and `blackhole` routes.
   unlessGone(["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL"], () => {
     route = askRoute(native, netlinkMessage(getRoute, requestFlag, [header, ...parts]))[0]
   })
@@ -380,8 +380,8 @@ export function removeAddress(native: Native, on: NetworkInterface, address: Pre
 }
 
 /**
- * With an IPv4 address the kernel also removes all addresses of its network that were added after it, unless
- * the interface has the setting `promote_secondaries`. The interface has the setting while `remove` runs.
+ * Removing an IPv4 address also removes all later addresses in its network, unless `promote_secondaries` is
+ * set on the interface. This function sets it while `remove` runs.
  */
 function keepingSecondaries(native: Native, on: NetworkInterface, remove: () => void): void {
   const isSet = promotesSecondaries(native, on)
@@ -412,7 +412,7 @@ function promoteSecondaries(native: Native, on: NetworkInterface, value: 0 | 1):
   requestRoute(native, netlinkMessage(setLink, flags, [linkHeaderOf(on.index), families]))
 }
 
-/** Ignores the errors which mean that there is nothing to remove. */
+/** Ignores errors that mean there is nothing to remove. */
 function unlessGone(codes: readonly string[], remove: () => void): void {
   try {
     remove()
@@ -428,11 +428,11 @@ const deleteNeighbour = 29
 const neighbourHeader = 12
 const neighbourStateOffset = 8
 const destinationAttribute = 1
-/** The kernel has asked for the neighbour's hardware address and has no answer yet. */
+/** The kernel is still resolving the neighbour's hardware address. */
 const incompleteState = 0x01
 
 /**
- * Drops packets that wait for a neighbour's hardware address on this interface, for the family of `address`.
+ * Drops packets queued for neighbour resolution on this interface, for the family of `address`.
  *
  * The kernel keeps such packets for three seconds, even if their source address has been removed. Throws
  * `NativeFailure`.
@@ -473,7 +473,7 @@ function ask(
   const bytes = addressBytes(address)
   const header = Buffer.from([bytes.length === 4 ? inet : inet6, prefix, 0, 0, 0, 0, 0, 0])
   header.writeUInt32LE(on.index, indexOffset)
-  // Without the second attribute, the kernel would remove the IPv4 address with whatever prefix length.
+  // Without the second attribute, the kernel would remove the IPv4 address regardless of prefix length.
   const attributes = [attribute(localAttribute, bytes), attribute(addressAttribute, bytes), ...more]
   requestRoute(native, netlinkMessage(type, flags, [header, ...attributes]))
 }

@@ -1,4 +1,4 @@
-/** The addresses of this machine, also those that no configuration names (SPEC C22). */
+/** This machine's addresses, including those that are not in any configuration (SPEC C22). */
 import { networkInterfaces } from "node:os"
 import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
@@ -10,7 +10,7 @@ export interface VirtualIp {
   readonly device?: string | undefined
 }
 
-/** For each address that is in use, what it is, for example `10.0.0.7 is an address of eth1`. */
+/** Describes each address that is already in use, for example `10.0.0.7 is an address of eth1`. */
 export async function conflictsHere(ips: readonly VirtualIp[]): Promise<Result<readonly string[], string>> {
   if (ips.length === 0) return ok([])
   const native = await loadNative()
@@ -34,8 +34,8 @@ export async function conflictsHere(ips: readonly VirtualIp[]): Promise<Result<r
 }
 
 /**
- * Whether a running interface has the address of a link. Binding a socket would not tell, because machines
- * with virtual IPs often have `ip_nonlocal_bind`.
+ * Whether a running interface has the address of a link. Binding a socket is no test, because machines with
+ * virtual IPs often set `ip_nonlocal_bind`.
  */
 export function hasAddress(host: string): boolean {
   const [wanted = host] = host.split("%")
@@ -49,7 +49,7 @@ export interface OwnAddress {
   readonly prefix: number
 }
 
-/** Addresses that other machines can reach, those of IPv4 first. */
+/** Addresses that other machines can reach, IPv4 first. */
 export function ownAddresses(): readonly OwnAddress[] {
   const all = Object.entries(networkInterfaces()).flatMap(([device, addresses = []]) =>
     addresses

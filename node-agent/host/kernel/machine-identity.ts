@@ -1,14 +1,14 @@
 /**
- * What tells this machine from a copy of its disk (SPEC CP2), from the strongest evidence to the weakest:
+ * The evidence that distinguishes this machine from a clone of its disk (SPEC CP2), strongest first:
  *
  *   firmware    the DMI product UUID, or the serial number in the device tree. A hypervisor gives a clone a
  *               new one and keeps it in a migration.
  *   MAC         the permanent addresses of the network cards, for boards without such a number.
  *   machine-id  is on the disk, so it differs only where the tool that made the clone has reset it.
  *
- * A system container (LXC, systemd-nspawn) sees the hardware of its host, which changes in a migration, so
- * only its machine-id counts. An application container (Docker, podman) has the machine-id of its image,
- * which changes in an upgrade, so only the hardware counts.
+ * A system container (LXC, systemd-nspawn) sees its host's hardware, which changes in a migration, so only
+ * its machine-id is used. An application container (Docker, podman) has its image's machine-id, which changes
+ * in an upgrade, so only the hardware is used.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
@@ -28,8 +28,8 @@ export function readMachineIdentity(root = "/"): MachineIdentity {
 }
 
 /**
- * Compares by the strongest evidence that both have. Returns the difference for people; `undefined` if there
- * is none, or nothing to compare.
+ * Compares the strongest evidence that both identities have. Returns a description of the difference, or
+ * `undefined` if there is none or nothing to compare.
  */
 export function machineDifference(stored: MachineIdentity, present: MachineIdentity): string | undefined {
   if (stored.firmware !== undefined && present.firmware !== undefined) {
@@ -52,7 +52,7 @@ const firmwareFiles = [
   "sys/firmware/devicetree/base/serial-number",
 ]
 
-/** Values that vendors leave in the firmware of a whole series. */
+/** Placeholder values that vendors ship in a whole product line. */
 const placeholders = [
   "03000200-0400-0500-0006-000700080009",
   "00020003-0004-0005-0006-000700080009",
@@ -64,13 +64,13 @@ function firmwareId(root: string): string | undefined {
   return firmwareFiles.map((path) => read(root, path) ?? "").find(isUnique)
 }
 
-/** All zeros and all ones mean "not set" in SMBIOS, and variants of them have few different digits. */
+/** All zeros and all ones mean "not set" in SMBIOS, and their variants have few distinct digits. */
 function isUnique(id: string): boolean {
   const digits = new Set(id.replaceAll("-", ""))
   return /^[0-9a-z-]{8,64}$/.test(id) && digits.size > 3 && !placeholders.includes(id)
 }
 
-/** SMBIOS 2.6 reversed the bytes of the first three fields, so an update of firmware or kernel may do so. */
+/** SMBIOS 2.6 byte-swapped the first three fields, so a firmware or kernel update may swap them. */
 function otherByteOrder(uuid: string): string {
   const reversed = (field: string) => field.match(/../g)?.reverse().join("") ?? field
   const fields = uuid.split("-")
@@ -82,7 +82,7 @@ function permanentMacs(root: string): readonly string[] | undefined {
   const cards = existsSync(folder) ? readdirSync(folder) : []
   const macs = cards.flatMap((name) => {
     if (!existsSync(join(folder, name, "device"))) return []
-    // A bond gives its own address to its ports. Type 0 is an address that is neither random nor set.
+    // A bond assigns its own address to its ports. Type 0 means permanent: neither random nor assigned.
     const own = read(folder, `${name}/addr_assign_type`) === "0" ? read(folder, `${name}/address`) : undefined
     const mac = read(folder, `${name}/bonding_slave/perm_hwaddr`) ?? own
     return mac !== undefined && /[1-9a-f]/.test(mac) ? [mac] : []

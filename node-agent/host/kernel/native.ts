@@ -1,5 +1,5 @@
 /**
- * Calls functions of the C library that Node lacks (scheduling, socket options, ioctl) or that are slow in
+ * Calls C library functions that Node does not expose (scheduling, socket options, ioctl) or that are slow in
  * Node (sending a datagram).
  *
  * Only this file uses the library koffi, so it can be replaced here. A caller declares a function once and
@@ -7,7 +7,7 @@
  * `node:fs`.
  *
  * Variadic functions such as ioctl are declared with the parameters of the call. That is correct on Linux x64
- * and arm64, the agent's two platforms, because integers and pointers are passed alike there.
+ * and arm64, the agent's two platforms, because integers and pointers are passed the same way there.
  */
 import { getSystemErrorMessage, getSystemErrorName } from "node:util"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
@@ -70,7 +70,7 @@ async function load(): Promise<Result<Native, string>> {
         const declaration: NativeFunction = (...values) => {
           const answer: unknown = call(...values)
           if (typeof answer !== "number")
-            throw new TypeError(`${name}: answered ${String(answer)}, not a number`)
+            throw new TypeError(`${name}: returned ${String(answer)}, not a number`)
           if (answer === -1) throw new NativeFailure(name, koffi.errno())
           return answer
         }
@@ -102,7 +102,7 @@ export function attempt(work: () => void): string | undefined {
   }
 }
 
-/** A C `int` for calls that read or write one. Little-endian, as both platforms of the agent are. */
+/** A C `int` for calls that read or write one. Little-endian, like both supported platforms. */
 export function int32(value: number): Buffer {
   const bytes = Buffer.alloc(4)
   bytes.writeInt32LE(value)

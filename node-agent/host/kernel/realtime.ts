@@ -1,11 +1,11 @@
 /**
- * Prepares the real-time process before its loop starts: SCHED_FIFO on all threads, a kernel limit that ends
+ * Prepares the real-time process before its loop starts: SCHED_FIFO on all threads, a kernel limit that kills
  * a runaway loop, and program files locked in memory.
  *
  * Children run at normal priority. Each request is reported with its actual result. If SCHED_FIFO is refused,
  * nice -20 is used.
  *
- * - Threads of Node's pool are started first. They start on first use, and with reset-on-fork a later thread
+ * - Node's thread pool is started first. It starts on first use, and with reset-on-fork a later thread
  *   would run at normal priority.
  * - Only mapped files are locked, when they are touched, so that program text stays in memory. V8 aborts when
  *   `madvise` fails on a locked page, so the heap is not locked. A machine without swap keeps it in memory.
@@ -22,7 +22,7 @@ export interface RealtimeItem {
   readonly item: "scheduling" | "runaway-guard" | "mapped-files" | "processors" | "cpu-dma-latency"
   readonly asked: string
   readonly got: string
-  /** Why the result is not as asked; empty if it is. */
+  /** Why the result differs from the request; empty if it does not. */
   readonly reason: string
 }
 
@@ -32,17 +32,17 @@ export interface RealtimeReport {
   readonly reason: string
   readonly items: readonly RealtimeItem[]
   /**
-   * Starts a child process. Children inherit the allowed processors, so all of them are allowed while `work`
-   * forks.
+   * Runs `work`, which starts a child process, with all CPUs allowed, because children inherit the CPU
+   * affinity.
    */
   readonly forChildren: <T>(work: () => T) => T
 }
 
 export interface RealtimeWish {
   readonly scheduling: "auto" | "none"
-  /** Numbers of the processors to use. Empty for all. */
+  /** The CPUs to run on. Empty means all. */
   readonly processors: readonly number[]
-  /** Keep the processors out of deep sleep states, which take long to leave. Costs power. */
+  /** Keep the CPUs out of deep sleep states, which are slow to exit. Costs power. */
   readonly holdLatency: boolean
 }
 
@@ -51,12 +51,9 @@ export interface RealtimeWish {
  * value, 50).
  */
 const fifoPriority = 50
-/** Time in microseconds without a blocking call after which the kernel ends the process (SIGXCPU). */
+/** Time in microseconds without a blocking call after which the kernel kills the process (SIGXCPU). */
 const runawayMicros = 2_000_000
-/**
- * RLIM_INFINITY. The control process lifts its own limit up to this one, so that services do not inherit
- * it.
- */
+/** RLIM_INFINITY. The control process raises its own limit to this, so that services do not inherit ours. */
 const unlimited = 2n ** 64n - 1n
 const poolThreads = 4
 const bestNice = -20
@@ -170,9 +167,9 @@ function mappedFiles(): readonly MappedFile[] {
     })
 }
 
-// Processors.
+// CPU affinity.
 
-/** Size of a processor set in bytes: 1024 processors, as in the C library. */
+/** Size of a CPU set in bytes: 1024 CPUs, as in the C library. */
 const setBytes = 128
 
 function pin(
@@ -238,7 +235,7 @@ export const processorMax = setBytes * 8 - 1
 
 const latencyDevice = "/dev/cpu_dma_latency"
 
-/** The kernel honours the request while the descriptor is open, which is until this process ends. */
+/** The kernel honours the request while the descriptor is open, which is until this process exits. */
 function holdLatency(): RealtimeItem {
   const reason = attempt(() => writeSync(openSync(latencyDevice, "w"), words(4, [0])))
   const got = reason === undefined ? "held at 0 us" : "not held"

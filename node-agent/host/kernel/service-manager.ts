@@ -1,8 +1,8 @@
 /**
- * Tells systemd when the agent is ready, and how it is: the protocol of sd_notify(3), one datagram to the
- * socket that NOTIFY_SOCKET names. Node cannot open such a socket, so the C library does.
+ * Reports readiness and status to systemd with the sd_notify(3) protocol: one datagram to the socket in
+ * NOTIFY_SOCKET. Node cannot open such a socket, so this uses the C library.
  *
- * Nothing waits for systemd. What it has no room for is sent again with the next status.
+ * Nothing blocks on systemd. A message that does not fit in its queue is resent with the next status.
  */
 import { elapsed, type Instant, type Millis, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
@@ -10,8 +10,8 @@ import { holdText } from "../../core/step/start-hold.ts"
 import { attempt, type Native } from "./native.ts"
 
 /**
- * The agent is ready when the node is a member of a ring, if only of its own. Time after which it counts as
- * ready without one, because systemd ends a program that is not ready in 90 s.
+ * The agent is ready once the node is in a ring, even alone. After this time it reports ready anyway, because
+ * systemd kills a service that is not ready within 90 s.
  */
 const readyPatience = millis(30_000)
 
@@ -21,7 +21,7 @@ export class ServiceManager {
   #isReady = false
   #last = ""
 
-  /** Takes NOTIFY_SOCKET out of `environment`, so that programs of services do not speak for the agent. */
+  /** Removes NOTIFY_SOCKET from `environment`, so that services cannot notify on the agent's behalf. */
   constructor(native: Native | undefined, now: Instant, environment: NodeJS.ProcessEnv = process.env) {
     const path = environment.NOTIFY_SOCKET
     delete environment.NOTIFY_SOCKET
@@ -47,7 +47,7 @@ export class ServiceManager {
     this.#last = text
   }
 
-  /** Asks systemd to wait this long from now on, also beyond the unit's `TimeoutStopSec`. */
+  /** Asks systemd to wait this long from now, even beyond the unit's `TimeoutStopSec`. */
   extendTimeout(by: Millis): void {
     this.#send?.(`EXTEND_TIMEOUT_USEC=${by * 1000}`)
   }
@@ -64,14 +64,14 @@ function summaryOf({ node, membership, rights, peers, services, start_hold: hold
   ].join("; ")
 }
 
-/** Constants of Linux, the same on x64 and arm64. */
+/** Linux constants, the same on x64 and arm64. */
 const unix = 1
 const datagram = 2
 const closeOnExec = 0x8_0000
 const doNotWait = 0x40
 const noSignal = 0x4000
 
-/** Returns a function that sends a text, and gives the reason if it was not sent. */
+/** Returns a function that sends a text, and returns the reason if that fails. */
 function sender(native: Native, path: string): (text: string) => string | undefined {
   const socket = native.declare("socket", "int", ["int", "int", "int"])
   const sendTo = native.declare("sendto", "long", ["int", "bytes", "size", "int", "bytes", "unsigned"])

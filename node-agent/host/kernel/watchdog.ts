@@ -4,7 +4,7 @@
  * Once the device is open, it resets the machine unless it is fed. Only writing `V` before closing it stops
  * that.
  *
- * Feeding is a write by Node's thread pool, because some drivers are slow (for example IPMI) and the ring
+ * Feeding is a write on Node's thread pool, because some drivers are slow (for example IPMI) and the ring
  * must not wait. If a write is still running when the next one is due, the next one is skipped. If a write
  * hangs, the device fires, which is the intended result.
  */
@@ -23,7 +23,7 @@ export interface WatchdogReport {
   readonly identity: string
   /** Read back from the device. */
   readonly timeout_s: number | undefined
-  /** The device cannot be stopped once it runs, so even an orderly end of the agent resets the machine. */
+  /** The device cannot be stopped once started, so even a clean shutdown of the agent resets the machine. */
   readonly nowayout: boolean
   /** The watchdog caused the reset before this boot. */
   readonly caused_last_boot: boolean
@@ -33,13 +33,13 @@ export interface WatchdogReport {
 
 export interface WatchdogOptions {
   readonly native: Native | undefined
-  /** What the configuration in use says of this machine's watchdog. */
+  /** Returns this machine's watchdog settings from the active configuration. */
   readonly configured: () => WatchdogConfig | undefined
-  /** The device is armed, or has another timeout. */
+  /** Called when the device is armed or its timeout has changed. */
   readonly armed: (software: boolean, timeout: Millis) => void
-  /** The device could not be opened or set up, or a feed failed. */
+  /** Called when the device could not be opened or set up, or a feed failed. */
   readonly failed: (reason: string) => void
-  /** Directory with the kernel's descriptions of watchdogs. */
+  /** The sysfs directory that describes the watchdogs. */
   readonly descriptions?: string
 }
 
@@ -113,7 +113,7 @@ export class Watchdog {
     this.#noteArmed(configured.timeout)
   }
 
-  /** Gives the armed device another timeout, which feeds it. After an error it keeps the `former` one. */
+  /** Changes the timeout of the armed device, which also feeds it. After an error the old timeout remains. */
   setTimeout(timeout: Millis, former: Millis): void {
     const descriptor = this.#descriptor
     if (descriptor === undefined) return
@@ -133,7 +133,7 @@ export class Watchdog {
     try {
       this.#setTimeout(descriptor, former)
     } catch {
-      // The driver changes no timeout of an armed device, so it still has the former one.
+      // The driver cannot change the timeout of an armed device, so the old timeout still applies.
     }
   }
 
@@ -225,7 +225,11 @@ export class Watchdog {
     try {
       writeSync(descriptor, magicByte)
     } catch (cause) {
-      this.#report = { ...this.#report, state: "failed", reason: `it was not stopped: ${failureOf(cause)}` }
+      this.#report = {
+        ...this.#report,
+        state: "failed",
+        reason: `it could not be stopped: ${failureOf(cause)}`,
+      }
     }
     close(descriptor)
   }
@@ -241,7 +245,7 @@ function described(
   try {
     return readFileSync(`${descriptions}/${name}/${attribute}`, "utf8").trim()
   } catch {
-    // An old kernel, or a driver without the common core. The device itself is asked when it is opened.
+    // An old kernel, or a driver that bypasses the watchdog core. The device is queried when it is opened.
     return undefined
   }
 }
@@ -249,5 +253,5 @@ function described(
 /** Names the usual cause if another program has opened the device. */
 function failureOf(cause: unknown): string {
   const isBusy = codeOf(cause) === "EBUSY"
-  return `${reasonOf(cause)}${isBusy ? " (another program uses it, perhaps systemd with RuntimeWatchdogSec)" : ""}`
+  return `${reasonOf(cause)}${isBusy ? " (another process is using it, perhaps systemd with RuntimeWatchdogSec)" : ""}`
 }

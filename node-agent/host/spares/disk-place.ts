@@ -1,11 +1,11 @@
 /**
- * A node's place on a shared disk (SPEC SL7): its latest frames, for all other nodes.
+ * A node's area ("place") on a shared disk (SPEC SL7), from which all other nodes read its latest frames.
  *
  *   offset  bytes
  *        0      4  magic "QBSL"
- *        4      4  CRC-32 of all that follows, up to the end of the last frame
- *        8      4  length of all that the CRC covers
- *       12      4  drawn by the writer at its start
+ *        4      4  CRC-32 of everything that follows, up to the end of the last frame
+ *        8      4  length of the data that the CRC covers
+ *       12      4  random value chosen when the writer starts
  *       16      6  number of the first frame
  *       22      2  number of frames
  *       24         the frames: length (2), 1 if it can wait (1), bytes
@@ -13,17 +13,17 @@
 import { crc32 } from "node:zlib"
 import { diskSlots } from "../../../protocol/configuration/spare-links.ts"
 
-/** Block size that every disk takes. */
+/** A block size that every disk supports. */
 export const blockBytes = 4_096
 const placeBytes = 4 * blockBytes
-/** The header has a block, and each node a place. */
+/** One block for the header, then one place per node. */
 export const areaBytes = blockBytes + diskSlots * placeBytes
 
 const magic = 0x5142_534c
 const headerBytes = 24
 const coveredFrom = 8
 const frameHeaderBytes = 3
-/** Readers look more than ten times in this time, in ms. */
+/** How long a frame is kept, in ms. Readers poll more than ten times in this period. */
 const keptFor = 1_000
 
 export function placeOf(node: number): number {
@@ -35,13 +35,13 @@ export interface DiskFrame {
   readonly waits: boolean
 }
 
-/** What this node writes: all frames that others may not have read yet. */
+/** Holds the frames that this node writes: all that the other nodes may not have read yet. */
 export class PlaceWriter {
   readonly #start: number
   #frames: readonly (DiskFrame & { readonly at: number })[] = []
   #first = 1
 
-  /** `start` tells this start of the process from all others. */
+  /** `start` identifies this run of the process. */
   constructor(start: number) {
     this.#start = start
   }
@@ -76,31 +76,31 @@ export class PlaceWriter {
   }
 }
 
-/** Whether the first block says that more blocks have to be read. Returns their length. */
+/** Returns the length of the whole place according to its first block, or 0 if it is not a valid place. */
 export function lengthOf(block: Buffer): number {
   const length = coveredFrom + block.readUInt32BE(8)
   const isPlace = block.readUInt32BE(0) === magic && length <= placeBytes
   return isPlace ? Math.ceil(length / blockBytes) * blockBytes : 0
 }
 
-/** Finds the new frames at the place of another node. */
+/** Finds the new frames in another node's place. */
 export class PlaceReader {
   #hasLooked = false
   #start = 0
   #next = 0
 
-  /** There is nothing at the place, so all that comes there is new. */
+  /** Records that the place is empty, so every frame that appears later is new. */
   seeNothing(): void {
     this.#hasLooked = true
   }
 
-  /** `block` has the whole place. A place that is just being written gives nothing, and is read again. */
+  /** `block` holds the whole place. A place that is being written yields nothing and is read again later. */
   take(block: Buffer): readonly DiskFrame[] {
     const end = coveredFrom + block.readUInt32BE(8)
     if (end < headerBytes || end > block.length) return []
     if (crc32(block.subarray(coveredFrom, end)) !== block.readUInt32BE(4)) return []
     const [start, first, count] = [block.readUInt32BE(12), block.readUIntBE(16, 6), block.readUInt16BE(22)]
-    // What was there at the first look may be from any time.
+    // Frames found by the first read may be arbitrarily old.
     if (!this.#hasLooked) this.#next = first + count
     else if (this.#start !== start) this.#next = 0
     this.#hasLooked = true

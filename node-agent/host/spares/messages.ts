@@ -1,6 +1,6 @@
 /**
- * What the agent and the process of a spare link say to each other over a socket. Either side may be slow or
- * gone, and the other one never waits for it.
+ * Messages between the agent and a spare link process, sent over a socket. Either side may be slow or dead,
+ * and the other never waits for it.
  *
  *   offset  bytes
  *        0      2  length of the content
@@ -8,7 +8,7 @@
  *        3         content
  */
 
-/** What the process of a spare link has to know. */
+/** The settings of a spare link process. */
 export interface SpareSetup {
   readonly kind: "serial" | "disk"
   readonly device: string
@@ -42,7 +42,7 @@ export function encodeMessage(message: SpareMessage): Buffer {
   return Buffer.concat([header, content])
 }
 
-/** Puts chunks of the stream together to messages. */
+/** Reassembles messages from chunks of the stream. */
 export class MessageReader {
   readonly #received: (message: SpareMessage) => void
   #rest: Buffer = Buffer.alloc(0)

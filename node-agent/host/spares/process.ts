@@ -1,6 +1,6 @@
 /**
- * The process of one spare link. It is a process of its own, because a disk may hang for minutes, and a
- * process that waits for a disk can neither be woken nor ended. It ends when the agent has gone.
+ * The process of one spare link. It is separate because a disk may hang for minutes, and a process that is
+ * waiting for a disk can be neither woken nor killed. It exits when the agent is gone.
  */
 import { Socket } from "node:net"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -18,11 +18,11 @@ export interface SpareDevice {
 
 export interface SpareDeviceOptions {
   readonly received: (frame: Uint8Array) => void
-  /** The device cannot be used any more. */
+  /** Called when the device becomes unusable. */
   readonly failed: (reason: string) => void
 }
 
-/** Time in ms until a device that failed is opened again. */
+/** Delay in ms before a failed device is reopened. */
 const reopenAfter = 2_000
 
 export async function runSpareLink(setup: SpareSetup, descriptor: number): Promise<void> {

@@ -1,13 +1,13 @@
 /**
  * Frames on a serial line (SPEC SL6).
  *
- * A frame is cut into pieces, so that an urgent one waits for one piece of another at most. A zero byte ends
- * each piece and stands nowhere inside, so the receiver finds the next piece after any noise. Source: COBS
+ * A frame is split into pieces, so that an urgent frame waits for at most one piece of another. A zero byte
+ * ends each piece and never occurs inside one, so the receiver resynchronizes after noise. Source: COBS
  * (Cheshire, Baker, "Consistent Overhead Byte Stuffing", IEEE/ACM Transactions on Networking 7(2), 1999). The
- * seal of a frame proves its sender. The checksum only finds damage, which is then not taken for an attack.
+ * seal authenticates a frame. The checksum only detects corruption, so that it is not taken for an attack.
  *
  *   offset  bytes
- *        0      1  number of the frame, counted round
+ *        0      1  number of the frame, wraps around
  *        1      1  number of the piece; the highest bit marks the last one
  *        2         up to 128 bytes of the frame, followed by its CRC-32
  */
@@ -17,11 +17,11 @@ import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
 const pieceBytes = 128
 const checksumBytes = 4
 const lastPiece = 0x80
-/** Longer than any piece on the line. What follows without an end is noise. */
+/** Longer than any encoded piece. A longer run without a terminator is noise. */
 const codedMax = pieceBytes + 8
-/** Frames that may be under way at the same time: one urgent, and one that gave way to it. */
+/** Maximum number of frames in flight. An urgent frame may interrupt another one. */
 const framesMax = 4
-/** Frames without a slot that wait. */
+/** Maximum number of queued frames without a slot. */
 const patientMax = 64
 
 interface Waiting {
@@ -32,8 +32,8 @@ interface Waiting {
 }
 
 /**
- * The frames that wait for the line. The shortest one with a slot goes first. A newer one takes the place of
- * one with the same slot, which is outdated, unless that is on the line already.
+ * Frames queued for the line. The shortest frame with a slot goes first. A new frame replaces an outdated one
+ * with the same slot, unless transmission of that one has already started.
  */
 export class SerialQueue {
   #waiting: readonly Waiting[] = []
@@ -52,7 +52,7 @@ export class SerialQueue {
     this.#waiting = [...this.#waiting.filter((each) => !outdated.includes(each)), added]
   }
 
-  /** The next piece as it goes on the line. Undefined if nothing waits. */
+  /** Returns the next encoded piece, or undefined if the queue is empty. */
   take(): Buffer | undefined {
     const urgent = this.#waiting.filter(({ slot }) => slot !== undefined)
     const [first, ...others] = urgent.length > 0 ? urgent : this.#waiting
@@ -68,12 +68,12 @@ export class SerialQueue {
   }
 }
 
-/** Finds the frames in what comes over the line. */
+/** Extracts frames from the received bytes. */
 export class SerialReader {
   readonly #received: (frame: Buffer) => void
   readonly #frames = new Map<number, Buffer[]>()
   #rest: Buffer = Buffer.alloc(0)
-  /** Pieces and frames that arrived damaged. */
+  /** Number of pieces and frames that arrived corrupted. */
   damaged = 0
 
   constructor(received: (frame: Buffer) => void) {
@@ -113,7 +113,7 @@ export class SerialReader {
   }
 }
 
-/** Each zero byte becomes the distance to the next one. Pieces are shorter than the longest distance. */
+/** Replaces each zero byte with the distance to the next. Pieces are shorter than the maximum distance. */
 function coded(plain: Buffer): Buffer {
   const result = Buffer.alloc(plain.length + 2)
   let mark = 0

@@ -1,6 +1,6 @@
 /**
- * A serial line to one other node. Bytes are given to the kernel only as fast as the line takes them, so that
- * an urgent frame does not wait behind what the kernel already has.
+ * A serial line to one other node. Writes are paced to the line's speed, so that an urgent frame does not
+ * wait behind data in the kernel's buffer.
  */
 import { execFileSync } from "node:child_process"
 import { closeSync, constants, openSync } from "node:fs"
@@ -16,9 +16,9 @@ import { SerialQueue, SerialReader } from "./serial-frames.ts"
 const settings = ["raw", "-echo", "-ixon", "-ixoff", "-crtscts", "clocal", "cs8", "-parenb", "-cstopb"]
 
 const bitsPerByte = 10
-/** Time in ms that the kernel is ahead with, because timers count whole milliseconds. */
+/** How far ahead of the line to write, in ms, because timers have millisecond resolution. */
 const ahead = 2
-/** Bytes that the kernel does not take. The line is stuck then, and what waits is outdated. */
+/** With this many bytes not accepted by the kernel, the line is stuck and the queued data is outdated. */
 const stuckBytes = 4_096
 
 export class SerialPort implements SpareDevice {
@@ -26,12 +26,12 @@ export class SerialPort implements SpareDevice {
   readonly #queue = new SerialQueue()
   readonly #input: ReadStream
   readonly #output: WriteStream
-  /** When the line has sent what it was given, in ms since the port was opened. */
+  /** When the line will have sent everything written so far, in ms since the port was opened. */
   #busyUntil = 0
   readonly #opened = monotonicNow()
   #timer: NodeJS.Timeout | undefined
 
-  /** Throws if the device is no serial line that can be used. */
+  /** Throws if the device is not a usable serial line. */
   constructor(setup: SpareSetup, options: SpareDeviceOptions) {
     this.#setup = setup
     const flags = constants.O_RDWR | constants.O_NOCTTY | constants.O_NONBLOCK

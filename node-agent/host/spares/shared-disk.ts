@@ -1,8 +1,8 @@
 /**
- * A disk that several nodes reach. Each node writes to its own place, and looks at the places of the others.
+ * A disk shared by several nodes. Each node writes to its own place and polls the places of the others.
  *
- * All reads and writes bypass the cache and wait for the disk, because this process does nothing else. If the
- * disk hangs, so does this process, and nothing else.
+ * All reads and writes bypass the cache and block, because this process does nothing else. If the disk hangs,
+ * only this process hangs with it.
  */
 import { randomBytes } from "node:crypto"
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from "node:fs"
@@ -14,14 +14,14 @@ import { areaBytes, blockBytes, lengthOf, PlaceReader, PlaceWriter, placeOf } fr
 import type { SpareSetup } from "./messages.ts"
 import type { SpareDevice, SpareDeviceOptions } from "./process.ts"
 
-/** Time in ms between two looks: while the ring needs the disk, and otherwise. */
+/** Poll intervals in ms: while the ring needs the disk, and otherwise. */
 const lookBusy = 10
 const lookIdle = 50
-/** The ring needs the disk as long as frames came that cannot wait. */
+/** The ring needs the disk for this many ms after a frame that cannot wait. */
 const busyFor = 1_000
-/** Another program may have taken the disk, so its header is read this often, in ms. */
+/** Interval in ms for rereading the header, because another program may have taken over the disk. */
 const headerEvery = 1_000
-/** File systems, partitions and volumes leave their marks at the beginning or the end of a disk. */
+/** File systems, partitions and volumes put their signatures at the start or the end of a disk. */
 const examinedBytes = 4 * 1024 * 1024
 const seekEnd = 2
 
@@ -38,7 +38,7 @@ export class SharedDisk implements SpareDevice {
   #look: NodeJS.Timeout | undefined
   #write: NodeJS.Immediate | undefined
 
-  /** Throws if the disk cannot be used, or has data of another program. */
+  /** Throws if the disk is unusable or contains another program's data. */
   constructor(setup: SpareSetup, options: SpareDeviceOptions, native: Native) {
     this.#setup = setup
     this.#options = options
@@ -57,7 +57,7 @@ export class SharedDisk implements SpareDevice {
     const waits = slot === undefined
     this.#own.add({ bytes: frame, waits }, this.#now)
     if (!waits) this.#hurry()
-    // Frames that come together are written together.
+    // Frames that arrive together are written together.
     this.#write ??= setImmediate(() => this.#guarded(() => this.#writePlace()))
   }
 
@@ -122,12 +122,12 @@ export class SharedDisk implements SpareDevice {
 
 const directly = constants.O_RDWR | constants.O_DIRECT | constants.O_SYNC
 
-/** Where the clear header of a datagram has its receiver. */
+/** Reads the receiver from a datagram's cleartext header. */
 function receiverOf(datagram: Uint8Array): number {
   return Buffer.from(datagram.buffer, datagram.byteOffset, datagram.length).readUInt16BE(14)
 }
 
-/** Reads and writes that bypass the cache need memory that begins at a block. */
+/** Direct I/O needs block-aligned memory. */
 function alignedBuffer(native: Native, length: number): Buffer {
   const memory = Buffer.allocUnsafeSlow(length + blockBytes)
   const from = blockBytes - Number(native.addressOf(memory) % BigInt(blockBytes))
@@ -146,20 +146,20 @@ function checkHeader(setup: SpareSetup, found: Buffer): void {
     /^quorumbeat spare link, format \d+\ncluster (\S+)\n/.exec(found.toString("latin1")) ?? []
   throw new Error(
     cluster === undefined
-      ? "it has data of another program, and is not written to"
+      ? "it contains another program's data and will not be overwritten"
       : `it belongs to cluster ${cluster}: clear its first ${areaBytes} bytes, or use another disk`,
   )
 }
 
 /**
- * Writes the header to a disk that is empty. Nothing else is ever overwritten: not data, and not a disk that
- * this machine has mounted or uses as a part of another one.
+ * Writes the header to an empty disk. Never overwrites data, or a disk that this machine has mounted or uses
+ * as part of another device.
  */
 function prepareDisk(setup: SpareSetup, native: Native, block: Buffer): void {
   const descriptor = openSync(setup.device, directly)
   try {
     const size = sizeOf(native, descriptor)
-    if (size < areaBytes) throw new Error(`it has ${size} bytes, and ${areaBytes} are needed`)
+    if (size < areaBytes) throw new Error(`it is too small: ${size} bytes, expected at least ${areaBytes}`)
     const read = (from: number, length: number): Buffer =>
       block.subarray(0, readSync(descriptor, block, 0, length, from))
     const isEmpty = (found: Buffer): boolean => found.equals(Buffer.alloc(found.length))
@@ -167,9 +167,9 @@ function prepareDisk(setup: SpareSetup, native: Native, block: Buffer): void {
     if (!isEmpty(header)) return checkHeader(setup, header)
     const end = Math.max(0, Math.ceil((size - examinedBytes) / blockBytes) * blockBytes)
     if (!isEmpty(read(0, examinedBytes)) || !isEmpty(read(end, examinedBytes))) {
-      // Another node may have prepared the disk since.
+      // Another node may have prepared the disk in the meantime.
       if (read(0, blockBytes).equals(headerOf(setup))) return
-      throw new Error("it has data: use an empty disk, or clear this one first")
+      throw new Error("it contains data: use an empty disk, or wipe this one first")
     }
     closeSync(
       openSync(setup.device, directly | (fstatSync(descriptor).isBlockDevice() ? constants.O_EXCL : 0)),
@@ -178,7 +178,7 @@ function prepareDisk(setup: SpareSetup, native: Native, block: Buffer): void {
     writeSync(descriptor, block, 0, blockBytes, 0)
   } catch (cause) {
     throw codeOf(cause) === "EBUSY"
-      ? new Error("this machine uses it already, for example as a file system")
+      ? new Error("it is already in use on this machine, for example as a file system")
       : cause
   } finally {
     closeSync(descriptor)

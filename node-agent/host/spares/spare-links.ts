@@ -1,6 +1,6 @@
 /**
- * The serial lines and shared disks of a node (SPEC SL): starts a process for each, and hands frames over.
- * Nothing here waits for a device. What a process does not take is dropped, as on any link.
+ * The serial lines and shared disks of a node (SPEC SL): starts a process for each and passes frames to it.
+ * Nothing here waits for a device. Frames that a process does not accept are dropped, as on any link.
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { Duplex } from "node:stream"
@@ -30,9 +30,9 @@ export interface SpareLinkReport {
 const spareSubcommand = "spare-link"
 export const spareDescriptor = 3
 
-/** Bytes that a process does not read. Its device hangs then, and what waits is outdated. */
+/** With this many bytes unread by a process, its device is hanging and the queued data is outdated. */
 const backlogMax = 32 * 1024
-/** Time in ms until a process that has ended is started again. */
+/** Delay in ms before a process that has exited is restarted. */
 const restartAfter = 2_000
 
 export function spawnSpareLink(program: readonly string[], parameters: readonly string[]): ChildProcess {
@@ -52,7 +52,7 @@ export class SpareLinks {
     this.configure(options.config)
   }
 
-  /** Links that stay as they are keep their process, whatever their numbers are now. */
+  /** Unchanged links keep their process, even if they are renumbered. */
   configure(config: ClusterConfig): void {
     const wanted = setupsOf(config, this.#options)
     const kept = this.#links.filter(({ key }) => wanted.some((each) => each.key === key))
@@ -64,7 +64,7 @@ export class SpareLinks {
     })
   }
 
-  /** Never throws or waits. */
+  /** Never throws or blocks. */
   send(link: number, bytes: Uint8Array, slot: number | undefined): void {
     const found = this.#links.find(({ number }) => number === link)
     if (found?.send(bytes, slot) !== true) this.sendErrors += 1
@@ -85,7 +85,7 @@ export class SpareLinks {
 }
 
 class SpareLink {
-  /** Changes when a live change gives the link another number. */
+  /** Changes when a live configuration change renumbers the link. */
   number = 0
   readonly key: string
   readonly address: string
@@ -108,7 +108,7 @@ class SpareLink {
     return this.#child?.pid
   }
 
-  /** Returns whether the process takes the frame. */
+  /** Returns whether the frame was passed to the process. */
   send(bytes: Uint8Array, slot: number | undefined): boolean {
     const socket = this.#socket
     if (socket === undefined || !socket.writable || socket.writableLength > backlogMax) return false
@@ -116,7 +116,7 @@ class SpareLink {
     return true
   }
 
-  /** The process ends by itself, as soon as its device lets it. */
+  /** The process exits on its own as soon as its device allows. */
   close(): void {
     clearTimeout(this.#restart)
     this.#child?.unref()
@@ -129,7 +129,7 @@ class SpareLink {
     const socket = child.stdio[spareDescriptor]
     this.#child = child
     child.on("error", ({ message }) => this.#ended(child, message))
-    child.on("exit", (status, signal) => this.#ended(child, `its process ended (${signal ?? status})`))
+    child.on("exit", (status, signal) => this.#ended(child, `its process exited (${signal ?? status})`))
     if (!(socket instanceof Duplex)) return
     this.#socket = socket
     const reader = new MessageReader((message) => {
@@ -137,7 +137,7 @@ class SpareLink {
       else this.#note(message.report.reason)
     })
     socket.on("data", (chunk: Buffer) => reader.push(chunk))
-    // The end of the process is reported by itself.
+    // The exit of the process is reported separately.
     socket.on("error", () => undefined)
   }
 

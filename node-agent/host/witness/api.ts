@@ -1,6 +1,4 @@
-/**
- * Requests to the witness's operator API, for the command line. An error is one line that says what to do.
- */
+/** The command line's client for the witness's operator API. Each error is one line that says what to do. */
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { certificateAdvice, certificateFault } from "./certificate-fault.ts"
 
@@ -13,17 +11,17 @@ export interface WitnessApi {
 
 export interface ApiCall {
   readonly method: "GET" | "POST" | "PUT" | "DELETE"
-  /** Path below the cluster's own. */
+  /** Relative to the cluster's path. */
   readonly path: string
   readonly body?:
     | { readonly type: "json"; readonly value: object }
     | { readonly type: "toml"; readonly text: string }
 }
 
-/** Time limit in ms. A test of a receiver may take two attempts of 20 seconds. */
+/** In ms. Testing a receiver may take two attempts of 20 seconds each. */
 const patience = 50_000
 
-/** Returns the parsed JSON of the answer. */
+/** Returns the parsed JSON response. */
 export async function callWitness(api: WitnessApi, call: ApiCall): Promise<Result<unknown, string>> {
   const answer = await askWitness(api, call)
   if (answer.kind === "error") return answer
@@ -43,7 +41,7 @@ export interface WitnessAnswer {
   readonly text: string
 }
 
-/** Returns the answer whatever its status is. The error says that there was none. */
+/** Returns the response regardless of its status. An error means that there was no response. */
 export async function askWitness(
   { url: base, cluster, credential }: WitnessApi,
   { method, path, body }: ApiCall,
@@ -76,7 +74,7 @@ export async function fetchWitness(
   }
 }
 
-/** What the witness says, in one line. */
+/** The witness's error message, as one line. */
 export function refusalOf(status: number, text: string): string {
   try {
     const { error } = JSON.parse(text) as { error?: { message?: string } }

@@ -1,4 +1,4 @@
-/** What is wrong with the certificate of a server, as a word for the status and as a sentence for people. */
+/** Problems with a server's certificate, each with a code for the status and a message for the operator. */
 import { codeOf } from "../../../protocol/result.ts"
 
 export type CertificateFault =
@@ -8,7 +8,7 @@ export type CertificateFault =
   | "certificate-unknown-issuer"
   | "certificate-wrong-name"
 
-/** `undefined` if the error of a connection has another cause. */
+/** Returns `undefined` if the connection error has another cause. */
 export function certificateFault(cause: unknown): CertificateFault | undefined {
   switch (codeOf(cause)) {
     case "CERT_HAS_EXPIRED":
@@ -37,7 +37,7 @@ export const certificateAdvice: Readonly<Record<CertificateFault, string>> = {
   "certificate-not-yet-valid": "its certificate is not valid yet; correct the clock of this machine",
   "certificate-revoked": "its certificate was revoked; replace it",
   "certificate-unknown-issuer":
-    "this machine does not know the authority that issued its certificate; name the file with the " +
-    "authority's certificate with --witness-ca",
-  "certificate-wrong-name": "its certificate is for another name",
+    "this machine does not trust the authority that issued its certificate; pass the file with the " +
+    "authority's certificate to --witness-ca",
+  "certificate-wrong-name": "its certificate was issued for a different host name",
 }

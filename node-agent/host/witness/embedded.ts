@@ -1,9 +1,9 @@
 /**
- * Runs the witness on this machine: the installed workerd program with the same bundle that is deployed to
+ * Runs the witness on this machine, using the installed workerd and the same bundle that is deployed to
  * Cloudflare.
  *
- * The witness is only as available as this machine. It should run at a third place, because in one of the
- * sites it fails together with that site.
+ * The witness is only as available as this machine. It should run at a third location, because a witness
+ * inside a site fails together with that site.
  *
  * workerd does not lock its state directory, and two instances on one directory would act as two witnesses.
  * This file takes a lock to prevent that.
@@ -32,13 +32,13 @@ export const objectClass = "ClusterWitness"
 export const compatibilityDate = "2026-10-01"
 export const compatibilityFlags = ["global_fetch_strictly_public"]
 
-/** Runs until workerd ends and returns its exit status. An error says why it did not start. */
+/** Runs until workerd exits and returns its exit status. An error says why it did not start. */
 export async function runEmbeddedWitness(witness: EmbeddedWitness): Promise<Result<number, string>> {
   const workerd = findWorkerd()
   const bundle = findBundle()
   if (workerd === undefined)
     return err(
-      "workerd is not installed. Packages for nodes leave it out: run the witness from the npm package or a clone",
+      "workerd is not installed. The node packages do not include it: run the witness from the npm package or a clone",
     )
   if (bundle === undefined) return err("witness.js is not next to this program; run `npm run build`")
   mkdirSync(join(witness.stateDirectory, "objects"), { recursive: true, mode: 0o700 })
@@ -62,7 +62,7 @@ export async function runEmbeddedWitness(witness: EmbeddedWitness): Promise<Resu
   })
 }
 
-/** `pages` is the folder with the files of the dashboard. */
+/** `pages` is the directory with the dashboard's files. */
 export function workerdConfiguration(
   { listen, bindings, stateDirectory }: EmbeddedWitness,
   pages: string,

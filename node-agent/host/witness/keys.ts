@@ -1,6 +1,6 @@
 /**
- * The public keys of a witness. It has two while an operator replaces its key (SPEC W20), and has signed the
- * list of them with each. So a cluster that knows one of them can be sure of the other.
+ * Fetches the witness's public keys. During a key rotation (SPEC W20) the witness has two, and signs the key
+ * list with each of them. A cluster that knows one key can therefore trust the other.
  */
 import { compactVerify, importJWK } from "jose"
 import * as v from "valibot"
@@ -15,21 +15,20 @@ const listSchema = v.object({ public_keys: v.pipe(v.array(keySchema), v.minLengt
 
 export interface KeysOfWitness {
   readonly all: readonly string[]
-  /** The key for new clusters, and for those that change over. */
+  /** The key for new clusters and for clusters that switch keys. */
   readonly newest: string
 }
 
 /**
- * The keys of the witness at this URL. `known` is the key that the cluster has. Without it, the one that the
- * witness names first is believed.
+ * Fetches the keys of the witness at this URL. `known` is the key that the cluster has. Without it, the first
+ * key that the witness lists is trusted.
  */
 export async function fetchWitnessKeys(url: string, known?: string): Promise<Result<KeysOfWitness, string>> {
   const answer = await fetchWitness(`${url.replace(/\/+$/, "")}/v1/witness`, { method: "GET" })
   if (answer.kind === "error") return answer
   const { isOk, status, text } = answer.value
   const read = isOk ? parsed(answerSchema, text) : undefined
-  if (read === undefined)
-    return err(`${url}: found no witness there (status ${status}), or one of an older version`)
+  if (read === undefined) return err(`${url}: no witness found (status ${status}), or the witness is too old`)
   const { public_key: first, keys = [] } = read
   const trusted = known ?? first
   for (const list of keys) {
@@ -38,7 +37,7 @@ export async function fetchWitnessKeys(url: string, known?: string): Promise<Res
   }
   return trusted === first
     ? ok({ all: [first], newest: first })
-    : err(`${url}: the witness there does not have the key ${trusted}`)
+    : err(`${url}: the witness does not have the key ${trusted}`)
 }
 
 const useSchema = v.object({
@@ -47,13 +46,13 @@ const useSchema = v.object({
   next: v.optional(v.string()),
 })
 
-/** What still needs the first of two keys of the witness. */
+/** The witness's keys, and the clusters that still need the older of the two. */
 export interface KeyUse {
   readonly keys: readonly string[]
   readonly clusters: v.InferOutput<typeof useSchema>["clusters"]
 }
 
-/** Asks for all clusters of the witness. Needs the credential of its operator. */
+/** Queries all clusters of the witness. Requires the witness operator's credential. */
 export async function fetchKeyUse(
   url: string,
   credential: string,
@@ -72,7 +71,7 @@ export async function fetchKeyUse(
   return rest.kind === "ok" ? ok({ keys, clusters: [...clusters, ...rest.value.clusters] }) : rest
 }
 
-/** `undefined` if another key has signed the list. */
+/** Returns `undefined` if the list was signed with another key. */
 async function keysIn(list: string, trusted: string): Promise<readonly string[] | undefined> {
   try {
     const key = await importJWK({ kty: "OKP", crv: "Ed25519", x: trusted }, signatureAlgorithm)
@@ -90,7 +89,7 @@ function parsed<T>(schema: v.GenericSchema<unknown, T>, text: string): T | undef
     const result = v.safeParse(schema, JSON.parse(text))
     return result.success ? result.output : undefined
   } catch {
-    // Another program answered, for example a proxy.
+    // Something else responded, for example a proxy.
     return undefined
   }
 }

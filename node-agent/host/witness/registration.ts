@@ -1,6 +1,6 @@
 /**
  * Registers a cluster with the witness: `PUT /v1/clusters/<name>`. Each call replaces the previous
- * registration. Or moves the cluster's object, which otherwise stays where it was created.
+ * registration. Also moves the cluster's Durable Object, which otherwise stays where it was created.
  */
 import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -16,18 +16,18 @@ export interface Registration {
   readonly place: PlaceWish
 }
 
-/** Where the cluster's object should be, in words of the witness. */
+/** The requested placement of the cluster's Durable Object, in the witness's terms. */
 export interface PlaceWish {
   readonly location?: string | undefined
   readonly jurisdiction?: string | undefined
 }
 
-/** Returns the witness's answer, or an error of one line. */
+/** Returns the witness's response, or a one-line error. */
 export async function registerCluster(registration: Registration): Promise<Result<string, string>> {
   const { config, url, credential, place } = registration
   const base = url ?? config.witness?.url
   if (base === undefined)
-    return err(`cluster ${config.name} has no witness; add a table [witness] or give --url`)
+    return err(`cluster ${config.name} has no witness; add a [witness] table or pass --url`)
   return putRegistration({ url: base, cluster: config.name, credential }, registrationOf(config), place)
 }
 
@@ -61,9 +61,7 @@ interface PlaceNote {
   readonly text: string
 }
 
-/**
- * What the operator should know about the place of the cluster's object, from the answer to a registration.
- */
+/** Derives a note for the operator about the object's placement from the response to a registration. */
 export function placeNote(text: string, wish: PlaceWish): PlaceNote | undefined {
   const answer = v.safeParse(answerSchema, objectOf(text))
   if (!answer.success) return undefined
@@ -72,16 +70,16 @@ export function placeNote(text: string, wish: PlaceWish): PlaceNote | undefined 
     return {
       kind: "failed",
       text:
-        `registered, but not in the jurisdiction ${wish.jurisdiction}, which this witness is too old to know. ` +
-        "Delete the cluster there, deploy the witness again and repeat the command",
+        `registered, but not in the jurisdiction ${wish.jurisdiction}, which this witness is too old to support. ` +
+        "Delete the cluster there, redeploy the witness and repeat the command",
     }
   if (wish.location !== undefined && location !== wish.location)
     return advice(
-      `the witness of the cluster stays where it was created; \`quorumbeat witness move --location ${wish.location}\` moves it`,
+      `the cluster's witness stays where it was created; \`quorumbeat witness move --location ${wish.location}\` moves it`,
     )
   if (created && location === undefined && near !== undefined)
     return advice(
-      `the witness of the cluster was created near ${near}. If one of the sites is near there too, move the witness ` +
+      `the cluster's witness was created near ${near}. If one of the sites is near there too, move the witness ` +
         "to another region, so that they do not fail together: `quorumbeat witness move --location REGION`",
     )
   return undefined
@@ -95,7 +93,7 @@ function objectOf(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch {
-    // Another program answered, for example a proxy.
+    // Something else responded, for example a proxy.
     return undefined
   }
 }

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Copy them to its rule_files, and scrape each agent that runs with --metrics.
+# Alert rules for Prometheus. Add this file to rule_files, and scrape each agent that runs with --metrics.
 groups:
   - name: quorumbeat
     rules:
@@ -7,15 +7,15 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.service }} should run and does not"
+          summary: "{{ $labels.service }} should be running but is not"
           description: "On a node: quorumbeat status"
       - alert: QuorumbeatServiceBlocked
         expr: quorumbeat_service_blocked == 1
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.service }} waits for the proof that its former owner has stopped"
-          description: "On a node: quorumbeat status. It names the command that helps."
+          summary: "{{ $labels.service }} is blocked until its old owner is confirmed stopped"
+          description: "On a node: quorumbeat status. It shows the command that resolves this."
       - alert: QuorumbeatReplicaAlone
         expr: >-
           sum by (service) (max by (service, node) (quorumbeat_replica_in_sync)) == 1
@@ -31,41 +31,41 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.service }} would not survive the loss of its site"
-          description: "quorumbeat status says why, in the line site loss."
+          description: "quorumbeat status gives the reason in its site loss line."
       - alert: QuorumbeatWritesWait
         expr: max by (service) (quorumbeat_writes_waiting) == 1
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.service }} takes no writes, because it waits for replicas"
+          summary: "{{ $labels.service }} is not accepting writes because it is waiting for replicas"
           description: "On a node of its site: quorumbeat status."
       - alert: QuorumbeatDataDiverged
         expr: max by (service, node) (quorumbeat_replica_diverged) == 1
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node }} keeps writes of {{ $labels.service }} that are nowhere else"
-          description: "quorumbeat status names the folder. Read its README, and remove it afterwards."
+          summary: "{{ $labels.node }} has writes of {{ $labels.service }} that exist nowhere else"
+          description: "quorumbeat status shows the directory. Read its README, then remove the directory."
       - alert: QuorumbeatNoQuorum
         expr: quorumbeat_quorate == 0
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has no quorum"
-          description: "Start the other nodes of the site, or repair the way to them or to the witness."
+          description: "Start the other nodes of the site, or restore connectivity to them or to the witness."
       - alert: QuorumbeatAgentDown
         expr: up{job="quorumbeat"} == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "no agent answers at {{ $labels.instance }}"
+          summary: "the agent at {{ $labels.instance }} is not responding"
           description: "systemctl status quorumbeat"
       - alert: QuorumbeatNodeDown
         expr: quorumbeat_nodes{state="down"} > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} misses {{ $value }} nodes"
-          description: "quorumbeat status names them."
+          summary: "{{ $labels.instance }} reports {{ $value }} nodes down"
+          description: "quorumbeat status lists them."
       - alert: QuorumbeatLinkDown
         expr: quorumbeat_link_up == 0
         for: 1m
@@ -78,19 +78,19 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not reach the witness"
-          description: "quorumbeat status says why."
+          summary: "{{ $labels.instance }} cannot reach the witness"
+          description: "quorumbeat status shows why."
       - alert: QuorumbeatLate
         expr: quorumbeat_scheduling_delay_seconds > 0.05
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "the agent at {{ $labels.instance }} is late by {{ $value | humanizeDuration }}"
+          summary: "the agent at {{ $labels.instance }} has a scheduling delay of {{ $value | humanizeDuration }}"
           description: "quorumbeat doctor"
       - alert: QuorumbeatClockNotSynchronised
         expr: quorumbeat_clock_synchronised == 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "no time daemon keeps the clock of {{ $labels.instance }}"
+          summary: "the clock of {{ $labels.instance }} is not synchronised by a time daemon"
           description: "quorumbeat doctor --only time-source"

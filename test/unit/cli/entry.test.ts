@@ -27,7 +27,7 @@ describe("the program's entry", () => {
     const { status, stdout, stderr } = runAs(version)
     expect({ status, stdout }).toEqual({ status: 1, stdout: "" })
     expect(stderr).toMatch(
-      /^quorumbeat needs Node 24 or newer, and this is [\d.]+ \(.+\): use .*`npm ci`.*\n$/,
+      /^quorumbeat needs Node 24 or newer, but this is [\d.]+ \(.+\): use .*`npm ci`.*\n$/,
     )
     expect(stderr).toContain(version)
   })

@@ -86,7 +86,7 @@ describe("[KR5] a new ring key", () => {
     const request = await second.write({ kind: "request", to: a, key })
     expect(await first.write({ kind: "copy", to: a, key, request })).toBe("")
     expect(await first.write({ kind: "copy", to: b, key, request: `x${request.slice(1)}` })).toBe("")
-    expect(first.warnings).toEqual(Array(2).fill("the request is not signed with the key of that node"))
+    expect(first.warnings).toEqual(Array(2).fill("the request is not signed with that node's key"))
   })
 
   it("is taken from no one but the node that was asked", async () => {
@@ -97,7 +97,7 @@ describe("[KR5] a new ring key", () => {
     expect(await second.change({ kind: "take", from: b, key, copy })).toMatchObject(failed)
     const forged = `${copy.slice(0, -4)}AAAA`
     expect(await second.change({ kind: "take", from: a, key, copy: forged })).toMatchObject({
-      reason: "the copy is not signed with the key of that node, or answers another request",
+      reason: "the copy is not signed with that node's key, or answers another request",
     })
     expect(await second.write({ kind: "request", to: a, key })).toBe(request)
     expect(await second.change({ kind: "take", from: a, key, copy })).toMatchObject({

@@ -1,23 +1,23 @@
 /**
- * What machines ask and answer on the local network before they know each other (`quorumbeat discover`): a
- * question to all, and answers to its sender. Nobody has proved anything then, so an answer is a hint, and
- * holds only what its machine was allowed to say.
+ * Discovery messages on the local network (`quorumbeat discover`): a broadcast question, and answers to its
+ * sender. Nothing is authenticated at this stage, so an answer is only a hint, and contains only what its
+ * machine is allowed to disclose.
  */
 import { randomBytes } from "node:crypto"
 import * as v from "valibot"
 import { nameSchema } from "../../../../protocol/witness/schemas.ts"
 
 export const discoveryPort = 5409
-/** IPv6 multicast on one network, outside of the groups that IANA assigns (RFC 4291, section 2.7). */
+/** Link-local IPv6 multicast, outside the groups that IANA assigns (RFC 4291, section 2.7). */
 export const discoveryGroup = "ff12::7162"
 
 /**
- * Bytes of a question, which is filled up with spaces. No answer is longer, so that answers to a forged
- * sender carry no more than the question did.
+ * Size of a question, which is padded with spaces. No answer is longer, so a question with a spoofed sender
+ * cannot be used for amplification.
  */
 const questionBytes = 450
 
-/** What an agent says of itself. */
+/** How much an agent discloses about itself. */
 export type Discoverable = "none" | "version" | "names"
 
 const idSchema = v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/))
@@ -30,18 +30,18 @@ const questionSchema = v.object({
 })
 
 const contentEntries = {
-  /** `joining`: waits for an invitation. `inviting`: only for a question with its code. */
+  /** `joining`: waiting for an invitation. `inviting`: sent only in answer to a question with its code. */
   is: v.picklist(["agent", "joining", "inviting"]),
   node: v.optional(nameSchema),
   cluster: v.optional(nameSchema),
-  /** Where an inviting node listens, with TCP. */
+  /** The TCP address of an inviting node. */
   host: v.optional(v.pipe(v.string(), v.maxLength(60))),
   port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535))),
 }
 
 const answerSchema = v.object({
   quorumbeat: v.literal("answer"),
-  /** That of the question. */
+  /** The id of the question. */
   id: idSchema,
   /** Random, and the same in all answers of one machine, which may have several addresses. */
   machine: idSchema,
@@ -61,12 +61,12 @@ export function writeQuestion(question: Question): Buffer {
   return Buffer.from(JSON.stringify({ quorumbeat: "question", ...question }).padEnd(questionBytes))
 }
 
-/** `undefined` for anything else. */
+/** Returns `undefined` if the bytes are not a question. */
 export function readQuestion(bytes: Uint8Array): Question | undefined {
   return bytes.length === questionBytes ? parse(questionSchema, bytes) : undefined
 }
 
-/** `undefined` if it would be longer than the question. */
+/** Returns `undefined` if the answer would be longer than a question. */
 export function writeAnswer(answer: Answer): Buffer | undefined {
   const bytes = Buffer.from(JSON.stringify({ quorumbeat: "answer", ...answer }))
   return bytes.length <= questionBytes ? bytes : undefined

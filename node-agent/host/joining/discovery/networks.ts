@@ -1,4 +1,4 @@
-/** The networks that this machine is on, and how all machines there are reached. */
+/** The networks that this machine is on, with the address that reaches all machines on each. */
 import { readdirSync, readFileSync } from "node:fs"
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os"
 import { join } from "node:path"
@@ -8,14 +8,14 @@ import { discoveryGroup } from "./messages.ts"
 export interface Network {
   readonly device: string
   readonly family: "udp4" | "udp6"
-  /** Own address there. That of IPv6 names the device. */
+  /** This machine's address on the network. An IPv6 address includes the device. */
   readonly address: string
   readonly all: string
 }
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
 
-/** Networks of IPv4 with a broadcast address, and of IPv6 with link-local addresses; each once. */
+/** Lists each IPv4 network with a broadcast address and each IPv6 link-local network once. */
 export function networksIn(interfaces: Interfaces = networkInterfaces()): readonly Network[] {
   const found = Object.entries(interfaces).flatMap(([device, addresses = []]) =>
     addresses.flatMap((each): readonly Network[] => {
@@ -40,7 +40,7 @@ export function networksIn(interfaces: Interfaces = networkInterfaces()): readon
   return found.filter(isFirst)
 }
 
-/** A network of one or two addresses has none. */
+/** A network with only one or two addresses has no broadcast address. */
 function broadcastOf({ address, netmask }: NetworkInterfaceInfo): string | undefined {
   const mask = addressBytes(netmask)
   const hosts = mask.reduce((sum, byte) => sum * 256 + (255 - byte), 0)
@@ -50,7 +50,7 @@ function broadcastOf({ address, netmask }: NetworkInterfaceInfo): string | undef
     .join(".")
 }
 
-/** Whether an address is on one of the networks of this machine, so that no router is in between. */
+/** Whether an address is on a directly connected network, with no router in between. */
 export function isNeighbour(address: string, interfaces: Interfaces = networkInterfaces()): boolean {
   const bytes = bytesOf(address)
   return Object.values(interfaces).some((addresses = []) =>
@@ -69,12 +69,12 @@ function bytesOf(address: string): Uint8Array {
 
 const devicesDirectory = "/sys/class/net"
 
-/** Devices that are up and have no carrier. Nothing can be asked there. */
+/** Devices that are up but have no carrier. Discovery cannot work on them. */
 export function devicesWithoutCarrier(): readonly string[] {
   try {
     return readdirSync(devicesDirectory).filter(hasNoCarrier)
   } catch {
-    // Without /sys nobody can tell.
+    // Without /sys there is no way to tell.
     return []
   }
 }

@@ -1,8 +1,8 @@
 /**
- * Answers the questions of `quorumbeat discover` and `join` while this machine may be found.
+ * Answers the questions of `quorumbeat discover` and `join` while this machine is discoverable.
  *
- * Nobody can use it against others: an answer is no longer than its question, goes only to a machine on the
- * same network, and there are few in a second. A flood of questions closes the port for some seconds.
+ * It cannot be abused to attack others: answers are no longer than the question, go only to machines on the
+ * same network and are rate-limited. A flood of questions closes the port for a few seconds.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram"
 import packageJson from "../../../../package.json" with { type: "json" }
@@ -18,15 +18,15 @@ import {
 import { isNeighbour, networksIn } from "./networks.ts"
 
 export interface ResponderOptions {
-  /** What this machine says to such a question. `undefined`: nothing. */
+  /** Returns this machine's answer to the question, or `undefined` to stay silent. */
   readonly answer: (question: Question) => Content | undefined
-  /** The port cannot be used. Called once for each reason. */
+  /** Called when the port cannot be used, once for each reason. */
   readonly unusable: (reason: string) => void
 }
 
 /** In ms. Networks may appear later, and the port may become free. */
 const lookEvery = 5_000
-/** In a second. */
+/** Limits per second. */
 const questionsMax = 200
 const answersMax = 10
 
@@ -37,7 +37,7 @@ export class Responder {
   readonly #options: ResponderOptions
   readonly #machine = randomId()
   readonly #sockets = new Map<Family, Socket>()
-  /** The socket for IPv6, once it is bound. Joining the group before would bind it to any port. */
+  /** The IPv6 socket, once it is bound. Joining the group earlier would bind it to a random port. */
   #bound: Socket | undefined
   readonly #timer: NodeJS.Timeout
   #told = ""
@@ -85,7 +85,7 @@ export class Responder {
       try {
         this.#bound?.addMembership(discoveryGroup, `::%${device}`)
       } catch {
-        // It is in the group already, or the device has gone again.
+        // Already a member of the group, or the device has disappeared.
       }
     }
   }
@@ -102,7 +102,7 @@ export class Responder {
     const answer = writeAnswer({ id: question.id, machine: this.#machine, version, ...content })
     if (answer === undefined) return
     this.#answers += 1
-    // The asking machine repeats its question.
+    // Errors are ignored, because the sender repeats its question.
     socket.send(answer, port, address, () => undefined)
   }
 

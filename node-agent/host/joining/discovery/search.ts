@@ -1,4 +1,4 @@
-/** Asks all machines on the networks of this one, by broadcast and by IPv6 multicast, who is there. */
+/** Discovers machines on all local networks, by broadcast and IPv6 multicast. */
 import { createSocket, type Socket } from "node:dgram"
 import { codeOf } from "../../../../protocol/result.ts"
 import { type Answer, discoveryPort, randomId, readAnswer, writeQuestion } from "./messages.ts"
@@ -14,13 +14,13 @@ export class Search {
   /** Why a question cannot be sent, by device. */
   readonly problems = new Map<string, string>()
 
-  /** `code`: looks only for the node that invites the machine with this code. */
+  /** With `code`, searches only for the node that invites the machine with this code. */
   constructor(code: string | undefined, found: (answer: Answer, address: string) => void) {
     this.#question = writeQuestion({ id: this.#id, code })
     this.#found = found
   }
 
-  /** Asks once. Datagrams may be lost, so it is called again and again. */
+  /** Asks once. Call it repeatedly, because datagrams may be lost. */
   ask(): void {
     for (const network of networksIn()) void this.#askOn(network)
   }
@@ -32,8 +32,8 @@ export class Search {
 
   async #askOn(network: Network): Promise<void> {
     const { device, address, all } = network
-    // Answers do not come from the address `all`, so a firewall that tracks connections drops them. They come
-    // to the port that has to be open anyway, unless another program has it.
+    // Answers do not come from the address `all`, so a stateful firewall drops them. Have them sent to the
+    // port that must be open anyway, unless another process is using it.
     const opening = this.#sockets.get(address) ?? this.#open(network, discoveryPort)
     this.#sockets.set(address, opening)
     const socket = await opening

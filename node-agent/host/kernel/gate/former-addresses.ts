@@ -1,6 +1,6 @@
 /**
  * Virtual IPs that this node had under an earlier configuration (SPEC G10). No service would stop them, and
- * another node may run them. So they are removed here, and the gate keeps them closed.
+ * another node may be running them, so they are removed here and the gate keeps them closed.
  */
 import { addressText } from "../../../../protocol/configuration/address.ts"
 import { addressEntries, dropWaiting, type Holder, holdersOf, removeAddress } from "../interface.ts"
@@ -25,25 +25,25 @@ export class FormerAddresses {
     return [...this.#addresses]
   }
 
-  /** Takes over what the tables closed, and what has the mark, because a firewall may have flushed them. */
+  /** Adopts the previously gated addresses, plus all marked ones in case a firewall flushed the tables. */
   inherit(gated: readonly string[]): void {
     for (const address of [...gated, ...this.#marked()]) this.#addresses.add(address)
   }
 
-  /** After a live change. A service has usually removed its addresses by then, and nothing is kept. */
+  /** After a live change, tracks dropped addresses that still exist. Usually the service has removed them. */
   keepUnremoved(dropped: readonly string[]): void {
     const marked = new Set(this.#marked())
     for (const address of dropped) if (marked.has(address)) this.#addresses.add(address)
   }
 
-  /** For addresses that the configuration gives to a service of this node, or to the node itself. */
+  /** Stops tracking addresses that the configuration assigns to this node or to one of its services. */
   forget(addresses: readonly string[]): void {
     for (const address of addresses) this.#addresses.delete(address)
   }
 
   /**
-   * Removes the addresses where an agent added them, and forgets those that the machine has as its own. An
-   * address on a loopback interface stays closed (SPEC G8.1). Throws `NativeFailure`.
+   * Removes the addresses wherever an agent added them, and stops tracking those that are the machine's own.
+   * An address on a loopback interface stays closed (SPEC G8.1). Throws `NativeFailure`.
    */
   remove(): void {
     const present = new Set(addressEntries(this.#native).map(({ bytes }) => addressText(bytes)))

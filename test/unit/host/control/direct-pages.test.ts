@@ -141,7 +141,7 @@ describe("direct pages", () => {
 
 describe("the file", () => {
   it.each([
-    ["that others may read", rules("http://localhost/"), 0o444, "group or others may access it"],
+    ["that others may read", rules("http://localhost/"), 0o444, "accessible by group or others"],
     ["that is no TOML", "[[receiver", 0o400, "not TOML"],
     ["with a metadata address", rules("http://169.254.169.254/"), 0o400, "link-local"],
   ])("%s sends no pages and is reported once", (_what, text, mode, reason) => {

@@ -24,11 +24,9 @@ it("reads all certificates of a file, with text between them", () => {
 it("names what is wrong with a file", () => {
   const authority = new Authority(temporaryDirectory())
   const { cert, key } = authority.issue("localhost")
-  expect(read("")).toBe(
-    "FILE: contains no certificate in PEM form, which begins with -----BEGIN CERTIFICATE-----",
-  )
-  expect(read(key)).toMatch(/^FILE: contains no certificate/)
-  expect(read(cert)).toBe("FILE: certificate 1 (CN=localhost) does not belong to an authority")
+  expect(read("")).toBe("FILE: contains no PEM certificate (expected -----BEGIN CERTIFICATE-----)")
+  expect(read(key)).toMatch(/^FILE: contains no PEM certificate/)
+  expect(read(cert)).toBe("FILE: certificate 1 (CN=localhost) is not a CA certificate")
   expect(read("-----BEGIN CERTIFICATE-----\nbm90aGluZw==\n-----END CERTIFICATE-----")).toMatch(
     /^FILE: certificate 1 cannot be read: /,
   )

@@ -24,7 +24,10 @@ describe("[H14] an epoch file", () => {
   it.each(["", "two", "1.2.3\n4", "-1", "1..2"])("with the content %j allows no epoch", (content) => {
     const path = join(temporaryDirectory(), "epoch")
     writeFileSync(path, content)
-    expect(recordEpoch(path, "9.9.9.9")).toEqual({ kind: "failed", reason: `${path} does not hold an epoch` })
+    expect(recordEpoch(path, "9.9.9.9")).toEqual({
+      kind: "failed",
+      reason: `${path} does not contain an epoch`,
+    })
     expect(readFileSync(path, "utf8")).toBe(content)
   })
 

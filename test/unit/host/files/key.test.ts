@@ -59,7 +59,7 @@ describe("key files", () => {
       const shown = `0${mode.toString(8)}`
       expect(readNodeKey(path)).toEqual({
         kind: "error",
-        error: `${path}: group or others may access it (mode ${shown}); run \`chmod 0400 ${path}\``,
+        error: `${path}: accessible by group or others (mode ${shown}); run \`chmod 0400 ${path}\``,
       })
       expect(readRingKey(path)).toMatchObject({ kind: "error", error: expect.stringContaining("chmod") })
     },

@@ -205,7 +205,7 @@ it("[H20] a disk that does not answer keeps services from their rights", async (
     files.check()
     return changes.length > 0
   })
-  expect(changes).toEqual([expect.stringContaining("a write does not end")])
+  expect(changes).toEqual([expect.stringContaining("a write is hanging")])
   closeSync(openSync(temporary, constants.O_RDONLY | constants.O_NONBLOCK))
 })
 

@@ -125,7 +125,7 @@ describe("a disk under the durable record", () => {
       writer.check()
       return failures.length > 0
     })
-    expect(failures[0]).toBe("1: a write does not end")
+    expect(failures[0]).toBe("1: a write is hanging")
     const reader = openSync(temporary, constants.O_RDONLY | constants.O_NONBLOCK)
     unlinkSync(temporary)
     await eventually(() => persisted.includes(1))

@@ -88,12 +88,12 @@ describe("a shared disk", () => {
       put(device, 0, "a file system")
       setTimeout(() => disk.send(frameTo(2, "x"), 1), 1_100)
     })
-    expect(reason).toMatch(/^failed: it has data of another program/)
+    expect(reason).toMatch(/^failed: it contains another program's data/)
   })
 
   it("[SL7] that is too small is refused", () => {
     const device = emptyDisk()
     truncateSync(device, 4_096)
-    expect(() => open(device, 1)).toThrow(/it has 4096 bytes, and \d+ are needed/)
+    expect(() => open(device, 1)).toThrow(/it is too small: 4096 bytes, expected at least \d+/)
   })
 })

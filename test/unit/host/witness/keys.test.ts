@@ -46,7 +46,7 @@ it("not those that somebody in between has put there", async () => {
   const url = await witness({ public_key: stranger.publicKey, keys })
   expect(await fetchWitnessKeys(url, former.publicKey)).toMatchObject({
     kind: "error",
-    error: expect.stringContaining(`the witness there does not have the key ${former.publicKey}`),
+    error: expect.stringContaining(`the witness does not have the key ${former.publicKey}`),
   })
 })
 
