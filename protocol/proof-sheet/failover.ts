@@ -39,6 +39,8 @@ export interface FaultBound {
   readonly figures: string
   /** Where the service starts again without an operator. */
   readonly heir?: "node" | "site"
+  /** The failover waits until an operator confirms the fencing. */
+  readonly isBlocked?: true
 }
 
 /** The longest takeovers without an operator; `undefined` if there is none. */
@@ -273,6 +275,7 @@ function blocked(fault: string): FaultBound {
   return {
     fault,
     outcome: "blocked until `quorumbeat fence confirm` (proof operator)",
+    isBlocked: true,
     worst: undefined,
     figures: "",
   }

@@ -97,9 +97,9 @@ function faults(config: ClusterConfig, service: ServiceConfig): readonly string[
   )
 }
 
-function worst({ worst: wait, outcome }: FaultBound): string {
+function worst({ worst: wait, isBlocked }: FaultBound): string {
   if (wait !== undefined) return `${Math.ceil(wait)} ms`
-  return outcome.startsWith("blocked") ? "blocked" : "stops"
+  return isBlocked ? "blocked" : "stops"
 }
 
 function cost(config: ClusterConfig): readonly string[] {

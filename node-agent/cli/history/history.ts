@@ -8,7 +8,7 @@ import { readPastTime, timeText } from "../time.ts"
 import { authorityOption } from "../witness-authority.ts"
 import { findWitness } from "../witness-client.ts"
 import { gatherHistory } from "./gather.ts"
-import { mergeHistories, type Told } from "./merge.ts"
+import { mergeHistories } from "./merge.ts"
 
 export const history = command("history", {
   summary: "say what happened in the cluster",
@@ -41,9 +41,8 @@ keeps what it saw for weeks. Names in brackets say who saw it.`,
         : findWitness(await fetchConfiguration(runtimeDirectory), { ...values, "credential-file": file })
     const { sources, gaps } = await gatherHistory(runtimeDirectory, since, witness)
     const { service } = values
-    const all = mergeHistories(sources)
-    const isAboutIt = ({ subject }: Told): boolean => service === undefined || subject === service
-    const told = all.some(isAboutIt) ? all.filter((each) => isAboutIt(each) || isMembership(each)) : []
+    const all = mergeHistories(sources, service)
+    const told = all.some(({ subject }) => service === undefined || subject === service) ? all : []
     if (told.length === 0 && !isJson)
       print(`nothing happened${service === undefined ? "" : ` to ${service}`} since ${timeText(since)}`)
     for (const each of told)
@@ -52,7 +51,3 @@ keeps what it saw for weeks. Names in brackets say who saw it.`,
     return exitStatus.done
   },
 })
-
-function isMembership({ text }: Told): boolean {
-  return text.startsWith("the members of site")
-}

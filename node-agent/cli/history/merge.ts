@@ -22,11 +22,14 @@ export interface Told {
 /** Nodes note the same change up to a second apart, and their clocks differ by some more. */
 const sameWithinMs = 10_000
 
-/** Entries of one node keep their order. Others are ordered by the nodes' clocks. */
-export function mergeHistories(sources: readonly Source[]): readonly Told[] {
+/**
+ * Entries of one node keep their order. Others are ordered by the nodes' clocks. With `service`, only its
+ * entries and new memberships are kept.
+ */
+export function mergeHistories(sources: readonly Source[], service?: string): readonly Told[] {
   const repeated = new Set(sources.flatMap(({ entries }) => repeatedAfterStart(entries)))
   const all = sources
-    .flatMap(({ name, entries }) => entries.flatMap((entry) => toldBy(name, entry)))
+    .flatMap(({ name, entries }) => entries.flatMap((entry) => toldBy(name, entry, service)))
     .filter(({ key }) => !repeated.has(key))
     .toSorted((a, b) => a.at_ms - b.at_ms)
   const latest = new Map<string, { told: Told; index: number }>()
@@ -65,11 +68,17 @@ function repeatedAfterStart(entries: readonly HistoryEntry[]): readonly string[]
   return [...together.values()].filter((ids) => ids.length >= reportsOfStartMin).flat()
 }
 
-function toldBy(name: string, entry: HistoryEntry): readonly (Told & { readonly key: string })[] {
+function toldBy(
+  name: string,
+  entry: HistoryEntry,
+  service?: string,
+): readonly (Told & { readonly key: string })[] {
   const sentence = sentenceOf(entry)
   if (sentence === undefined) return []
   const subject =
     entry.kind === "event" ? entry.event.subject : entry.kind === "change" ? entry.change.subject : ""
+  const isMembership = entry.kind === "change" && entry.change.what === "view" && entry.change.to !== "none"
+  if (service !== undefined && subject !== service && !isMembership) return []
   const severity = entry.kind === "event" ? entry.event.severity : "info"
   const key = entry.kind === "event" ? entry.event.id : sentence
   return [{ key, at_ms: entry.at_ms, text: sentence, subject, severity, by: [name] }]

@@ -32,7 +32,7 @@ export function linesOf(
 
 function row(link: string, from: string, to: string, figures: DirectionFigures, trip: string): string[] {
   const { loss, jitter, verdict } = figures
-  const isSilent = verdict === "no answer"
+  const isSilent = loss === 1
   return [
     link,
     from,

@@ -28,3 +28,8 @@ function withStandby(threat: Threat): Threat {
   const standby = threat.reason.match(/\S+(?= is in standby)/g)
   return standby === null ? threat : { standby, ...threat }
 }
+
+/** Whether an error of the agent's socket says that the agent is too old for the command. */
+export function isUnknownCommand(error: string): boolean {
+  return error === "not a command"
+}

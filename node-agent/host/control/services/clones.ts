@@ -176,7 +176,7 @@ class CloneKeeper {
         this.#failed = event.resource
         return this.#enter("failed", reason)
       case "service-start-failed":
-        return reason.startsWith("not-stopped") ? this.#stop(reason) : this.#enter("stopped", reason)
+        return event.mayStillRun ? this.#stop(reason) : this.#enter("stopped", reason)
       case "service-stopped":
         return this.#enter("stopped", this.#why)
       case "service-stop-failed":

@@ -4,7 +4,7 @@
  *
  * A stop overtakes a start: a waiting start fails at once, and a running one is ended. A failed start stops
  * the resources it had started before it is reported. "Failed" therefore also means "stopped", unless the
- * reason begins with `not-stopped`.
+ * failure has `mayStillRun`.
  */
 import type { CloneConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
@@ -46,6 +46,7 @@ export interface ServiceOptions extends Omit<ServiceContext, "service" | "servic
 interface StartFailure {
   readonly reason: string
   readonly obstacle?: Obstacle | undefined
+  readonly mayStillRun?: true
 }
 
 const overtaken = "overtaken by a stop"
@@ -264,7 +265,7 @@ export class ServiceRunner {
 
   async #failedStart(reason: string, started: readonly Resource[]): Promise<StartFailure> {
     const left = await this.#takeDown(started)
-    return { reason: left === undefined ? reason : `not-stopped: ${reason}; ${left}` }
+    return left === undefined ? { reason } : { reason: `not-stopped: ${reason}; ${left}`, mayStillRun: true }
   }
 
   /** What keeps this node from running a resource, apart from the resource itself. */

@@ -207,6 +207,7 @@ describe("a service", () => {
     expect(await outcome(1)).toMatchObject({
       kind: "service-start-failed",
       reason: "not-stopped: start of one: exit status 1; stop of one: exit status 2",
+      mayStillRun: true,
     })
   })
 
