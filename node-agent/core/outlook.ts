@@ -16,12 +16,13 @@ import { layoutsOf, siteStanding } from "./quorum/rights.ts"
 import type { View } from "./quorum/state.ts"
 import { witnessTrouble } from "./quorum/witness-trouble.ts"
 import { forecastWithout } from "./service/coordinator/forecast.ts"
+import { type ExcludedNode, type Reason, reasonText } from "./service/coordinator/reasons.ts"
 import { prerequisitesOf } from "./service/coordinator/sequence.ts"
 import { type Safety, safetyOf } from "./service/grade.ts"
-import { nameOf } from "./service/names.ts"
-import { type ExcludedNode, type Reason, reasonText } from "./service/reasons.ts"
 import { siteLossOf } from "./service/replicas/site-loss.ts"
 import type { NodeState } from "./state.ts"
+import { nameOf } from "./step/step.ts"
+import { isHeard, siteOf } from "./ticket/in-sync-sites.ts"
 
 export interface ServiceOutlook {
   readonly service: string
@@ -281,13 +282,4 @@ function otherSites({ config, self }: NodeState, { ticket }: ServiceConfig): rea
   return (config.tickets.find(({ name }) => name === ticket)?.sites ?? []).filter(
     (site) => site !== self.site,
   )
-}
-
-function isHeard({ sites }: NodeState, site: SiteId): boolean {
-  const known = sites.get(site)
-  return known?.heard !== undefined && !known.silent
-}
-
-function siteOf({ config }: NodeState, id: NodeId): SiteId | undefined {
-  return config.nodes.find((each) => each.id === id)?.site
 }

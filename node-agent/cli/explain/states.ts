@@ -1,7 +1,7 @@
 /** States of nodes and services in `quorumbeat status`, and why a service is moved or left alone. */
 import type { Phase } from "../../core/replicated/state.ts"
 import type { Membership } from "../../core/ring/state.ts"
-import type { RevokeReason } from "../../core/service/reasons.ts"
+import type { RevokeReason } from "../../core/service/coordinator/reasons.ts"
 import type { ReplicaStatus } from "../../core/service/replicas/status.ts"
 import { type Explanation, nothing } from "./reasons.ts"
 

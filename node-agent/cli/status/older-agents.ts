@@ -4,7 +4,7 @@
  * gets no code and is only shown.
  */
 import type { Threat } from "../../core/outlook.ts"
-import { type Reason, releasedWords } from "../../core/service/reasons.ts"
+import { type Reason, releasedWords } from "../../core/service/coordinator/reasons.ts"
 import type { NodeStatus } from "../../core/status.ts"
 
 type Service = NodeStatus["services"][number]

@@ -1,5 +1,5 @@
 /** How the screens of `quorumbeat status` write lines and figures. */
-import { reasonText } from "../../core/service/reasons.ts"
+import { reasonText } from "../../core/service/coordinator/reasons.ts"
 import type { NodeStatus } from "../../core/status.ts"
 
 /** Lines with one label before the first; none if there are no lines. */

@@ -5,8 +5,8 @@
 import { after, elapsed, type Instant, type SiteId, type Ticket } from "../../../protocol/units.ts"
 import { mandateLease } from "../../../protocol/witness/lease.ts"
 import type { CommandResult } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
 import { hasMandate, pledgeDuration } from "../ticket/votes.ts"
-import { refused } from "./links.ts"
 import type { ChangeState } from "./state.ts"
 
 /** By then no site holds a ticket by the vote of a destroyed one. */

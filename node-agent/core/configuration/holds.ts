@@ -16,7 +16,7 @@ import { isInMaintenance } from "../replicated/apply.ts"
 import type { Message } from "../replicated/messages.ts"
 import { order, ringVersion } from "../ring/token.ts"
 import type { CommandResult } from "../step/effects.ts"
-import { refused } from "./links.ts"
+import { refused } from "../step/effects.ts"
 import { isOver, stoppedOn } from "./removed-services.ts"
 import type { ChangeState, ChangeStep } from "./state.ts"
 

@@ -2,6 +2,7 @@
  * Changes of the links within a site (SPEC LC9). No right rests on them. The conditions here keep all nodes
  * in reach of each other, so that no membership breaks and no node misses the change.
  */
+
 import type { ConfigChange } from "../../../protocol/configuration/change/change.ts"
 import { linksBetween } from "../../../protocol/configuration/change/paths.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
@@ -10,6 +11,7 @@ import type { NodeId, SiteId } from "../../../protocol/units.ts"
 import type { Link } from "../link/state.ts"
 import type { View } from "../quorum/state.ts"
 import type { CommandResult } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
 import type { ChangeState } from "./state.ts"
 
 export function refusalOfLinks(
@@ -80,8 +82,4 @@ function linksThatStay(node: ChangeState, next: ClusterConfig, peer: NodeConfig)
 /** Frames were seen to pass in both directions. A link counts as up before anything was heard. */
 function isProven({ heard, peerReport, level }: Link): boolean {
   return heard !== undefined && peerReport !== undefined && level !== "down"
-}
-
-export function refused(reason: string, message: string): CommandResult {
-  return { kind: "refused", reason, message }
 }

@@ -14,10 +14,10 @@ import { piecesOf } from "../replicated/messages.ts"
 import { markOf } from "../ring/marks.ts"
 import { order } from "../ring/token.ts"
 import type { CommandResult } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
 import { siteWithOutdatedSet } from "../ticket/set-voters.ts"
 import { hasMandate } from "../ticket/votes.ts"
 import { needsWitness, witnessVotes } from "../ticket/waking.ts"
-import { refused } from "./links.ts"
 import type { ChangeState, ChangeStep, Prepared } from "./state.ts"
 
 /** Whether only the ring of this site can make the configuration active here. */

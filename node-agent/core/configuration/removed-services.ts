@@ -14,9 +14,9 @@ import {
 import { isStoppedEverywhere } from "../replicated/apply.ts"
 import { isConfirmedOff } from "../replicated/confirmations.ts"
 import type { CommandResult } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
 import { differing, mergedTerms, type ServiceTerms, termsIn } from "../step/service-terms.ts"
 import { mandateUntil, needsMandate } from "../ticket/votes.ts"
-import { refused } from "./links.ts"
 import { siteWithout } from "./other-sites.ts"
 import type { ChangeState } from "./state.ts"
 

@@ -5,6 +5,7 @@
  * answered over the same link. The answer says when the ping arrived, and which earlier ones did, so that
  * the operator learns about each direction. Nothing here changes the state of a link.
  */
+
 import { assert } from "../../../protocol/assert.ts"
 import { u48Max } from "../../../protocol/bytes.ts"
 import { datagramBytesMax, type PingFrame, pingBytesMin } from "../../../protocol/frames/frame.ts"
@@ -19,6 +20,7 @@ import {
 } from "../../../protocol/units.ts"
 import { answersPings } from "../../../protocol/version.ts"
 import type { CommandResult, Echo } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
 import type { LinkId, PingCommand } from "../step/events.ts"
 import { sendOver } from "./send.ts"
 import { versionWith } from "./session.ts"
@@ -72,10 +74,6 @@ function refusalOf(node: LinksState, to: NodeId, size: number): CommandResult | 
 
 function unknownNode(to: NodeId): CommandResult {
   return refused("unknown-node", `there is no other node ${to}`)
-}
-
-function refused(reason: string, message: string): CommandResult {
-  return { kind: "refused", reason, message }
 }
 
 export function onPing(step: LinksStep, from: NodeId, arrived: LinkId, frame: PingFrame): void {

@@ -2,10 +2,12 @@
  * Questions of an operator's command to the agents of other nodes (SPEC LN13). The core only carries the
  * texts. The control process of the other node answers.
  */
+
 import { type AnswerFrame, frameLimits, type QuestionFrame } from "../../../protocol/frames/frame.ts"
 import { after, earliest, type Instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { answersPings } from "../../../protocol/version.ts"
 import type { CommandResult } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
 import type { AskCommand, NodeEvent } from "../step/events.ts"
 import { send } from "./send.ts"
 import { versionWith } from "./session.ts"
@@ -52,10 +54,6 @@ function refusalOf(node: LinksState, to: NodeId, text: string): CommandResult | 
   return node.links.asked.some((each) => each.to === to)
     ? refused("busy", `another question to ${other.name} waits for its answer`)
     : undefined
-}
-
-function refused(reason: string, message: string): CommandResult {
-  return { kind: "refused", reason, message }
 }
 
 export function onAnswer(step: LinksStep, from: NodeId, { id, part, parts, text }: AnswerFrame): void {

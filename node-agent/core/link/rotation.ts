@@ -6,9 +6,11 @@
  *   accepting  waits until all nodes have the new key, and seals with the former one
  *   sending    waits until all nodes seal with the new key, and still accepts the former one
  */
+
 import { after, elapsed, type Instant, millis, type NodeId } from "../../../protocol/units.ts"
 import { rotatesKeys } from "../../../protocol/version.ts"
 import type { CommandResult } from "../step/effects.ts"
+import { refused } from "../step/effects.ts"
 import { report } from "../step/notices.ts"
 import {
   type RingKeyChange,
@@ -272,10 +274,6 @@ export function onRingKeysFailed(step: LinksStep, reason: string): void {
 
 function update(node: LinksState, change: Partial<Rotation>): void {
   node.rotation = { ...node.rotation, ...change }
-}
-
-function refused(reason: string, message: string): CommandResult {
-  return { kind: "refused", reason, message }
 }
 
 function answer(step: LinksStep, request: number, result: CommandResult): void {

@@ -8,11 +8,11 @@ import { siteLayout, standingIn } from "../../../protocol/configuration/votes.ts
 import type { Instant, NodeId, ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
 import { isInMaintenance } from "../replicated/apply.ts"
 import type { OperatorCommand } from "../step/events.ts"
+import { nameOf } from "../step/step.ts"
 import { abilityAt, siteOf } from "../ticket/in-sync-sites.ts"
 import { type Candidacy, obstacleOf, obstaclesHere, targetOf } from "./coordinator/candidates.ts"
 import { forecastWithout } from "./coordinator/forecast.ts"
-import { nameOf } from "./names.ts"
-import { excludedText, reasonText } from "./reasons.ts"
+import { excludedText, reasonText } from "./coordinator/reasons.ts"
 import type { ServiceState } from "./state.ts"
 
 /** Why the site could not run the services of the ticket, as far as its heartbeats say. */

@@ -2,6 +2,7 @@
 
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { HealthEntry } from "../../../protocol/frames/health.ts"
+import type { NodeId } from "../../../protocol/units.ts"
 import { earlier, type Instant, type WallTime } from "../../../protocol/units.ts"
 import type { DurableRecord, DurableState } from "./durable.ts"
 import type { LogFields, LogLevel, NodeEffect } from "./effects.ts"
@@ -91,4 +92,9 @@ export function noteSample(node: StepState, sample: Partial<HealthEntry>, wall: 
 
 export function beginStep(node: StepState, now: Instant): void {
   node.steppedAt = now
+}
+
+/** Returns the id as text if the node is no longer configured. */
+export function nameOf({ config }: Pick<StepState, "config">, id: NodeId): string {
+  return config.nodes.find((each) => each.id === id)?.name ?? String(id)
 }

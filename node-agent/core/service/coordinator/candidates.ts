@@ -12,11 +12,11 @@ import { failuresOn } from "../../replicated/apply.ts"
 import { obstacleIn } from "../../replicated/cause.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import { missingOn } from "../clones.ts"
-import type { ExcludedNode, Exclusion, Reason } from "../reasons.ts"
 import { furthestOf, replicaObstacle } from "../replicas/candidates.ts"
 import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { pauseOf } from "./failures.ts"
+import type { ExcludedNode, Exclusion, Reason } from "./reasons.ts"
 
 export interface Candidacy {
   readonly service: ServiceConfig

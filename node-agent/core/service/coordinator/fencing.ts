@@ -11,8 +11,7 @@ import { after, type Instant, millis, type NodeId, ringKey } from "../../../../p
 import { order } from "../../ring/token.ts"
 import type { Vouched } from "../../step/events.ts"
 import { report } from "../../step/notices.ts"
-import { log, withEntry, withoutEntry } from "../../step/step.ts"
-import { nameOf } from "../names.ts"
+import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 
 /** What a confirmation vouches for now: the known starts of the node, and the epochs of the tickets. */

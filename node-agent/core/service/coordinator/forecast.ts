@@ -3,16 +3,15 @@
  * read the result; no right depends on it. Pure.
  *
  * Fencing is assumed to succeed, and so is every start. Services whose prerequisites are running start
- * together, in the order of the configuration.
+ * together, in the order of the configuration, and are assumed to take equally long.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type Instant, incarnation, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
 import type { View } from "../../quorum/state.ts"
-import { withEntry, withoutEntry } from "../../step/step.ts"
-import { nameOf } from "../names.ts"
-import type { Reason } from "../reasons.ts"
+import { nameOf, withEntry, withoutEntry } from "../../step/step.ts"
 import type { ServiceState } from "../state.ts"
 import { placementOnceFenced, reasonOf } from "./placement.ts"
+import type { Reason } from "./reasons.ts"
 import { isAwaited, prerequisitesOf } from "./sequence.ts"
 
 export type Outcome =

@@ -24,6 +24,7 @@ import { isInability } from "../../replicated/cause.ts"
 import { isConfirmedOff } from "../../replicated/confirmations.ts"
 import type { Assignment } from "../../replicated/state.ts"
 import { fencedAfter } from "../../step/service-terms.ts"
+import { nameOf } from "../../step/step.ts"
 import { isDataLost, moveOf, siteOf } from "../../ticket/in-sync-sites.ts"
 import { formerTermsOf, isTermsOpen } from "../../ticket/open-terms.ts"
 import type { TicketState } from "../../ticket/state.ts"
@@ -31,8 +32,6 @@ import { hasMandate, needsMandate } from "../../ticket/votes.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import { awaitedCompanion, missingOn } from "../clones.ts"
 import { outrankingSite } from "../dual-active.ts"
-import { nameOf } from "../names.ts"
-import type { Reason, RevokeReason } from "../reasons.ts"
 import { dataElsewhere } from "../replicas/accept-loss.ts"
 import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
@@ -42,6 +41,7 @@ import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { type Candidacy, failbackOf, isAble, noNodeAble, targetOf } from "./candidates.ts"
 import { isPersonNeeded } from "./fencing.ts"
+import type { Reason, RevokeReason } from "./reasons.ts"
 import { prerequisitesOf, startsAfter } from "./sequence.ts"
 import { condemned, stuckOn } from "./unstoppable.ts"
 
@@ -66,7 +66,7 @@ export function placementOf(
   now: Instant,
   planned = node.view?.assigning ?? noPlan,
 ): Placement {
-  const situation = situationOf(node, service, now, planned)
+  const situation = situationOf(node, service, { now, planned, condemned: condemned(node) })
   if ("code" in situation) return hold(situation)
   const { record, view } = situation
   const assignment = presentAssignment(record, view)
@@ -91,7 +91,7 @@ export function placementOf(
 
 /** Where the service would go if its owner were gone and fenced. Only for forecasts: it skips SPEC S2. */
 export function placementOnceFenced(node: ServiceState, service: ServiceConfig, now: Instant): Placement {
-  const situation = situationOf(node, service, now, node.view?.assigning ?? noPlan)
+  const situation = situationOf(node, service, { now, planned: noPlan, condemned: undefined })
   if ("code" in situation) return hold(situation)
   return takeover(node, situation, (_node, _situation, target) => ({ kind: "assign", node: target }))
 }
@@ -100,15 +100,14 @@ export function placementOnceFenced(node: ServiceState, service: ServiceConfig, 
 function situationOf(
   node: ServiceState,
   service: ServiceConfig,
-  now: Instant,
-  planned: Candidacy["planned"],
+  rest: Pick<Candidacy, "now" | "planned" | "condemned">,
 ): Situation | Reason {
   const record = node.ordered.services.find((each) => each.service === service.name)
   const ticket = node.tickets.get(service.ticket)
   const { view } = node
   if (record === undefined || ticket === undefined || view === undefined) return { code: "unknown" }
   if (!configurationAgrees(node, view)) return { code: "configuration-mismatch" }
-  return { service, record, ticket, view, now, planned, condemned: condemned(node) }
+  return { service, record, ticket, view, ...rest }
 }
 
 const noPlan: Candidacy["planned"] = new Map()

@@ -24,8 +24,10 @@ const patience = millis(60_000)
 /** The member on which the service cannot be stopped. */
 export function stuckOn(view: View, { name, nodes }: ServiceConfig): NodeId | undefined {
   return nodes.find((member) => {
-    const told = view.members.includes(member) ? view.phases.get(member)?.get(name) : undefined
-    return told !== undefined && told.phase !== "stopped" && (told.failedStops ?? 0) >= failedStopsMax
+    const told = view.phases.get(member)?.get(name)
+    const isStuck =
+      told !== undefined && told.phase !== "stopped" && (told.failedStops ?? 0) >= failedStopsMax
+    return isStuck && view.members.includes(member)
   })
 }
 

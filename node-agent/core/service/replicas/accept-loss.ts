@@ -3,37 +3,37 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { keepsInSyncSets } from "../../../../protocol/version.ts"
 import { ringVersion } from "../../ring/token.ts"
+import { type Refusal, refused } from "../../step/effects.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { isWithoutTicket, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isInReach } from "../../ticket/mandate.ts"
-import type { Reason } from "../reasons.ts"
+import type { Reason } from "../coordinator/reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { noSet, presentAssignment } from "./sets.ts"
 
 type AcceptLoss = OperatorCommand & { readonly kind: "service-accept-loss" }
 
-interface Refusal {
-  readonly kind: "refused"
-  readonly reason: "unable" | "older-agent"
-  readonly message: string
-}
-
 /** The command for the in-sync set of now, or why there is nothing to accept. */
 export function lossNow(step: ServiceStep, command: AcceptLoss): AcceptLoss | Refusal {
   const { node } = step
   if (ringVersion(node) < keepsInSyncSets)
-    return { kind: "refused", reason: "older-agent", message: "upgrade all agents of this site first" }
+    return refused("older-agent", "upgrade all agents of this site first")
   const service = node.config.services.find(({ name }) => name === command.service)
   const record = node.ordered.services.find((each) => each.service === command.service)
-  const refused = (message: string) => ({ kind: "refused", reason: "unable", message }) as const
-  if (service?.replicas !== true) return refused(`${command.service} is not a service with replicas`)
-  if (!service.nodes.includes(command.node)) return refused(`that node does not run ${command.service}`)
+  if (service?.replicas !== true)
+    return refused("unable", `${command.service} is not a service with replicas`)
+  if (!service.nodes.includes(command.node))
+    return refused("unable", `that node does not run ${command.service}`)
   const isAssigned = node.view !== undefined && record && presentAssignment(record, node.view) !== undefined
-  if (isAssigned === true) return refused(`${command.service} has a primary, so nothing is lost`)
+  if (isAssigned === true) return refused("unable", `${command.service} has a primary, so nothing is lost`)
   const ticket = node.tickets.get(service.ticket)
-  if (siteOf(node, command.node) !== node.self.site) return refused("that node is at another site: ask there")
+  if (siteOf(node, command.node) !== node.self.site)
+    return refused("unable", "that node is at another site: ask there")
   if (ticket !== undefined && isWithoutTicket(node, service) && !isInReach(step, ticket))
-    return refused(`another site may still run ${command.service}; try again when its ticket is free`)
+    return refused(
+      "unable",
+      `another site may still run ${command.service}; try again when its ticket is free`,
+    )
   return { ...command, set: newestSet(node, service)?.number ?? noSet }
 }
 

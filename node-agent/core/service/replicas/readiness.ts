@@ -14,13 +14,13 @@ import { witnessTrouble } from "../../quorum/witness-trouble.ts"
 import { isInMaintenance, isInStandby } from "../../replicated/apply.ts"
 import { haveSameConfiguration } from "../../ring/marks.ts"
 import type { Readiness, Unreadiness } from "../../step/replica.ts"
+import { nameOf } from "../../step/step.ts"
 import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { type SilentVoter, silentVoters } from "../../ticket/set-voters.ts"
 import { witnessVoter } from "../../ticket/votes.ts"
 import { obstacleOf } from "../coordinator/candidates.ts"
-import { nameOf } from "../names.ts"
-import { type ExcludedNode, type Exclusion, excludedText } from "../reasons.ts"
+import { type ExcludedNode, type Exclusion, excludedText } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
 
 /** Undefined while the service never had a primary. */
@@ -41,11 +41,14 @@ export function readinessHere(
     const reason = `${site} hears no primary at ${lost}, so it may have gone on without ${namesOf(node.config, here)}`
     return { kind: "unready", cause: "primary-unheard", reason }
   }
-  const obstacles = here.map((id) => obstacleOn(node, service, id, now))
-  const nodes = here.filter((_, index) => obstacles[index] === undefined)
+  const excluded = here.flatMap((id) => {
+    const exclusion = obstacleOn(node, service, id, now)
+    return exclusion === undefined ? [] : [{ id, node: nameOf(node, id), ...exclusion }]
+  })
+  const nodes = here.filter((id) => !excluded.some((each) => each.id === id))
   const trouble =
     heldBack(node, service, now) ??
-    (nodes.length === 0 ? unable(node, here, obstacles) : undefined) ??
+    (nodes.length === 0 ? unable(node, here, excluded) : undefined) ??
     voterTrouble(node, service, lost)
   return trouble === undefined
     ? { kind: "ready", nodes, isAwake: told.isAwake }
@@ -119,15 +122,7 @@ function obstacleOn(
   return obstacleOf(node, { service: plain, record, view, planned: new Map(), condemned: undefined, now }, id)
 }
 
-function unable(
-  node: ServiceState,
-  here: readonly NodeId[],
-  obstacles: readonly (Exclusion | undefined)[],
-): Unreadiness {
-  const excluded = here.flatMap((id, index): readonly ExcludedNode[] => {
-    const obstacle = obstacles[index]
-    return obstacle === undefined ? [] : [{ node: nameOf(node, id), ...obstacle }]
-  })
+function unable(node: ServiceState, here: readonly NodeId[], excluded: readonly ExcludedNode[]): Unreadiness {
   const reason = excludedText(excluded).slice(0, reasonMax)
   const resting = here.filter((id) => isInStandby(node.ordered, id))
   return resting.length > 0 ? { cause: "standby", reason, nodes: resting } : { cause: "unable", reason }

@@ -1,9 +1,11 @@
 /** What people see of the instances of a service with replicas. */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { mandateMajority } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import type { InSyncSet } from "../../step/replica.ts"
+import { nameOf } from "../../step/step.ts"
 import { isWithoutTicket, newestSet, primaryElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import { unheardSites } from "../../ticket/words.ts"
@@ -91,7 +93,7 @@ function replicasOf(
   set: InSyncSet | undefined,
 ): readonly ReplicaStatus[] {
   return service.nodes.map((id) => ({
-    node: node.config.nodes.find((each) => each.id === id)?.name ?? String(id),
+    node: nameOf(node, id),
     role: roleOf(node, service, record, id),
     in_sync: set?.nodes.includes(id) === true,
     ...(set?.joining.includes(id) ? ({ transition: "joining" } as const) : {}),

@@ -4,7 +4,7 @@
  * Code decides by `code` and the data, never by a sentence, so a sentence can be reworded here. The
  * exceptions are marked: commands of release 0.2.0 look for those words in the status.
  */
-import type { ServiceName, SiteId } from "../../../protocol/units.ts"
+import type { ServiceName, SiteId } from "../../../../protocol/units.ts"
 
 /** The state of a service's placement. Nodes are given by name. */
 export type Reason =
