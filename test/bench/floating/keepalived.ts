@@ -38,7 +38,7 @@ vrrp_instance address {
       const own = folder(stage, node)
       const files = ["-p", join(own, "pid"), "-r", join(own, "vrrp.pid"), "-f", join(own, "keepalived.conf")]
       // A pid file left by kill -9 would keep it from starting.
-      const start = `rm -f ${own}/*.pid; exec keepalived --dont-fork --log-console --vrrp ${files.join(" ")}`
+      const start = `rm -f ${own}/*pid; exec keepalived --dont-fork --log-console --vrrp ${files.join(" ")}`
       stage.machines.of(node).start("keepalived", ["sh", "-c", start])
     },
     // It knows no membership: a parent and its VRRP process are all there is.
