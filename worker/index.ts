@@ -330,7 +330,7 @@ function refuseOtherMethods(routes: readonly RouterRoute[]): void {
   }
   for (const [path, known] of methods) {
     const allow = known.join(", ")
-    app.all(path, () => refusal("method-not-allowed", `it has ${allow}`, { allow }))
+    app.all(path, () => refusal("method-not-allowed", `it supports ${allow}`, { allow }))
   }
 }
 

@@ -212,7 +212,7 @@ describe("the dashboard of the witness", () => {
     await view.getByLabel("Cluster").fill("pumps")
     await view.getByLabel("Credential").fill("wrong")
     await view.getByRole("button", { name: "Sign in" }).click()
-    await view.getByText("This credential does not open the cluster.").waitFor()
+    await view.getByText("This credential is not valid for the cluster.").waitFor()
     await view.getByLabel("Your name").fill("Ada")
     await view.getByLabel("Cluster").fill("pumps")
     await view.getByLabel("Credential").fill(credential)

@@ -74,7 +74,7 @@ describe("a new cluster's object", () => {
     expect(refused).toMatchObject({ status: 409, body: { error: { reason: "jurisdiction-differs" } } })
     expect(refused.body.error?.message).toContain("set JURISDICTION first")
     expect((await put(cluster, "?location=moon", {})).body.error?.message).toContain(
-      "location is one of wnam,",
+      "location must be one of wnam,",
     )
     expect((await put(cluster, "", { JURISDICTION: "moon" })).body.error?.reason).toBe("jurisdiction-invalid")
     expect(await listDurableObjectIds(environment.CLUSTER)).toHaveLength(before.length)

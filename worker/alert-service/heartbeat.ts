@@ -55,7 +55,7 @@ export class Heartbeat {
     if (next === undefined || next > now) return 0
     this.#lastAt = now
     if (!this.#dependencies.isHeard()) {
-      complain(this.#dependencies.cluster(), "not sent, because no receiver gets its notifications")
+      complain(this.#dependencies.cluster(), "not sent, because all receivers are failing")
       return 0
     }
     const beat = this.#beat().finally(() => {

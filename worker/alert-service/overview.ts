@@ -66,7 +66,7 @@ function explainUngrouped(incident: Incident, { rules, incidents, now }: Context
     text:
       routed.kind === "no-receiver"
         ? `not sent: ${routed.reason}`
-        : "already sent, or explained by another incident",
+        : "already sent, or inhibited by another incident",
   }
 }
 
@@ -81,14 +81,14 @@ function explainGroup(
   const held = suppression(incident, incidents, { rules, silences }, now)
   const route = rules.route[group.route]
   const muted = route === undefined ? undefined : mutedByTime(route, rules.time, now)
-  const wait = escalation === 0 ? "waits for `group_wait`" : "waits for its escalation step"
+  const wait = escalation === 0 ? "waiting for `group_wait`" : "waiting for its escalation step"
   const text =
     held?.reason ??
     muted?.reason ??
     (sent === "acknowledged"
       ? "sent; no repeats, because it is acknowledged"
       : sent === "explained"
-        ? "not sent: another incident explained it when it began"
+        ? "not sent: inhibited by another incident when it began"
         : sent === "firing"
           ? "sent; the next repeat is not due yet"
           : toldAt === undefined

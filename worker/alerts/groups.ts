@@ -137,7 +137,7 @@ function firstNotification(view: View): CheckedGroup {
     }
   }
   if (unacknowledged.length === 0) {
-    const acknowledged = remarksOf(view, candidates, "not sent: it was acknowledged before")
+    const acknowledged = remarksOf(view, candidates, "not sent: it was already acknowledged")
     const still = { ...checked, lookAt: earliest(held.map(({ until }) => until)) }
     return { group: still, notification: undefined, remarks: [...remarks, ...acknowledged] }
   }

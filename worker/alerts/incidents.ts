@@ -177,8 +177,7 @@ export function expireIncidents(incidents: Incidents, now: WallTime): Incidents 
       continue
     }
     if (dueAt === undefined || dueAt > now) continue
-    const after =
-      phase === "pending" ? opened(incident, now) : resolved(incident, "it did not come back", now)
+    const after = phase === "pending" ? opened(incident, now) : resolved(incident, "it did not recur", now)
     next = new Map(next).set(symptom, after)
   }
   return next
@@ -314,13 +313,12 @@ function ended(
   rule: KindRule,
   { atLeast, now }: { readonly atLeast: number; readonly now: WallTime },
 ): Incident {
-  if (known.phase === "pending")
-    return resolved(known, "it ended before it had lasted as long as `for` requires", now)
+  if (known.phase === "pending") return resolved(known, "it ended before its `for` duration had passed", now)
   const entry = entryOfKind(known.kind, "warning")
   const base = rule.clearMs ?? (entry.effect === "opens" ? entry.clearMs : 0)
   const hold = Math.max(clearHold(known.beginnings, base, now), atLeast)
   if (hold === 0) return resolved(known, "it ended", now)
-  const text = `ended; will be resolved if it does not come back within ${Math.round(hold / 1_000)} s`
+  const text = `ended; will be resolved if it does not recur within ${Math.round(hold / 1_000)} s`
   const clearing: Incident = { ...known, phase: "clearing", dueAt: wallTime(now + hold) }
   return noted(clearing, { at: now, receiver: undefined, text })
 }

@@ -92,7 +92,7 @@ export function mayAttempt(limit: RateLimit, { perMinute, burst }: Traits, now: 
   if (tokens < 1)
     return later(
       wallTime(Math.ceil(now + ((1 - tokens) * minuteMs) / perMinute)),
-      `at most ${perMinute} a minute`,
+      `at most ${perMinute} per minute`,
     )
   const trialAt = isOpen ? wallTime(now + trialLostMs) : limit.trialAt
   return { kind: "now", limit: { ...limit, tokens: tokens - 1, filledAt: now, trialAt } }

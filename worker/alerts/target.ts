@@ -43,7 +43,8 @@ export function webhookTarget(text: string, policy: TargetPolicy): Result<URL, s
 
 function notPublic(host: string, port: string): string | undefined {
   if (!portsAllowed.includes(port)) return `port ${port} is not 443 or 8443`
-  if (host.startsWith("[") || /^[0-9.]+$/.test(host)) return `${host} is an address, but a name is needed`
+  if (host.startsWith("[") || /^[0-9.]+$/.test(host))
+    return `${host} is an IP address, but a host name is required`
   if (!host.includes(".")) return `${host} has no domain`
   const suffix = privateSuffixes.find((each) => host.endsWith(`.${each}`))
   return suffix === undefined ? undefined : `.${suffix} names are not public`
@@ -54,5 +55,5 @@ function neverAllowed(host: string): string | undefined {
   if (metadataHosts.includes(host)) return `${host} is a metadata service`
   // 169.254.0.0/16 itself, mapped to IPv6 (::ffff:a9fe:...) and translated (64:ff9b::a9fe:...); fe80::/10.
   const isLinkLocal = /^169\.254\.|^\[(::ffff:|64:ff9b::|::)a9fe:|^\[fe[89ab][0-9a-f]:/.test(host)
-  return isLinkLocal ? `${host} is link-local, like the metadata services of clouds` : undefined
+  return isLinkLocal ? `${host} is link-local, like cloud metadata services` : undefined
 }

@@ -64,7 +64,7 @@ const configurationSchema = v.object({
   nodelist_changed: v.optional(v.boolean()),
   /** The complete document of a live change, for nodes that missed the change. */
   document: v.optional(v.pipe(v.string(), v.maxLength(configurationDocumentMax))),
-  receivers: v.optional(v.never("receivers belong in the alert rules: quorumbeat alerts rules apply FILE")),
+  receivers: v.optional(v.never("receivers belong in the alert rules: quorumbeat alerts apply FILE")),
 })
 
 /** Has the field names of the JSON that operators send and that is stored. */
@@ -82,7 +82,7 @@ export function parseConfiguration(text: string): Result<WitnessConfiguration, C
   try {
     value = JSON.parse(text)
   } catch {
-    return err({ kind: "malformed", detail: "not a JSON text" })
+    return err({ kind: "malformed", detail: "not valid JSON" })
   }
   const parsed = v.safeParse(configurationSchema, value, { abortEarly: true })
   if (!parsed.success) {

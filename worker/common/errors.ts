@@ -26,20 +26,20 @@ const documentErrors = {
   "site-mismatch": { status: 403, message: "a document names a site that its node does not belong to" },
   "counter-not-rising": {
     status: 409,
-    message: "the witness already accepted a newer document of this node",
+    message: "the witness has already accepted a newer document from this node",
   },
 } as const satisfies Readonly<Record<string, ErrorAnswer>>
 
 const requestErrors = {
   ...documentErrors,
   "not-found": { status: 404, message: "no such resource" },
-  "method-not-allowed": { status: 405, message: "the resource does not have this method" },
+  "method-not-allowed": { status: 405, message: "the resource does not support this method" },
   "url-malformed": { status: 400, message: "the host and the path do not form a URL" },
   "query-malformed": { status: 400, message: "a query parameter is not valid" },
   "body-too-slow": { status: 408, message: "the body did not arrive in time" },
   "cluster-name-malformed": {
     status: 400,
-    message: "a cluster's name has 1 to 63 letters, digits, '.', '_' and '-'",
+    message: "a cluster name must be 1 to 63 letters, digits, '.', '_' or '-'",
   },
   "unknown-cluster": { status: 404, message: "no such cluster" },
   "content-type-not-json": { status: 415, message: "the content type must be application/json" },
@@ -80,7 +80,7 @@ const requestErrors = {
     status: 409,
     message: "the cluster's object is not in this jurisdiction",
   },
-  "jurisdiction-invalid": { status: 500, message: "the variable JURISDICTION names no jurisdiction" },
+  "jurisdiction-invalid": { status: 500, message: "the variable JURISDICTION is not a valid jurisdiction" },
   unavailable: { status: 503, message: "the witness is not available; try again" },
 } as const satisfies Readonly<Record<string, ErrorAnswer>>
 

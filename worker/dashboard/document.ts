@@ -19,12 +19,12 @@ export function viewDocument({ title, cluster, navigation, assets, view }: Docum
     h("a", { href, "aria-current": isHere ? "page" : undefined }, label),
   )
   const body = [
-    h("a", { class: "skip", href: "#page" }, "Skip to the page"),
+    h("a", { class: "skip", href: "#page" }, "Skip to content"),
     h("header", null, h("h1", null, cluster), h("nav", { "aria-label": "Pages" }, ...links)),
     h("p", { id: "age", class: "age", role: "status" }),
     view.live.kind === "still"
       ? undefined
-      : h("noscript", null, h("p", { class: "old" }, "This page is old. Load it again.")),
+      : h("noscript", null, h("p", { class: "old" }, "This page is out of date. Reload it.")),
     h("main", { id: "page", tabindex: -1 }, draw(view.page, view.now)),
     h("dialog", { id: "question", "aria-labelledby": "question-text" }),
     h("p", { id: "answer", role: "status" }),

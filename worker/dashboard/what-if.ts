@@ -16,7 +16,7 @@ function partsToLose(config: ClusterConfig): readonly WhatIfPart[] {
     ...sites.map(({ name }) => ({ word: `site:${name}`, label: `site ${name}` })),
     ...sites.map(({ name }) => ({
       word: `wan:${name}`,
-      label: `the network of site ${name} to the others`,
+      label: `the WAN connection of site ${name}`,
     })),
     ...(config.witness === undefined ? [] : [{ word: "witness", label: "the witness" }]),
   ]

@@ -52,11 +52,11 @@ const word = (description: string, ...words: readonly string[]): QueryParameter 
 export function pageParameters(largest: number, usual = 100): Readonly<Record<string, QueryParameter>> {
   return {
     after: {
-      description: "`next` of the page before; without it the list begins",
+      description: "The `next` value of the previous page; omit it for the first page",
       schema: { type: "string" },
     },
     limit: {
-      description: "Largest number of results",
+      description: "Maximum number of results",
       schema: { type: "integer", minimum: 1, maximum: largest, default: usual },
     },
   }
@@ -72,7 +72,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     path: "/alerts/incidents",
     scope: "read",
     summary: "Lists incidents that are not resolved; with state=all, also resolved ones",
-    query: { state: word("`live`, if nothing is said", "live", "all"), ...pageParameters(limitMax) },
+    query: { state: word("Default: `live`", "live", "all"), ...pageParameters(limitMax) },
     command: ({ query }) =>
       alerts({
         kind: "list-incidents",
@@ -97,7 +97,7 @@ export const apiRoutes: readonly ApiRoute[] = [
       summary:
         kind === "acknowledge"
           ? "Acknowledges an incident: stops repeats and escalation"
-          : "Resolves an incident by hand",
+          : "Resolves an incident manually",
       body: { kind: "json", schema: actionSchema },
       command: ({ path, body }) =>
         alerts({ kind, incident: path.incident ?? "", by: v.parse(actionSchema, body).by }),
@@ -117,7 +117,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: "post",
     path: "/alerts/silences",
     scope: "operate",
-    summary: "Sets a silence or a maintenance window for incidents that its matchers select",
+    summary: "Creates a silence or a maintenance window for the matching incidents",
     body: { kind: "json", schema: silenceSchema },
     command: ({ body }) => alerts({ kind: "silence", silence: v.parse(silenceSchema, body) }),
   },
@@ -160,7 +160,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: "get",
     path: "/alerts/events",
     scope: "read",
-    summary: "Lists the events of the last seven days by id, for example to try new rules on them",
+    summary: "Lists the events of the last seven days by id, for example to test new rules against them",
     query: pageParameters(limitMax),
     command: ({ query }) => alerts({ kind: "list-events", ...pageOf(query) }),
   },
@@ -179,7 +179,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     scope: "read",
     summary: "Lists notifications with their delivery attempts, newest first",
     query: {
-      state: word("All, if nothing is said", "pending", "delivered", "dead", "dropped"),
+      state: word("Default: all states", "pending", "delivered", "dead", "dropped"),
       ...pageParameters(limitMax),
     },
     command: ({ query }) => alerts({ kind: "list-deliveries", state: query.state ?? "", ...pageOf(query) }),
@@ -189,7 +189,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: "post",
     path: "/alerts/deliveries/{delivery}/replay",
     scope: "operate",
-    summary: "Sends a notification again",
+    summary: "Resends a notification",
     command: ({ path }) => alerts({ kind: "replay", id: path.delivery ?? "" }),
   },
   {
@@ -197,7 +197,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: "post",
     path: "/alerts/deliveries/replay",
     scope: "operate",
-    summary: "Sends all dead letters of a receiver again: notifications that could not be delivered",
+    summary: "Resends a receiver's dead letters: all notifications that could not be delivered",
     body: { kind: "json", schema: replaySchema },
     command: ({ body }) => alerts({ kind: "replay-dead", receiver: v.parse(replaySchema, body).receiver }),
   },
@@ -225,7 +225,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: "post",
     path: "/credentials",
     scope: "admin",
-    summary: "Creates a credential; only this answer contains its secret",
+    summary: "Creates a credential; only this response contains its secret",
     body: { kind: "json", schema: credentialSchema },
     command: ({ body }) =>
       administration({ kind: "create-credential", credential: v.parse(credentialSchema, body) }),
@@ -243,7 +243,7 @@ export const apiRoutes: readonly ApiRoute[] = [
     method: "post",
     path: "/nodes/{node}/revoke",
     scope: "admin",
-    summary: "Revokes the node's present key: documents signed with it are refused from then on",
+    summary: "Revokes the node's current key: documents signed with it are refused from then on",
     command: ({ path }) => administration({ kind: "revoke-node", node: Number(path.node) }),
   },
 ]

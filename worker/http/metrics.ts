@@ -28,7 +28,7 @@ export function metricsOf(description: string): string {
   return exposition([
     gauge(
       "site_heard",
-      "Whether the site gives signs of life.",
+      "Whether the witness receives heartbeats from the site.",
       sites.map(({ site, state }) => ({
         labels: { site },
         value: state === "heard" || state === "late" ? 1 : 0,
@@ -36,22 +36,22 @@ export function metricsOf(description: string): string {
     ),
     gauge(
       "site_last_heard_timestamp_seconds",
-      "When the witness last heard the site.",
+      "When the witness last heard from the site.",
       sites.flatMap(({ site, last_heard_at_ms: at }) =>
         at === undefined ? [] : [{ labels: { site }, value: at / 1_000 }],
       ),
     ),
     gauge(
       "site_nodes",
-      "Nodes of the site by state, as its reports say.",
+      "Nodes of the site by state, as reported by the site.",
       counted(nodes, ({ site, state }) => ({ site, state })),
     ),
     gauge(
       "lease_held",
-      "Whether the lease of the witness has a holder.",
+      "Whether the lease is currently held.",
       leases.map(({ name, holder }) => ({ labels: { lease: name }, value: holder === undefined ? 0 : 1 })),
     ),
-    gauge("quota_used_ratio", "Share of the free plan that this cluster has used today.", [
+    gauge("quota_used_ratio", "Fraction of the free plan's quota that this cluster has used today.", [
       { value: quota.percent / 100 },
     ]),
     gauge("incidents", "Open incidents.", [

@@ -69,7 +69,7 @@ export async function moveCluster(
     await registry.endMove(cluster, from.object, from)
     return err({ reason: "unknown-cluster", detail: cluster })
   }
-  if (!(await objectAt(deployment, next).adopt(handover))) throw new Error("the next object did not begin")
+  if (!(await objectAt(deployment, next).adopt(handover))) throw new Error("the new object did not take over")
   if (!(await registry.endMove(cluster, from.object, next)))
     return err({ reason: "unavailable", detail: "another request moved the cluster" })
   remember(cluster, next)
@@ -78,7 +78,7 @@ export async function moveCluster(
     .catch((error) => {
       // The cluster has moved. What stays behind costs storage and nothing else.
       console.error({
-        message: "a moved cluster's former object was not cleared",
+        message: "a moved cluster's old object was not cleared",
         cluster,
         error: String(error),
       })
@@ -94,7 +94,7 @@ function placeWanted(
   if (location !== undefined && !isLocation(location))
     return err({
       reason: "query-malformed",
-      detail: `location is one of ${Object.keys(locations).join(", ")}`,
+      detail: `location must be one of ${Object.keys(locations).join(", ")}`,
     })
   if (jurisdiction !== undefined && jurisdiction !== set) {
     const detail = `the deployment creates objects in ${set === "" ? "no jurisdiction" : set}; set JURISDICTION first`

@@ -68,7 +68,7 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
       const text = "Run `quorumbeat dashboard` on a node of the cluster and open the link that it prints."
       return page(401, "Not signed in", text)
     }
-    if (req.method !== "GET" && !isOwnPage(req.raw)) return answered(403, "sent by another site")
+    if (req.method !== "GET" && !isOwnPage(req.raw)) return answered(403, "cross-site request refused")
     set("user", user)
     return next()
   })

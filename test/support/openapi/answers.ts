@@ -8,7 +8,9 @@ const time = v.pipe(v.number(), v.integer(), v.description("Milliseconds since 1
 const count = v.pipe(v.number(), v.integer())
 const text = v.string()
 const severity = v.picklist(["info", "warning", "critical"])
-const next = v.optional(v.pipe(text, v.description("`after` of the following page; missing on the last one")))
+const next = v.optional(
+  v.pipe(text, v.description("The `after` value for the next page; absent on the last page")),
+)
 
 const incidentEntries = {
   id: text,
@@ -99,10 +101,10 @@ const credentialEntries = {
 const Credential = v.strictObject(credentialEntries)
 
 const placeEntries = {
-  location: v.optional(v.pipe(text, v.description("The region that was asked for"))),
+  location: v.optional(v.pipe(text, v.description("The requested region"))),
   jurisdiction: v.optional(text),
   near: v.optional(
-    v.pipe(text, v.description("Airport of the data centre from which the object was created")),
+    v.pipe(text, v.description("Airport code of the data centre from which the object was created")),
   ),
 }
 
@@ -147,7 +149,7 @@ const Cluster = v.strictObject({
   deliveries: v.array(Delivery),
 })
 
-const warnings = v.array(v.pipe(text, v.description("What may not be meant so")))
+const warnings = v.array(v.pipe(text, v.description("A warning about a likely mistake")))
 
 const TakenRules = v.strictObject({
   receivers: v.array(v.strictObject({ name: text, kind: text })),
@@ -183,7 +185,7 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
     public_key: text,
     keys: v.pipe(
       v.array(text),
-      v.description("The list of all keys of the witness, the newest last, signed with each of them"),
+      v.description("The list of all witness keys, newest last, signed with each key"),
     ),
   }),
   listKeyUse: v.strictObject({
@@ -191,10 +193,10 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
     clusters: v.array(
       v.strictObject({
         cluster: text,
-        nodes: v.pipe(v.array(text), v.description("Nodes that have not said that they know the next key")),
+        nodes: v.pipe(v.array(text), v.description("Nodes that have not confirmed the next key")),
         receivers: v.pipe(
           v.boolean(),
-          v.description("The secrets of its alert receivers are encrypted with the former key"),
+          v.description("The secrets of its alert receivers are encrypted with the old key"),
         ),
       }),
     ),

@@ -48,7 +48,7 @@ export const operations: readonly Operation[] = [
     method: "get",
     path: "/v1/health",
     scope: undefined,
-    summary: "Says that the Worker answers; asks no cluster",
+    summary: "Checks that the Worker responds, without contacting any cluster",
     successes: [200],
   },
   {
@@ -64,8 +64,7 @@ export const operations: readonly Operation[] = [
     method: "get",
     path: "/v1/witness/clusters",
     scope: "operator",
-    summary:
-      "Lists the clusters that still need the former key of the witness: quorumbeat witness key-status",
+    summary: "Lists the clusters that still need the old witness key: quorumbeat witness key-status",
     query: pageParameters(20, 20),
     successes: [200],
   },
@@ -79,7 +78,7 @@ export const operations: readonly Operation[] = [
       type: "object",
       properties: {
         documents: { type: "array", items: { type: "string" }, minItems: 1, maxItems: documentsPerPostMax },
-        witness_key: { type: "string", description: "Key of the witness that the sender knows" },
+        witness_key: { type: "string", description: "The witness key that the sender trusts" },
       },
       required: ["documents"],
     }),
@@ -134,7 +133,7 @@ export const operations: readonly Operation[] = [
     method: "get",
     path: `${clusterPath}/events`,
     scope: "read",
-    summary: "Lists events, the newest first",
+    summary: "Lists events, newest first",
     query: pageParameters(1_000),
     successes: [200],
   },
@@ -175,7 +174,7 @@ export function openApiDocument(): object {
         credential: {
           type: "http",
           scheme: "bearer",
-          description: "The operator's credential, or one of the cluster with at least `x-scope`",
+          description: "The operator's credential, or a cluster credential with at least `x-scope`",
         },
       },
       schemas: {

@@ -27,7 +27,7 @@ export function failureOf(outbox: Outbox, receiver: string, now: WallTime): stri
   const waiting = undelivered(outbox).get(receiver)
   if (waiting !== undefined && now - waiting.since >= undeliveredMs)
     return `nothing was delivered for ${Math.floor((now - waiting.since) / 60_000)} min: ${waiting.reason}`
-  return limit.isReported ? "nothing was delivered since it failed" : undefined
+  return limit.isReported ? "nothing has been delivered since it failed" : undefined
 }
 
 /** When `reportFailures` has something to report. */

@@ -293,7 +293,10 @@ function isAboutReceivers({ incidents }: Notification): boolean {
 
 function deliveryFailed({ id, notification, reason }: QueuedNotification, now: WallTime): PlacedEvent {
   const { receiver, action, incidents } = notification
-  const detail = `notification "${incidents[0].title}" (${action}) was given up: ${reason}`.slice(0, 512)
+  const detail = `notification "${incidents[0].title}" (${action}) could not be delivered: ${reason}`.slice(
+    0,
+    512,
+  )
   const event = newEvent("delivery-failed", id, { subject: receiver, at: now, detail })
   return { ...event, id: event.id.slice(0, 96) }
 }

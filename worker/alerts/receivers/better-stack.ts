@@ -27,7 +27,7 @@ export const betterStackSchema = tableOf({
   requester_email: v.pipe(textSetting, v.email("expected an email address"), v.maxLength(254)),
   /** Escalation policy. Default: that of the team. */
   policy_id: v.optional(
-    v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "expected the id of a policy: 1 to 20 digits")),
+    v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "expected a policy id: 1 to 20 digits")),
   ),
   url: v.optional(urlSetting, "https://uptime.betterstack.com"),
 })

@@ -16,7 +16,7 @@ export const discordSchema = tableOf({
   /** `https://discord.com/api/webhooks/ID/TOKEN`. Anyone who knows the URL can post. */
   url: urlSetting,
   thread_id: v.optional(
-    v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "expected the id of a thread: 1 to 20 digits")),
+    v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "expected a thread id: 1 to 20 digits")),
   ),
 })
 

@@ -19,7 +19,7 @@ export const incidentIoSchema = tableOf({
   /** Id of the alert source, part of the URL that incident.io shows for it. */
   source: v.pipe(
     textSetting,
-    v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected the id of an alert source: 1 to 64 letters, digits, _ and -"),
+    v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected an alert source id: 1 to 64 letters, digits, _ and -"),
   ),
   token: secretSetting(8, 512),
   url: v.optional(urlSetting, "https://api.incident.io"),

@@ -49,12 +49,12 @@ const urlCharactersMax = 2_048
 /**
  * Settings that several kinds share. The error messages never contain the value, because it may be a secret.
  */
-export const textSetting = v.string("expected a text in quotes")
+export const textSetting = v.string("expected a quoted string")
 export const nameSetting = v.pipe(
   textSetting,
   v.regex(
     /^[a-z0-9][a-z0-9-]{0,31}$/,
-    "expected a name of 1 to 32 characters: a-z, 0-9 and -, with no - at its start",
+    "expected a name of 1 to 32 characters: a-z, 0-9 and -, not starting with -",
   ),
 )
 export const urlSetting = v.pipe(

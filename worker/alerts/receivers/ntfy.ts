@@ -24,7 +24,7 @@ export const ntfySchema = tableOf({
   /** A secret on a public server, because anyone who knows the topic can read and post. */
   topic: v.pipe(
     textSetting,
-    v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected the name of a topic: 1 to 64 letters, digits, _ and -"),
+    v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected a topic name: 1 to 64 letters, digits, _ and -"),
   ),
   token: v.optional(secretSetting(8, 256)),
   url: v.optional(urlSetting, "https://ntfy.sh"),

@@ -61,6 +61,6 @@ export function bodyAs<Schema extends v.GenericSchema>(
 
 function movedReason({ status, headers }: Answered): string {
   const { location } = headers
-  const host = location !== undefined && URL.canParse(location) ? new URL(location).host : "another place"
+  const host = location !== undefined && URL.canParse(location) ? new URL(location).host : "another location"
   return `status ${status}: redirects are not followed (to ${truncated(oneLine(host), excerptMax)}); correct the URL`
 }

@@ -67,7 +67,7 @@ export async function requestFor(
 export function silenceOf(receiver: Receiver, action: NotificationAction): string {
   return (
     bound(receiver).traits.mute[action] ??
-    "the service has it already, or never got the first notification, or its answer to that was lost"
+    "the service already has it, never received the first notification, or its response was lost"
   )
 }
 

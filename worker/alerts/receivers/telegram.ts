@@ -19,14 +19,14 @@ export const telegramSchema = tableOf({
     textSetting,
     v.regex(
       /^[0-9]{3,20}:[A-Za-z0-9_-]{20,64}$/,
-      "expected the token of a bot: digits, a colon, and 20 to 64 letters, digits, _ and -",
+      "expected a bot token: digits, a colon, and 20 to 64 letters, digits, _ and -",
     ),
   ),
   chat_id: v.pipe(
     textSetting,
     v.regex(
       /^(-?[0-9]{1,20}|@[A-Za-z0-9_]{3,64})$/,
-      "expected the id of a chat: a number, or @ and the name of a channel",
+      "expected a chat id: a number, or @ followed by a channel name",
     ),
   ),
   thread_id: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))),

@@ -83,7 +83,7 @@ function finding(path: ConfigPath, message: string): Finding {
 }
 
 const emptyTime =
-  'the time begins and ends at the same minute, so it never applies; for a whole day set from = "00:00" and to = "24:00"'
+  'the time range starts and ends at the same minute, so it never applies; for a whole day set from = "00:00" and to = "24:00"'
 
 function findingsIn(matchers: readonly Matcher[], names: KnownNames | undefined): readonly Finding[] {
   return matchers.flatMap((matcher, index) => {
@@ -93,7 +93,7 @@ function findingsIn(matchers: readonly Matcher[], names: KnownNames | undefined)
       return label === matcher.label && operator === "=" && value !== matcher.value
     })
     const isContradiction = matcher.operator === "=" && other !== undefined
-    const clash = isContradiction ? [() => `never holds together with ${formatMatcher(other)}`] : []
+    const clash = isContradiction ? [() => `contradicts ${formatMatcher(other)}`] : []
     return [...wrong, ...clash].map((text) => ({ path: [index], text }))
   })
 }
@@ -114,7 +114,7 @@ function adviceOnValue(
 ): readonly (() => string)[] {
   const effect = operator === "=" || operator === "=~" ? "never matches" : "always matches"
   if (label === "subject" && value !== "" && !nouns.some((noun) => value.startsWith(`${noun} `)))
-    return [() => `${effect}, because a subject begins with what it names, for example subject="node a2"`]
+    return [() => `${effect}, because a subject starts with its type, for example subject="node a2"`]
   if (known === undefined || value === "" || known.includes(value)) return []
   if (label === "kind" && knownEntry(value) !== undefined)
     return [() => `${effect}, because ${withoutIncident(value)}`]
@@ -171,27 +171,27 @@ function withoutIncident(kind: string): string {
 function unreachableRoutes({ route }: AlertRules): readonly Finding[] {
   const last = route.findIndex((each) => each.match.length === 0 && !each.continue)
   if (last < 0 || last === route.length - 1) return []
-  const message = `is never used, because route[${last}] takes every incident; put it before that one`
+  const message = `is never used, because route[${last}] matches every incident; put it before that route`
   return route.slice(last + 1).map((_, index) => finding(["route", last + 1 + index], message))
 }
 
 function adviceOnReceiver(receiver: Receiver, policy: TargetPolicy): readonly string[] {
-  const shared = "limits senders by their address, and a witness at Cloudflare shares its address with others"
+  const shared = "rate-limits by IP address, and a witness on Cloudflare shares its IP address with others"
   switch (receiver.kind) {
     case "ntfy":
       return policy === "public" && isAt(receiver.url, "ntfy.sh") && receiver.token === undefined
         ? [
-            `ntfy.sh ${shared}, so it refuses most notifications; use a server of your own or a paid account's token`,
+            `ntfy.sh ${shared}, so it refuses most notifications; use your own server or a paid account's token`,
           ]
         : []
     case "discord":
       return policy === "public"
-        ? [`Discord ${shared}, so it may refuse notifications; have a receiver of another kind too`]
+        ? [`Discord ${shared}, so it may refuse notifications; add a receiver of another kind`]
         : []
     case "opsgenie":
       return isAt(receiver.url, "opsgenie.com")
         ? [
-            "Opsgenie ends on 5 April 2027; after the move to Jira Service Management set " +
+            "Opsgenie shuts down on 5 April 2027; after migrating to Jira Service Management, set " +
               'url = "https://api.atlassian.com/jsm/ops/integration" and the api_key of an API integration there',
           ]
         : []

@@ -245,7 +245,7 @@ function contradictions(rules: Document, policy: TargetPolicy): readonly Problem
     ),
     ...Object.keys(rules.kind)
       .filter((kind) => knownEntry(kind) === undefined)
-      .map((kind) => ({ path: ["kind", kind], message: `there is no kind of incident ${kind}` })),
+      .map((kind) => ({ path: ["kind", kind], message: `there is no incident kind ${kind}` })),
     ...rules.receiver.flatMap((receiver, index) =>
       receiverTargets(receiver).flatMap((url) => refused(["receiver", index], url, policy)),
     ),

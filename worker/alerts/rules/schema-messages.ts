@@ -16,7 +16,7 @@ export function tableOf<const Entries extends v.ObjectEntries>(entries: Entries)
 export function messageOf({ type, expected, requirement, input }: v.BaseIssue<unknown>): string {
   switch (type) {
     case "string":
-      return "expected a text in quotes"
+      return "expected a quoted string"
     case "number":
     case "integer":
       return "expected a whole number"

@@ -22,9 +22,9 @@ export function copyEvents(
   }
   const found = present.filter((node) => !former.includes(node))
   const gone = former.filter((node) => !present.includes(node))
-  const twice = "two agents post with its key: a clone, or a machine restored from a backup"
+  const twice = "two agents are using its key: a clone, or a machine restored from a backup"
   return [
     ...found.map((node) => about("node-copied", node, twice)),
-    ...gone.map((node) => about("node-copy-gone", node, "one agent posts with its key")),
+    ...gone.map((node) => about("node-copy-gone", node, "only one agent is using its key")),
   ]
 }

@@ -38,7 +38,7 @@ function unreachable(node: NodeId, { name, site, heardAt, now }: About): PlacedE
   return newEvent("witness-unreachable", `${node}:${heardAt}`, {
     subject: name,
     at: now,
-    detail: `a member of its cluster that has not posted for ${Math.round((now - heardAt) / 1_000)} s`,
+    detail: `it is a cluster member but has not posted for ${Math.round((now - heardAt) / 1_000)} s`,
     site,
     node: name,
   })
@@ -48,7 +48,7 @@ function reachable(node: NodeId, { name, site, heardAt, now }: About): PlacedEve
   return newEvent("witness-reachable", `${node}:${heardAt}`, {
     subject: name,
     at: now,
-    detail: "it posts again",
+    detail: "it is posting again",
     site,
     node: name,
   })

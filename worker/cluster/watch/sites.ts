@@ -278,7 +278,7 @@ function siteBack(site: SiteId, heardAt: WallTime, now: WallTime): PlacedEvent {
   return newEvent("site-back", `${site}:${heardAt}`, {
     subject: site,
     at: now,
-    detail: `heard again after ${Math.round((now - heardAt) / 1_000)} s`,
+    detail: `reporting again after ${Math.round((now - heardAt) / 1_000)} s`,
     site,
   })
 }

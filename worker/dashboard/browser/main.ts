@@ -66,7 +66,7 @@ function fieldsOf(form: HTMLFormElement): Readonly<Record<string, string>> {
 function showAge(age: number, staleAfter: number | undefined): void {
   const isStale = staleAfter !== undefined && age > staleAfter
   document.documentElement.classList.toggle("stale", isStale)
-  const text = isStale ? `These values are ${Math.round(age / 1_000)} s old. Nothing newer arrives.` : ""
+  const text = isStale ? `These values are ${Math.round(age / 1_000)} s old. No updates are arriving.` : ""
   const line = document.querySelector("#age")
   if (line !== null && line.textContent !== text) line.textContent = text
 }
@@ -118,7 +118,7 @@ async function ask(
     const { message, isDone }: Answered = await response.json()
     say(isDone ? `Done. ${message}` : `Not done: ${message}`)
   } catch {
-    say("Not done: no answer. It may still take effect.")
+    say("Not confirmed: no response. It may still take effect.")
   }
 }
 
@@ -162,14 +162,14 @@ function simulate({ page }: View, form: HTMLFormElement, choose: (chosen: Choice
   const down = new FormData(form).getAll("down").map(String)
   simulator?.terminate()
   if (down.length === 0) {
-    choose({ whatIf: { kind: "failed", reason: "Choose at least one part." } })
+    choose({ whatIf: { kind: "failed", reason: "Select at least one component." } })
     return
   }
   choose({ whatIf: { kind: "waiting" } })
   simulator = new Worker(new URL("what-if.js", import.meta.url), { type: "module" })
   simulator.addEventListener("message", ({ data }) => choose({ whatIf: data }))
   simulator.addEventListener("error", ({ message }) =>
-    choose({ whatIf: { kind: "failed", reason: `The simulator ended: ${message}` } }),
+    choose({ whatIf: { kind: "failed", reason: `The simulator failed: ${message}` } }),
   )
   simulator.postMessage({ configuration: page.configuration, down })
 }

@@ -18,7 +18,8 @@ function answerTo({ configuration, down }: Question): WhatIfAnswer {
   const parts = down.flatMap((word) => readPart(configuration, word) ?? [])
   try {
     const { services, violations } = whatIf(configuration, parts, options)
-    if (violations.length > 0) return { kind: "failed", reason: `A safety rule was broken: ${violations[0]}` }
+    if (violations.length > 0)
+      return { kind: "failed", reason: `A safety rule was violated: ${violations[0]}` }
     const rows = services.map((outcome) => {
       const [active, without] = outcomeWords(configuration, outcome)
       return { service: outcome.service, outcome: active, without }

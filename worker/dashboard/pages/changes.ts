@@ -11,7 +11,7 @@ export interface ChangeRow {
 }
 
 export function changes(rows: readonly ChangeRow[]): Element {
-  if (rows.length === 0) return section("Changes", h("p", null, "Nobody has changed anything yet."))
+  if (rows.length === 0) return section("Changes", h("p", null, "No changes yet."))
   return section(
     "Changes",
     table(

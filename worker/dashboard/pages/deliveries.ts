@@ -19,12 +19,12 @@ export interface DeliveryRow {
 const tones: Readonly<Record<string, Tone>> = { delivered: "good", pending: "between" }
 
 export function deliveries(rows: readonly DeliveryRow[], canOperate: boolean): Element {
-  if (rows.length === 0) return section("Deliveries", h("p", null, "Nobody had to be told of anything yet."))
+  if (rows.length === 0) return section("Deliveries", h("p", null, "No notifications yet."))
   return section(
     "Deliveries",
     table(
       "Deliveries",
-      ["Time", "Receiver", "About", "State", "Attempts", "Reason", ...(canOperate ? ["Again"] : [])],
+      ["Time", "Receiver", "About", "State", "Attempts", "Reason", ...(canOperate ? ["Action"] : [])],
       rows.map(({ id, state, receiver, action, incidents, attempts, reason, posted_at_ms }) => [
         timeText(posted_at_ms),
         receiver,

@@ -48,7 +48,7 @@ function linkForms(addresses: Picture["addresses"]): readonly Element[] {
               label: "Remove",
               about: `link ${index + 1}`,
               request: { method: "DELETE", path: `links/${index + 1}` },
-              confirm: `Remove link ${index + 1}? The nodes will not hear each other over it any more.`,
+              confirm: `Remove link ${index + 1}? The nodes will no longer communicate over it.`,
             }),
           ),
     )

@@ -30,12 +30,12 @@ export function incidents(rows: readonly IncidentRow[], options: IncidentsOption
     null,
     section(
       "Open incidents",
-      open.length === 0 ? h("p", null, "Nothing needs you.") : undefined,
+      open.length === 0 ? h("p", null, "No open incidents.") : undefined,
       h("ul", { class: "cards" }, ...open.map((row) => card(row, options))),
     ),
     ended.length === 0
       ? undefined
-      : section("Ended", h("ul", { class: "cards" }, ...ended.map((row) => card(row, options)))),
+      : section("Resolved", h("ul", { class: "cards" }, ...ended.map((row) => card(row, options)))),
   )
 }
 
@@ -54,7 +54,7 @@ function card(row: IncidentRow, { now, canOperate }: IncidentsOptions): Element 
       ["by", acknowledged_by],
       ["detail", detail],
     ]),
-    h("p", null, h("a", { href: `incidents?id=${id}` }, "Who was told, and why")),
+    h("p", null, h("a", { href: `incidents?id=${id}` }, "Who was notified, and why")),
     canOperate && isOpen
       ? h(
           "p",
@@ -66,7 +66,7 @@ function card(row: IncidentRow, { now, canOperate }: IncidentsOptions): Element 
             label: "Resolve",
             about: title,
             request: act("resolve"),
-            confirm: "Is it really over? It opens again only when it happens again.",
+            confirm: "Resolve this incident? It reopens only if the problem occurs again.",
           }),
         )
       : undefined,
@@ -88,7 +88,7 @@ export function incident(row: ExplainedIncident, options: IncidentsOptions): Ele
     section("Incident", h("ul", { class: "cards" }, card(row, options))),
     section("Now", h("ul", null, ...row.now.map((each) => h("li", null, words(each))))),
     section(
-      "What was sent and what was not",
+      "Notification history",
       h("ul", null, ...row.history.map((each) => h("li", null, `${timeText(each.at_ms)} ${words(each)}`))),
     ),
   )

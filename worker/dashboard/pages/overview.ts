@@ -39,7 +39,7 @@ const verdictWords: Readonly<Record<Verdict["kind"], string>> = {
   healthy: "Healthy",
   degraded: "Degraded",
   "no-rights": "No quorum: services may not run here",
-  hangs: "The agent does not answer",
+  hangs: "The agent is not responding",
 }
 
 function verdictBox({ kind, problems, next }: Verdict): Element {
@@ -78,7 +78,7 @@ function serviceCard(service: ServiceRow, { canOperate }: OverviewOptions): Elem
       [
         "replicas",
         replicas
-          .map(({ node, role, inSync }) => `${node}: ${role}${inSync ? "" : ", may lack writes"}`)
+          .map(({ node, role, inSync }) => `${node}: ${role}${inSync ? "" : ", may be missing writes"}`)
           .join("; "),
       ],
     ]),
@@ -95,7 +95,7 @@ function serviceActions({ name, state, owner, targets, maintenance }: ServiceRow
           label: "Stop",
           about: name,
           request: command({ kind: "service-stop", service: name }),
-          confirm: `Stop ${name}? It stays stopped until somebody starts it.`,
+          confirm: `Stop ${name}? It stays stopped until an operator starts it.`,
         }
       : {
           label: "Start",
@@ -107,7 +107,7 @@ function serviceActions({ name, state, owner, targets, maintenance }: ServiceRow
         label: `Move to ${node}`,
         about: name,
         request: command({ kind: "service-move", service: name, to: id, once: true }),
-        confirm: `Move ${name} to ${node}? Its clients wait meanwhile.`,
+        confirm: `Move ${name} to ${node}? Clients are interrupted during the switchover.`,
       }),
     ),
     {
@@ -137,7 +137,7 @@ function nodeCard(node: NodeRow, { now, canOperate }: OverviewOptions): Element 
             label: "Confirm that it is off",
             about: name,
             request: command({ kind: "fence-confirm", node: id }),
-            confirm: `Is ${name} off? If it still runs a service, that service will run twice.`,
+            confirm: `Is ${name} off? If it is still running a service, that service will run on two nodes.`,
           },
         ]
       : []),
@@ -150,7 +150,7 @@ function nodeCard(node: NodeRow, { now, canOperate }: OverviewOptions): Element 
     standby ? badge("standby", "between") : undefined,
     facts([
       ["site", site],
-      ["heard", heardAt === undefined ? undefined : agoText(heardAt, now)],
+      ["last seen", heardAt === undefined ? undefined : agoText(heardAt, now)],
     ]),
     canOperate && actions.length > 0 ? h("p", { class: "actions" }, ...actions.map(button)) : undefined,
   )
@@ -162,7 +162,7 @@ function siteCard({ name, state, heardAt }: SiteRow, { now }: OverviewOptions): 
     { key: name },
     h("h3", null, name),
     stateBadge(state),
-    facts([["heard", heardAt === undefined ? undefined : agoText(heardAt, now)]]),
+    facts([["last seen", heardAt === undefined ? undefined : agoText(heardAt, now)]]),
   )
 }
 
@@ -207,10 +207,10 @@ function clusterActions(
       "p",
       { class: "actions" },
       button({
-        label: maintenance ? "End maintenance" : "Maintenance of the site",
+        label: maintenance ? "End maintenance" : "Site maintenance",
         about: "everything at this site",
         request: command({ kind: maintenance ? "maintenance-off" : "maintenance-on" }),
-        ...(maintenance ? {} : { confirm: "Begin maintenance? Until it ends, nothing takes over." }),
+        ...(maintenance ? {} : { confirm: "Start maintenance? There is no failover until it ends." }),
       }),
     ),
   ]

@@ -45,7 +45,7 @@ export function timeline(data: TimelineData, cursor: number | undefined): Elemen
           h("a", { href: `?since=${word}` }, label),
         ]),
       ),
-      ...gaps.map((gap) => h("p", { class: "remark" }, `Not complete: ${gap}`)),
+      ...gaps.map((gap) => h("p", { class: "remark" }, `Incomplete: ${gap}`)),
       lanes.length === 0 ? h("p", null, "Nothing happened.") : undefined,
       h(
         "label",

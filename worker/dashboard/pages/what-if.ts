@@ -50,13 +50,13 @@ export function whatIfPage(parts: readonly WhatIfPart[], answer: WhatIfAnswer | 
 function answerOf(answer: WhatIfAnswer): Element {
   switch (answer.kind) {
     case "waiting":
-      return h("p", null, "The simulator runs\u2026")
+      return h("p", null, "Simulating\u2026")
     case "failed":
       return h("p", { class: "remark" }, answer.reason)
     case "done":
       return table(
         "Result",
-        ["Service", "Runs on", "Longest time without it"],
+        ["Service", "Runs on", "Longest downtime"],
         answer.rows.map(({ service, outcome, without }) => [service, outcome, without]),
       )
   }
@@ -69,7 +69,7 @@ export function unknownConfiguration(): Element {
     h(
       "p",
       null,
-      "The witness does not have this cluster's whole configuration yet. A node has: ",
+      "The witness does not have this cluster's full configuration yet. Run this on a node instead: ",
       h("code", null, "quorumbeat dashboard"),
       ".",
     ),

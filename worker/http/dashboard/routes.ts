@@ -63,17 +63,17 @@ export function createDashboard(authorize: Authorize) {
       ? await registryOf(context.env).registeredClusters()
       : [session?.cluster ?? ""].filter((name) => name !== "")
     const links = clusters.map((name) => h("li", null, h("a", { href: `/dashboard/${name}/` }, name)))
-    const list = links.length === 0 ? h("p", null, "There is no cluster yet.") : h("ul", null, ...links)
+    const list = links.length === 0 ? h("p", null, "There are no clusters yet.") : h("ul", null, ...links)
     return page(200, "Clusters", list, session === undefined ? undefined : signOutForm())
   })
 
   app.post("/sign-in", async (context) => {
-    if (!isOwnPage(context.req.raw)) return page(403, "Sent by another site")
+    if (!isOwnPage(context.req.raw)) return page(403, "Cross-site request refused")
     const form = v.safeParse(signInSchema, await context.req.parseBody().catch(() => undefined))
     const wanted = form.success ? form.output : undefined
     const granted = wanted && (await authorize(context.env, wanted.cluster, wanted.credential))
     if (wanted === undefined || granted === undefined)
-      return page(403, "Sign in", h("p", null, "This credential does not open the cluster."), signInForm())
+      return page(403, "Sign in", h("p", null, "This credential is not valid for the cluster."), signInForm())
     const session = {
       user: wanted.name === "" ? granted.name : wanted.name,
       cluster: wanted.cluster,
@@ -86,7 +86,7 @@ export function createDashboard(authorize: Authorize) {
   })
 
   app.post("/sign-out", (context) => {
-    if (!isOwnPage(context.req.raw)) return page(403, "Sent by another site")
+    if (!isOwnPage(context.req.raw)) return page(403, "Cross-site request refused")
     context.header("set-cookie", endedCookie(isSecure(context)))
     return context.redirect("/dashboard/", 303)
   })
@@ -120,8 +120,8 @@ export function createDashboard(authorize: Authorize) {
   app.on(["POST", "DELETE"], "/:cluster/*", async (context) => {
     const user = await userOf(context, authorize)
     if (user === undefined) return answered(401, "not signed in")
-    if (!isOwnPage(context.req.raw)) return answered(403, "sent by another site")
-    if (!reaches(user.scope, "operate")) return answered(403, "your credential may only read")
+    if (!isOwnPage(context.req.raw)) return answered(403, "cross-site request refused")
+    if (!reaches(user.scope, "operate")) return answered(403, "your credential is read-only")
     const path = context.req.path.split("/").slice(3).join("/")
     const fields = v.parse(fieldsSchema, await context.req.json().catch(() => undefined))
     const command = commandFor(`${context.req.method} ${path}`, fields, user.name)
@@ -170,7 +170,7 @@ function signInForm(cluster = ""): Element {
   return h(
     "form",
     { method: "post", action: "/dashboard/sign-in" },
-    field("name", "Your name, for the list of changes", { autocomplete: "name" }),
+    field("name", "Your name, for the change log", { autocomplete: "name" }),
     field("cluster", "Cluster", { value: cluster, autocomplete: "off" }),
     field("credential", "Credential", { type: "password", required: true, autocomplete: "current-password" }),
     h("button", { type: "submit" }, "Sign in"),

@@ -39,7 +39,7 @@ describe("rate", () => {
     expect(mayAttempt(limit, traits, now)).toEqual({
       kind: "later",
       at: at(next),
-      reason: `at most ${perMinute} a minute`,
+      reason: `at most ${perMinute} per minute`,
     })
     expect(mayAttempt(limit, traits, at(next - 1))).toMatchObject({ kind: "later" })
     expect(mayAttempt(limit, traits, at(next))).toMatchObject({ kind: "now" })

@@ -157,7 +157,7 @@ describe("Better Stack", () => {
 
   it("an incident without an id is not resolved there, and updates are not sent", async () => {
     expect(await silent(receiver, resolved())).toBeUndefined()
-    expect(silenceOf(receiver, "resolve")).toContain("never got the first notification")
+    expect(silenceOf(receiver, "resolve")).toContain("never received the first notification")
     expect(await silent(receiver, updated, "42")).toBeUndefined()
   })
 

@@ -39,7 +39,7 @@ describe("[A6] incidents", () => {
     expect(router.wait(9)).toEqual([])
     router.take(up("a2"))
     expect(router.wait(600)).toEqual([])
-    expect(notes(router, "node-down")).toContain("it ended before it had lasted")
+    expect(notes(router, "node-down")).toContain("it ended before its `for` duration")
   })
 
   it("a condition that keeps coming back must stay away longer each time before it is resolved", () => {
@@ -123,7 +123,7 @@ ${pager}${receiverToml("boss")}`
     expect(router.sent.at(-1)).toMatchObject({ escalation: 1 })
     acknowledge(router, "node-down")
     expect(router.wait(3_600)).toEqual([])
-    expect(notes(router, "node-down")).toContain("escalation step 2: not sent: it was acknowledged before")
+    expect(notes(router, "node-down")).toContain("escalation step 2: not sent: it was already acknowledged")
     router.take(up("a1"))
     expect(router.wait(60).toSorted()).toEqual([
       "boss resolve: node a1 is down",

@@ -66,7 +66,7 @@ receivers = []
       "no time x",
     ],
     ["an unknown escalation", '[[route]]\nreceivers = []\nescalation = "x"\n', "no escalation x"],
-    ["an unknown kind", '[kind.node-dwon]\nfor = "1s"\n', "no kind of incident node-dwon"],
+    ["an unknown kind", '[kind.node-dwon]\nfor = "1s"\n', "no incident kind node-dwon"],
     ["an unknown zone", '[[time]]\nname = "x"\nzone = "Mars/Base"\n', "not a time zone"],
     ["an impossible time", '[[time]]\nname = "x"\nfrom = "25:00"\n', "expected a time of day"],
     ["a private address", '[heartbeat]\nurl = "https://10.0.0.1/"\n', "blocked"],
@@ -129,7 +129,7 @@ describe("rules that do not do what was meant are accepted with a warning", () =
 
   it("two conditions that exclude each other", () => {
     expect(warnings(route('site="north"', 'site="south"')).join()).toContain(
-      'match[1]: never holds together with site="north"',
+      'match[1]: contradicts site="north"',
     )
   })
 
@@ -153,8 +153,8 @@ describe("rules that do not do what was meant are accepted with a warning", () =
       `[[route]]\nreceivers = ["one"]\n${route("node=a1")}`,
       "route[1]: is never used, because route[0] takes every",
     ],
-    ['[[receiver]]\nname = "nt"\nkind = "ntfy"\ntopic = "t"\n', "use a server of your own"],
-    ['[[receiver]]\nname = "og"\nkind = "opsgenie"\napi_key = "12345678"\n', "ends on 5 April 2027"],
+    ['[[receiver]]\nname = "nt"\nkind = "ntfy"\ntopic = "t"\n', "use your own server"],
+    ['[[receiver]]\nname = "og"\nkind = "opsgenie"\napi_key = "12345678"\n', "shuts down on 5 April 2027"],
   ])("%#", (toml, expected) => {
     expect(warnings(toml).join("\n")).toContain(expected)
   })

@@ -129,7 +129,7 @@ describe("[A4] targets of the hosted witness", () => {
     ["https://hooks.example.com@127.0.0.1/", "credentials"],
     ["https://hooks.example.com:22/", "port 22"],
     ["https://hooks.example.com:80/", "port 80"],
-    ["https://169.254.169.254/", "is an address"],
+    ["https://169.254.169.254/", "is an IP address"],
     ["https://intranet/", "has no domain"],
     ["https://db.internal/", ".internal names"],
   ])("%s is blocked with a reason", (url, reason) => {
