@@ -2,9 +2,9 @@
  * The Worker: routes and authentication, without any policy. Each route reads the request, calls one method
  * of the cluster's Durable Object and returns the result.
  *
- *   GET    /v1/health                        for everyone; calls no object
- *   GET    /v1/witness                       for everyone: the public keys of the witness
- *   GET    /v1/witness/clusters              clusters that still need the former key of the witness
+ *   GET    /v1/health                        public; calls no object
+ *   GET    /v1/witness                       public: the witness's public keys
+ *   GET    /v1/witness/clusters              clusters that still need the old witness key
  *   POST   /v1/clusters/:cluster/summaries   for nodes: takes signed documents, returns signed replies
  *   PUT    /v1/clusters/:cluster             creates the cluster or replaces its configuration
  *   GET    /v1/clusters/:cluster             leases, sites, nodes, quota, events, incidents, deliveries
@@ -13,10 +13,10 @@
  *   GET    /v1/clusters/:cluster/metrics     the same for Prometheus
  *   POST   /v1/clusters/:cluster/move        moves the cluster to a new object
  *   ...    /v1/clusters/:cluster/...         alerts, credentials and node keys: `http/api.ts`
- *   ...    /dashboard/...                    pages for people: `http/dashboard/routes.ts`
+ *   ...    /dashboard/...                    the dashboard: `http/dashboard/routes.ts`
  *
- * An error has an HTTP status and the body `{"error": {"reason", "message"}}` (`common/errors.ts`). Nothing
- * was stored then.
+ * An error has an HTTP status and the body `{"error": {"reason", "message"}}` (`common/errors.ts`). A request
+ * that fails stores nothing.
  */
 
 import { type Context, Hono } from "hono"
@@ -59,7 +59,7 @@ interface Variables {
 }
 
 const app = new Hono<Variables>()
-// Each isolate counts for itself.
+// Each isolate counts independently.
 const requests = new RateLimiter()
 const posts = new RateLimiter()
 
@@ -68,14 +68,14 @@ app.use(allowOrigins, limitBody)
 
 app.get("/v1/health", (context) => context.json({ status: "ok" }))
 
-/** What a new cluster writes into its configuration. */
+/** The public key that a new cluster puts in its configuration. */
 app.get("/v1/witness", async (context) => {
   const keys = await readWitnessKeys(context.env)
   if (keys.kind === "error") return refusal(keys.error)
   return context.json({ public_key: keys.value[0].publicKey, keys: await signKeys(keys.value) })
 })
 
-/** Which clusters still need the present key of the witness, while it is being replaced. */
+/** Lists the clusters that still need the current witness key during a key rotation. */
 app.get("/v1/witness/clusters", async (context) => {
   const operator = await authorize(context.env, "", bearerOf(context.req.header("authorization")))
   if (operator.kind === "error") return refusal(operator.error)
@@ -210,7 +210,7 @@ app.post("/v1/clusters/:cluster/move", async (context) => {
   const cluster = context.req.param("cluster")
   if (!reaches(context.get("scope"), "admin")) return refusal("scope-too-small", "it needs scope admin")
   const moving = moveCluster(context.env, cluster, context.req.query(), nearOf(context))
-  // Cloudflare ends a request whose client has gone, and a move that ends half-way leaves no witness.
+  // Cloudflare cancels a request when its client disconnects, and a half-finished move leaves no witness.
   context.executionCtx.waitUntil(Promise.allSettled([moving]))
   const moved = await moving
   if (moved.kind === "error") return refusal(moved.error.reason, moved.error.detail)
@@ -221,7 +221,7 @@ app.post("/v1/clusters/:cluster/move", async (context) => {
 refuseOtherMethods(app.routes)
 
 app.get("/", (context) => context.redirect("/dashboard/"))
-// Cloudflare serves these files before it asks the Worker.
+// Cloudflare serves these files without invoking the Worker.
 app.get("/assets/*", async (context) => assetOf(context.env.ASSETS, context.req.url))
 const dashboard = createDashboard(async (environment, cluster, credential) => {
   const granted = await authorize(environment, cluster, credential)
@@ -282,20 +282,20 @@ async function readApiBody(
   }
 }
 
-/** More than other lists have, because events are cheap to list. */
+/** Higher than for other lists, because events are cheap to list. */
 const eventsPerPageMax = 1_000
 /** Each cluster takes two requests, and the free plan allows fifty. */
 const clustersPerPageMax = 20
 
 /** The free plan allows fifty requests in one run of the cron trigger. */
 const calledAtOnce = 40
-/** A cluster that fails does not come before the others again. */
+/** Delay after a failed call, so that the failing cluster does not stay at the front of the queue. */
 const calledAgainMs = 60_000
 
 /**
  * Runs each minute. A cluster whose alarm was lost would otherwise not notice silent sites. Only clusters
- * whose alarm should have fired are called, because each call counts. What is left over is called in the
- * next run.
+ * whose alarm should have fired are called, because each call counts towards the quota. Any remaining
+ * clusters are called in the next run.
  */
 async function pokeClusters(environment: Environment<ClusterWitness>): Promise<void> {
   const registry = registryOf(environment)
@@ -316,13 +316,13 @@ async function pokeClusters(environment: Environment<ClusterWitness>): Promise<v
   }
 }
 
-/** The data centre that got the request, by its airport. */
+/** The airport code of the data centre that received the request. */
 function nearOf(context: Context<Variables>): string | undefined {
   const near: unknown = context.req.raw.cf?.colo
   return typeof near === "string" && /^[A-Z]{3}$/.test(near) ? near : undefined
 }
 
-/** Refuses the other methods of the paths that have routes. */
+/** Responds with 405 to unsupported methods on known paths. */
 function refuseOtherMethods(routes: readonly RouterRoute[]): void {
   const methods = new Map<string, readonly string[]>()
   for (const { path, method } of routes) {

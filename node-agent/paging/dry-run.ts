@@ -1,6 +1,6 @@
 /**
- * Applies other rules to past events. The witness's events and silences are replayed by its own router on
- * this machine, because requests of a Worker do not get enough processor time. Pure.
+ * Tests new alert rules against past events. The witness's router replays its events and silences on this
+ * machine, because a Worker request does not get enough CPU time. Pure.
  */
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { wallTime } from "../../protocol/units.ts"
@@ -32,11 +32,11 @@ export interface Past {
 
 export interface DryRun {
   readonly notifications: readonly Notification[]
-  /** The list of notifications was cut off. */
+  /** The list of notifications was truncated. */
   readonly isCut: boolean
 }
 
-/** The error is the first one in the rules, with its position. */
+/** Returns the first error in the rules, if any, with its position. */
 export function dryRun(text: string, { cluster, events, silences, now }: Past): Result<DryRun, string> {
   const file = readAlertFile(text)
   if (file.kind === "error") return err(file.error)

@@ -1,4 +1,4 @@
-/** Converts the node's status, which `quorumbeat status` shows too, to what the pager needs. Pure. */
+/** Converts the node's status, as shown by `quorumbeat status`, to the pager's input. Pure. */
 import { never } from "../../protocol/assert.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { EventKind } from "../../protocol/events/catalogue.ts"
@@ -22,7 +22,7 @@ export function observationOf(status: NodeStatus, config: ClusterConfig): Observ
   }
 }
 
-/** Members, running services, sites that are heard, and the witness if it answers. */
+/** Members, running services, reachable sites, and the witness if it responds. */
 function recoveriesIn({ ring, services, sites, witness, node: self }: NodeStatus): readonly ReportedEvent[] {
   const well = (kind: EventKind, subjects: readonly string[]): readonly ReportedEvent[] =>
     subjects.map((subject) => newEvent(kind, subject, { subject, at: wallTime(0), detail: "" }))
@@ -46,7 +46,7 @@ function witnessOf({ witness }: NodeStatus): Observation["witness"] {
     case "unknown":
       return "reachable"
     case "unreachable":
-    // The witness answers, but the cluster does not trust it, so it may not handle events.
+    // The witness responds, but the cluster does not trust it, so it may not handle events.
     case "quarantined":
       return "away"
     default:

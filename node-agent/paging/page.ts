@@ -1,7 +1,4 @@
-/**
- * The parts of the receivers that the host needs to send pages: requests, the meaning of answers, and allowed
- * addresses.
- */
+/** The receiver code that the host needs to page: requests, response handling and allowed addresses. */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { timeoutOf as timeoutOfLane } from "../../worker/alerts/delivery.ts"
@@ -17,21 +14,21 @@ export type { AlertRules, Receiver }
 export interface AlertFile {
   readonly rules: AlertRules
   readonly receivers: readonly Receiver[]
-  /** What is allowed but probably not meant, each with its position. */
+  /** Settings that are valid but probably mistakes, each with its position. */
   readonly warnings: readonly string[]
 }
 
 export { rulesBytesMax } from "../../worker/alerts/rules/rules.ts"
 
 /**
- * Only root of this node can write the file, so receivers in its own network are allowed. Link-local
+ * Only root on this node can write the file, so receivers on the local network are allowed. Link-local
  * addresses are refused, because no receiver has one.
  */
 const policy = "private-allowed"
 
 /**
- * The error is the first one with its position, and never contains a value from the file. With the
- * configuration, there are warnings about names that it does not have.
+ * Returns the first error with its position. Errors never contain a value from the file. If `config` is
+ * given, names that it does not define cause warnings.
  */
 export function readAlertFile(text: string, config?: ClusterConfig): Result<AlertFile, string> {
   const names = config && {
@@ -39,7 +36,7 @@ export function readAlertFile(text: string, config?: ClusterConfig): Result<Aler
     sites: config.sites.map(({ name }) => name),
     nodes: config.nodes.map(({ name }) => name),
   }
-  // The limit on keys and values saves the witness's processor time, and does not apply to a node.
+  // The limit on keys and values saves the witness's CPU time, and does not apply to a node.
   const parsed = parseRules(text, policy, names, Number.POSITIVE_INFINITY)
   if (parsed.kind === "ok") {
     const { rules, secrets, warnings } = parsed.value

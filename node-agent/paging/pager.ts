@@ -4,14 +4,14 @@
  *
  * It uses the same router, outbox and ids as the witness, so a paging service merges what both send.
  *
- *   reachable -- the witness is away ----------> waiting    (it may be back in a moment)
+ *   reachable -- the witness is unreachable ---> waiting    (it may be back in a moment)
  *   waiting   -- `heldGraceMs` with quorum, `graceMs` without --> paging
  *   waiting, paging -- the witness is back ----> reachable
  *
- * A site with quorum pages first. A site without quorum waits longer, because the other one most likely
- * reports the same. When the witness is back, it receives all events that waited for it and continues under
- * the same ids. It takes over everything that was not delivered by then. Only incidents that this node has
- * announced are also ended here. A cluster without a witness always pages from its nodes.
+ * A site with quorum pages first. A site without quorum waits longer, because the other site is probably
+ * reporting the same events. When the witness is back, it receives all queued events and continues with the
+ * same ids. It takes over everything that has not been delivered yet, but this node still resolves the
+ * incidents that it announced. A cluster without a witness always pages from its nodes.
  */
 import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { Circumstances } from "../../worker/alerts/groups.ts"
@@ -43,13 +43,13 @@ export interface Pager {
   readonly mode: "reachable" | "waiting" | "paging"
   /** No status has been observed yet. */
   readonly isNew: boolean
-  /** Start of the witness's absence. Only valid while it is away. */
+  /** When the witness became unreachable. Only valid while it is unreachable. */
   readonly awaySince: WallTime
   /** Recent events, with the time at which they were seen and whether the router has them. */
   readonly seen: ReadonlyMap<string, Seen>
   readonly alerts: AlertState
   readonly outbox: Outbox
-  /** By conversation: the id that the receiving service gave it. */
+  /** By conversation: the id that the receiving service assigned. */
   readonly references: ReadonlyMap<string, string>
   /** Conversations whose first notification was sent from here. */
   readonly announced: ReadonlySet<string>
@@ -72,16 +72,16 @@ export interface Observation {
 }
 
 /**
- * Wait in ms. A witness that restarts or is redeployed is back sooner. With the router's own wait, the first
- * page leaves after 25 s.
+ * Grace period in ms, longer than a restart or redeployment of the witness. Including the router's own wait,
+ * the first page is sent after 25 s.
  */
 export const heldGraceMs = 15_000
 export const graceMs = 60_000
-/** In ms. An event reported this long before the witness was away may not have reached it. */
+/** In ms. An event reported this long before the witness became unreachable may not have reached it. */
 export const overlapMs = 30_000
 /** Twice the number of events in a status. */
 const seenMax = 100
-/** Limit for all notifications that wait. Older ones are dropped. */
+/** Maximum number of queued notifications. Older ones are dropped. */
 const pendingMax = 200
 
 const longAgo = wallTime(0)
@@ -113,7 +113,7 @@ export function observe(
     ...(leaves ? handedOver(before, cluster) : before),
     ...{ mode, awaySince, isNew: false, seen: notice(before, observation.events, now) },
   }
-  // While it is not clear whether the witness is away, nothing changes.
+  // Do nothing during the grace period, because the witness may be back in a moment.
   if (mode === "waiting") return pager
   const known = (mode === "reachable" ? now : awaySince) - overlapMs
   const open = [...pager.seen.values()].filter(({ isTaken }) => !isTaken)
@@ -128,8 +128,8 @@ export function observe(
       where,
       now,
     )
-  // Events that the witness certainly knows go through the router without notifications. An incident that
-  // flaps is then the same here and there.
+  // Events that the witness has certainly received go through the router without notifications, so that the
+  // node and the witness track a flapping incident identically.
   if (mode === "reachable") {
     const { state, notifications } = follow(
       pager.alerts,
@@ -146,7 +146,7 @@ export function observe(
   return moved({ ...pager, seen: taken(pager.seen, [...old, ...fresh]) }, state, notifications, now)
 }
 
-/** Takes over other receivers, after the file with the rules was changed. */
+/** Switches to new receivers after the rules file has changed. */
 export function withReceivers(
   pager: Pager,
   former: readonly Receiver[],
@@ -156,7 +156,7 @@ export function withReceivers(
   return changed(pager, replaceReceivers(pager.outbox, former, receivers, now), setting, now)
 }
 
-/** The next time at which `observe` or `takeDue` has something to do even if nothing happens. */
+/** When `observe` or `takeDue` next has work to do, even without new events. */
 export function nextDue(
   pager: Pager,
   receivers: readonly Receiver[],
@@ -230,14 +230,14 @@ function surroundings(
     receivers: new Map(receivers.map((receiver) => [receiver.name, traitsOf(receiver)])),
     // The witness sends reminders itself.
     open: mode === "paging" ? openConversations(alerts.groups.values(), cluster) : new Set(),
-    // A node has no limit for connections, and each receiver gets one attempt at a time.
+    // A node has no connection limit, and each receiver gets one attempt at a time.
     connections: Number.POSITIVE_INFINITY,
     connectionsForFailing: Number.POSITIVE_INFINITY,
     now,
   }
 }
 
-/** Takes over a change of the outbox. Failing receivers are incidents for the others, as at the witness. */
+/** Applies an outbox change. As on the witness, a failing receiver is reported to the other receivers. */
 function changed(pager: Pager, { outbox, events }: Changed, setting: Setting, now: WallTime): Pager {
   const next = { ...pager, outbox }
   if (events.length === 0 || pager.mode !== "paging") return next
@@ -295,15 +295,16 @@ function notice({ seen, isNew }: Pager, events: readonly PlacedEvent[], now: Wal
 }
 
 /**
- * Events that end open incidents. Whoever received the start of an incident must receive its end, even if
- * another node has reported it. As at the witness, a working part ends the incident about it.
+ * Events that resolve open incidents. A receiver that was notified of an incident must also be notified of
+ * its end, even if another node reported the end. As on the witness, a healthy component resolves the
+ * incident about it.
  */
 function recoveries({ incidents }: AlertState, observation: Observation): readonly PlacedEvent[] {
   const waits = [...incidents.values()].some(({ phase }) => phase === "open" || phase === "pending")
   return waits ? observation.recoveries : []
 }
 
-/** Ends the incidents about receivers, because the witness watches them again. */
+/** Resolves the incidents about receivers, because the witness monitors them again. */
 function receiversLeft({ incidents }: AlertState, now: WallTime): readonly PlacedEvent[] {
   return [...incidents.values()].flatMap(({ id, kind, phase, subject }) => {
     if (kind !== "receiver-failing" || phase !== "open") return []

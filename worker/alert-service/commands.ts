@@ -1,4 +1,4 @@
-/** Commands for the alert service. The schemas check HTTP requests (`http/api.ts`). */
+/** Commands for the alert service. The schemas validate HTTP requests (`http/api.ts`). */
 import * as v from "valibot"
 import { matchersSchema } from "../alerts/rules/rules.ts"
 import type { RequestReason } from "../common/errors.ts"
@@ -8,7 +8,7 @@ const personSchema = v.pipe(v.string(), v.trim(), v.minLength(1, "a name is requ
 const reasonSchema = v.pipe(v.string(), v.trim(), v.minLength(1, "a reason is required"), v.maxLength(256))
 const timeSchema = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 
-/** The person who acknowledges or resolves an incident. */
+/** The user who acknowledges or resolves an incident. */
 export const actionSchema = v.strictObject({ by: personSchema })
 
 export const silenceSchema = v.strictObject({

@@ -1,7 +1,7 @@
 /**
- * Sends signs of life to a second monitoring service (SPEC A17). They are sent by the alarm handler that also
- * does the other work of the object, so they show that the object wakes up and works. There are none while no
- * receiver gets its notifications. When they stop, that service pages by itself.
+ * Sends heartbeats to an external monitoring service (SPEC A17). They come from the alarm handler that does
+ * the object's other work, so they prove that the object wakes up and works. No heartbeats are sent while all
+ * receivers are failing. When they stop, the external service pages.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
@@ -17,7 +17,7 @@ export interface HeartbeatDependencies {
   readonly cluster: () => string
   readonly target: () => Promise<AlertSecrets["heartbeat"]>
   readonly policy: () => TargetPolicy
-  /** Whether at least one receiver gets its notifications. */
+  /** Whether at least one receiver is working. */
   readonly isHeard: () => boolean
   /** Called when `nextAt` may have changed. */
   readonly changed: () => void
@@ -25,7 +25,7 @@ export interface HeartbeatDependencies {
 
 export class Heartbeat {
   readonly #dependencies: HeartbeatDependencies
-  /** In ms; `undefined` if there is no second monitoring service. */
+  /** In ms; `undefined` if there is no external monitoring service. */
   #every: number | undefined
   #lastAt: WallTime | undefined
   #underWay: Promise<void> | undefined
@@ -38,7 +38,7 @@ export class Heartbeat {
     this.#every = every
   }
 
-  /** Settles when the request under way has ended; `undefined` if there is none. */
+  /** Settles when the request in flight has finished; `undefined` if there is none. */
   get underWay(): Promise<void> | undefined {
     return this.#underWay
   }
@@ -48,7 +48,7 @@ export class Heartbeat {
     return wallTime((this.#lastAt ?? 0) + this.#every)
   }
 
-  /** Sends a sign of life if one is due. Returns the number of requests started. */
+  /** Sends a heartbeat if one is due. Returns the number of requests started. */
   start(): number {
     const now = readClock()
     const next = this.nextAt()
@@ -82,7 +82,7 @@ export class Heartbeat {
   }
 }
 
-/** A line in the log is enough, because the monitoring service pages when signs of life stop. */
+/** Logging is enough, because the monitoring service pages when the heartbeats stop. */
 function complain(cluster: string, reason: string): void {
   console.warn({ message: "the heartbeat failed", cluster, reason })
 }

@@ -1,8 +1,8 @@
 /**
- * The incidents, groups, silences and rules of one cluster. They are in memory as long as they can change.
- * The pure router (`alerts/router.ts`) decides, and this class writes what changed. Everything is synchronous
- * and runs in the caller's transaction, so that a change and the notifications about it are stored together
- * or not at all (SPEC A7).
+ * The incidents, groups, silences and rules of one cluster. They stay in memory while they can change. The
+ * pure router (`alerts/router.ts`) decides, and this class writes what changed. Everything is synchronous and
+ * runs in the caller's transaction, so that a change and the notifications about it are stored together or
+ * not at all (SPEC A7).
  */
 import { assert } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
@@ -33,7 +33,7 @@ export interface StoreDependencies {
   readonly post: (notification: Notification, now: WallTime) => void
 }
 
-/** Ended silences are kept this long, so that operators can still see them. */
+/** Expired silences are kept this long, so that operators can still see them. */
 const silenceKeptMs = 7 * 86_400_000
 export const silencesMax = 200
 
@@ -49,7 +49,7 @@ export class IncidentsStore {
     this.#dependencies = dependencies
   }
 
-  /** Reads everything from storage, at the start and after a transaction that failed. */
+  /** Reads everything from storage, at startup and after a failed transaction. */
   load(now: WallTime): void {
     this.#state = { incidents: this.#tables.liveIncidents(now), groups: this.#tables.groups() }
     this.#silences = this.#tables.silences()
@@ -91,7 +91,7 @@ export class IncidentsStore {
     return nextAdvance(this.#state)
   }
 
-  /** Finds an incident by its id or by a prefix of it that no other incident has. */
+  /** Finds an incident by its id or by a unique prefix of it. */
   find(id: string): Incident | undefined {
     const found = this.all.filter((incident) => incident.id.startsWith(id))
     return found.length === 1 ? found[0] : undefined

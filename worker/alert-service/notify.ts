@@ -1,9 +1,9 @@
-/** Sends one HTTP request, to a receiver or a monitoring service. Failures are values. */
+/** Sends one HTTP request, to a receiver or a monitoring service. Failures are returned, not thrown. */
 
 import type { HttpAnswer, HttpRequest } from "../alerts/notification.ts"
 import { type TargetPolicy, webhookTarget } from "../alerts/target.ts"
 
-/** Enough for services that return the whole message, because the answer contains the message's id. */
+/** Enough for services that echo the whole message. The response is needed for the message's id. */
 const answerBytesMax = 65_536
 
 /** One attempt. Redirects are not followed, because `webhookTarget` did not check where they lead. */
@@ -13,7 +13,7 @@ export async function attempt(
 ): Promise<HttpAnswer> {
   const target = webhookTarget(request.url, policy)
   if (target.kind === "error") return { kind: "failed", reason: target.error }
-  // `AbortSignal.timeout` would keep its timer after the answer, and so keep the object from hibernating.
+  // `AbortSignal.timeout` would keep its timer after the response and prevent the object from hibernating.
   const patience = new AbortController()
   const timer = setTimeout(() => patience.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
   try {
@@ -26,7 +26,7 @@ export async function attempt(
       body: await beginning(response),
     }
   } catch (error) {
-    // Failures of DNS, routing, TLS and timeouts are treated alike: the attempt is repeated later.
+    // DNS, routing and TLS errors and timeouts are all handled alike: the request is retried later.
     return { kind: "failed", reason: error instanceof Error ? error.message : "failed" }
   } finally {
     clearTimeout(timer)

@@ -8,7 +8,7 @@
  *    the object is stopped between the two, the notification is sent again, and the receiver recognises it by
  *    its id.
  *
- * A receiver that hangs does not delay the others (SPEC A8): no other work waits for its answer, and one of
+ * A hanging receiver does not delay the others (SPEC A8): no other work waits for its response, and one of
  * the platform's connections is reserved for receivers whose latest attempt succeeded.
  */
 import type { WallTime } from "../../protocol/units.ts"
@@ -58,9 +58,9 @@ export interface OutboxDependencies {
 
 /** The platform allows six outgoing connections at a time. One is left for the heartbeat. */
 const connections = 5
-/** Connections that receivers may use whose latest attempt failed. */
+/** Connections available to receivers whose latest attempt failed. */
 const connectionsForFailing = 4
-/** An attempt without a result after this time was lost, because the object was stopped. It is made again. */
+/** An attempt without a result after this time was lost, because the object was stopped. It is retried. */
 const attemptLostMs = 25_000
 
 /** The result of one attempt of a test, for the operator. */
@@ -76,7 +76,7 @@ export class StoredOutbox {
   readonly #tables: AlertTables
   readonly #dependencies: OutboxDependencies
   #outbox: Outbox = emptyOutbox
-  /** Stored apart from the receivers, so that reading them needs no decryption. */
+  /** Stored separately from the receivers, so that reading them needs no decryption. */
   #receivers: ReadonlyMap<string, Traits> = new Map()
   /** By receiver. */
   readonly #sending = new Map<string, Promise<void>>()
@@ -87,7 +87,7 @@ export class StoredOutbox {
     this.#dependencies = dependencies
   }
 
-  /** Reads everything from storage, at the start and after a transaction that failed. */
+  /** Reads everything from storage, at startup and after a failed transaction. */
   load(now: WallTime): void {
     const traits = this.#tables.setting("traits")
     this.#receivers = new Map(traits === undefined ? [] : Object.entries<Traits>(JSON.parse(traits)))
@@ -113,7 +113,7 @@ export class StoredOutbox {
     this.#wake()
   }
 
-  /** Takes over new receivers, within the transaction that stores them. Returns the events to store. */
+  /** Switches to new receivers, within the transaction that stores them. Returns the events to store. */
   replaceReceivers(
     receivers: readonly Receiver[],
     former: readonly Receiver[],
@@ -129,13 +129,13 @@ export class StoredOutbox {
     return failureOf(this.#outbox, receiver, now)
   }
 
-  /** Whether a receiver works. Without receivers there is nothing to deliver. */
+  /** Whether any receiver works. Without receivers there is nothing to deliver. */
   hasWorkingReceiver(now: WallTime): boolean {
     const names = [...this.#receivers.keys()]
     return names.length === 0 || names.some((name) => this.failing(name, now) === undefined)
   }
 
-  /** When `start` has something to do. */
+  /** When `start` next has work to do. */
   nextAt(): WallTime | undefined {
     const now = readClock()
     const lost = [...this.#outbox.underWay.values()].map(({ from }) => from + attemptLostMs)
@@ -162,7 +162,7 @@ export class StoredOutbox {
     return Promise.race([this.#posted.promise, ...this.#sending.values()])
   }
 
-  /** Sends a test and its end at once. A success shows that the receiver works. */
+  /** Sends a test notification and resolves it immediately. A success shows that the receiver works. */
   async test(receiver: Receiver, opened: Notification, ended: Notification): Promise<readonly TestResult[]> {
     const results: TestResult[] = []
     let reference: string | undefined
@@ -240,15 +240,15 @@ export class StoredOutbox {
     return { startedAt, ms: endedAt - startedAt, status, outcome: classify(receiver, answer, endedAt) }
   }
 
-  /** Stores a change in a transaction of its own, together with what follows from its events. */
+  /** Stores a change in its own transaction, together with the effects of its events. */
   #commit(change: Changed, now: WallTime): void {
     if (change.changed.length === 0 && change.events.length === 0) this.#outbox = change.outbox
     else this.#dependencies.commit(now, () => this.#store(change))
   }
 
   /**
-   * Takes over a change within a transaction. Limits are stored only with events, because a restart may lose
-   * a few seconds of history without harm.
+   * Applies a change within a transaction. Limits are stored only with events, because a restart may lose a
+   * few seconds of history without harm.
    */
   #store({ outbox, changed, events }: Changed): readonly PlacedEvent[] {
     for (const queued of changed) this.#tables.storeNotification(queued)
@@ -258,7 +258,7 @@ export class StoredOutbox {
     return events
   }
 
-  /** Reminders are not stored. After a start the last notification about each open group is due again. */
+  /** Reminders are not stored. After a restart, the last notification about each open group is due again. */
   #remindersAfterStart(now: WallTime): Outbox["reminders"] {
     const { groups, cluster } = this.#dependencies
     const reminded = groups().filter(({ receiver, toldAt }) => {

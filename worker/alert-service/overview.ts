@@ -31,7 +31,7 @@ export function describeIncident(incident: Incident): object {
   }
 }
 
-/** Everything that decides which receivers are notified of an incident. */
+/** All inputs that determine which receivers are notified of an incident. */
 export interface Context {
   readonly rules: AlertRules
   readonly silences: readonly Silence[]

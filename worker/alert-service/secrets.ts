@@ -1,5 +1,5 @@
 /**
- * The receivers and the heartbeat's target. They contain credentials, so storage has them encrypted
+ * The receivers and the heartbeat's target. They contain credentials, so they are stored encrypted
  * (`alerts/sealing.ts`). They are decrypted on first use and then stay in memory.
  */
 import { type AlertSecrets, noSecrets } from "../alerts/rules/rules.ts"
@@ -65,7 +65,7 @@ export class StoredSecrets {
     try {
       await this.read()
     } catch {
-      // They are lost already.
+      // The secrets are already lost.
       return false
     }
     const sealed = this.#dependencies.tables.setting("secrets")

@@ -1,7 +1,7 @@
 /**
- * The alert service of one cluster: the incidents store decides what to report, the outbox sends it, the
- * heartbeat shows a second monitoring service that the witness works. Operators' commands come in here. Each
- * command stores all of its changes or none.
+ * The alert service of one cluster: the incidents store decides what to report, the outbox sends it, and the
+ * heartbeat shows an external monitoring service that the witness works. This class also handles operator
+ * commands. Each command stores its changes atomically.
  */
 import { never } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
@@ -37,7 +37,7 @@ import { AlertTables } from "./tables.ts"
 
 export interface ServiceDependencies {
   readonly cluster: () => string
-  /** The names in the cluster's configuration, for warnings about others. */
+  /** The names in the cluster's configuration, used to warn about unknown names. */
   readonly names: () => KnownNames | undefined
   readonly environment: Environment
   readonly events: Tables
@@ -45,7 +45,7 @@ export interface ServiceDependencies {
   readonly commit: (now: WallTime, work: () => readonly PlacedEvent[]) => void
   /** Called when `nextAt` may have changed. */
   readonly changed: () => void
-  /** When the cluster's object has something to do, alerts or anything else. */
+  /** When the cluster's object next has work to do, for alerts or anything else. */
   readonly dueAt: () => WallTime | undefined
 }
 
@@ -107,7 +107,7 @@ export class AlertService {
     return this.#secrets.needWitnessKey()
   }
 
-  /** When `work` has something to do. */
+  /** When `work` next needs to run. */
   nextAt(): WallTime | undefined {
     const due = [this.incidents.nextAt(), this.#outbox.nextAt(), this.#heartbeat.nextAt()].filter(
       (each) => each !== undefined,
@@ -116,9 +116,9 @@ export class AlertService {
   }
 
   /**
-   * One run of the alarm: does what is due, and what becomes due while receivers have not answered yet. A
-   * receiver that hangs does not delay the rest, because a run that took long enough leaves its answer to the
-   * next run. `expire` does what is due outside of the alert service.
+   * One run of the alarm. Does all work that is due, including work that becomes due while it waits for
+   * receivers. A hanging receiver does not delay the rest, because a run that reaches its time limit leaves
+   * the response to the next run. `expire` does the work that is due outside the alert service.
    */
   async work(expire: () => void): Promise<void> {
     const from = readClock()
@@ -139,7 +139,7 @@ export class AlertService {
     if (next !== undefined && next <= now) this.#dependencies.commit(now, () => [])
   }
 
-  /** Waits for an answer, a new notification, or the time at which something else is due. */
+  /** Waits for a response, a new notification, or the time at which something else is due. */
   async #nextChange(): Promise<void> {
     const due = (this.#dependencies.dueAt() ?? Number.POSITIVE_INFINITY) - readClock()
     const wait = Math.min(Math.max(due, waitMinMs), waitMaxMs)
@@ -195,7 +195,7 @@ export class AlertService {
       const page = this.tables.newestIncidents(limit, cursor)
       return ok({ incidents: page.map(describeIncident), next: nextOf(page, limit, cursorOf) })
     }
-    // The newest ones, each page from old to new.
+    // The newest incidents, sorted oldest first within each page.
     const live = this.incidents.all.filter((incident) => isLive(incident) && isBefore(incident, cursor))
     const page = live.toSorted((a, b) => (isBefore(a, { time: b.since, id: b.id }) ? -1 : 1)).slice(-limit)
     return ok({ incidents: page.map(describeIncident), next: nextOf(page.toReversed(), limit, cursorOf) })
@@ -276,7 +276,7 @@ export class AlertService {
       return refused("rules-malformed", parsed.error.map(formatRulesError).join("\n"))
     const { rules, secrets, warnings } = parsed.value
     if (kind === "replace-rules") {
-      // Without their key, the former receivers cannot be compared, and all count as changed.
+      // Without their key, the old receivers cannot be compared, so all are treated as changed.
       const { receivers: former } = await this.#secrets.read().catch(() => noSecrets)
       const sealed = await this.#secrets.seal(secrets)
       const now = readClock()

@@ -1,6 +1,6 @@
 /**
- * The tables of the alert service: incidents, groups, notifications, silences and settings. Each thing has
- * one row, which is written only when it changes. Rows read count towards the free plan's quota too, so
+ * The tables of the alert service: incidents, groups, notifications, silences and settings. Each item has one
+ * row, which is written only when it changes. Rows read count towards the free plan's quota too, so
  * `incidents-store.ts` and `outbox.ts` keep everything that can still change in memory and read it only when
  * the object starts.
  */
@@ -17,7 +17,7 @@ import type { CountedSql, Row } from "../storage/sql.ts"
 const notificationsKept = 2_000
 const incidentsKept = 2_000
 const newestOfAll: TimeCursor = { time: Number.MAX_SAFE_INTEGER, id: "" }
-/** Calls of `trim` between two real runs. */
+/** Calls of `trim` between two cleanups. */
 const trimmedEvery = 100
 
 export class AlertTables {
@@ -106,7 +106,7 @@ export class AlertTables {
     return row === undefined || row.reference === "" ? undefined : String(row.reference)
   }
 
-  /** The latest notification about a group that the receiver got. */
+  /** The latest notification about a group that was delivered to the receiver. */
   lastDelivered(receiver: string, dedupKey: string): QueuedNotification | undefined {
     const latest =
       "SELECT * FROM letters WHERE receiver = ? AND dedup_key = ? AND state = 'delivered' " +

@@ -1,8 +1,8 @@
 /**
- * Decides what follows from one attempt to deliver a notification: it is delivered, tried again at a certain
- * time, or given up. Pure. There are three schedules. A page is most useful in the first minutes of an
- * outage. A chat message is useless after some hours. A program that was down over a weekend still needs its
- * webhooks on Monday.
+ * Decides what happens after a delivery attempt: the notification is delivered, retried at a given time, or
+ * abandoned. Pure. There are three retry schedules. A page is most useful in the first minutes of an outage.
+ * A chat message is useless after a few hours. A webhook consumer that was down over the weekend still needs
+ * its notifications on Monday.
  */
 import { never } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
@@ -31,7 +31,7 @@ export interface AttemptMade {
 interface Schedule {
   /** Delays between attempts, each with a jitter of 20 %. The last delay repeats until the end. */
   readonly delaysSeconds: readonly number[]
-  /** Time from the first attempt until the notification is given up. */
+  /** Time from the first attempt until the notification is abandoned. */
   readonly endSeconds: number
   /** How long one attempt may take. */
   readonly timeoutSeconds: number
@@ -40,8 +40,8 @@ interface Schedule {
 const hour = 3_600
 
 export const schedules: Readonly<Record<Lane, Schedule>> = {
-  // Every two minutes for the first half hour, then every five. A short timeout, because the next attempt
-  // reaches a pager sooner than patience does.
+  // Every two minutes for the first half hour, then every five. The timeout is short, because a retry reaches
+  // a pager sooner than a longer wait would.
   paging: {
     delaysSeconds: [2, 5, 10, 20, 40, 60, ...Array.from({ length: 14 }, () => 120), 300],
     endSeconds: 24 * hour,
@@ -62,7 +62,7 @@ export function timeoutOf(lane: Lane): number {
 }
 
 const jitter = 0.2
-/** A refused address is tried at least this long, because a proxy or an outage can be the reason. */
+/** An endpoint that rejects requests is retried at least this long: the cause may be a proxy or an outage. */
 export const refusedForMs = hour * 1_000
 const refusedDelayMs = 300_000
 
@@ -95,7 +95,7 @@ function again(made: AttemptMade, atLeastMs: number, reason: string): Dispositio
   return { kind: "again", at, rendering, reason }
 }
 
-/** Spreads a delay randomly, so that receivers that failed together are not tried together. */
+/** Adds jitter to a delay, so that receivers that failed together are not retried together. */
 export function jittered(milliseconds: number, chance: number): number {
   return Math.ceil(milliseconds * (1 - jitter + 2 * jitter * chance))
 }

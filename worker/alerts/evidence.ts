@@ -1,7 +1,7 @@
 /**
- * What is known of a condition besides the event at hand. Events arrive late, twice, or from another node
- * than the one that reported the beginning, and some never arrive. So the latest reports on the state of the
- * cluster decide whether an incident may begin or end, whoever sent them (SPEC A6). Pure.
+ * The known state of a condition, independent of any single event. Events can arrive late, twice, from a
+ * different node than the one that reported the start, or not at all. The latest cluster status reports
+ * therefore decide whether an incident may open or close, regardless of their sender (SPEC A6). Pure.
  */
 
 import { endsOf } from "../../protocol/events/catalogue.ts"
@@ -10,31 +10,31 @@ import type { PlacedEvent } from "./incidents.ts"
 import type { Labels } from "./rules/matchers.ts"
 
 /**
- * `lasts`, `ended`: the latest reports say so. `restarted`: the node that reported it has started again
- * since, and reports again what still lasts. `unknown`: only events tell.
+ * `lasts`, `ended`: according to the latest reports. `restarted`: the reporting node has restarted since, and
+ * will report the condition again if it persists. `unknown`: only events are available.
  */
 export type Standing = "lasts" | "ended" | "restarted" | "unknown"
 
 /** The part of an incident that the evidence is about. */
 export interface Condition {
   readonly kind: string
-  /** With the word for what it is, for example `node a2`. */
+  /** Prefixed with its type, for example `node a2`. */
   readonly subject: string
   readonly labels: Labels
-  /** When it began or came back, oldest first. */
+  /** When it started or recurred, oldest first. */
   readonly beginnings: readonly WallTime[]
   readonly reported?: Origin | undefined
 }
 
 export interface Evidence {
   readonly standing: (condition: Condition) => Standing
-  /** Whether the node that sent this event has reported the end of the condition later. */
+  /** Whether the node that sent this event has since reported that the condition ended. */
   readonly isOutdated: (event: PlacedEvent) => boolean
 }
 
 export const noEvidence: Evidence = { standing: () => "unknown", isOutdated: () => false }
 
-/** Whether one of these events is a later end that the same node reported (`Evidence.isOutdated`). */
+/** Whether the same node reported a later end among `others` (`Evidence.isOutdated`). */
 export function isOutdatedBy(event: PlacedEvent, others: Iterable<PlacedEvent>): boolean {
   const ends = endsOf(event.kind)
   const origin = originOf(event.id)
@@ -44,7 +44,7 @@ export function isOutdatedBy(event: PlacedEvent, others: Iterable<PlacedEvent>):
   return false
 }
 
-/** The node that noticed an event, its start, and the number of the event since then. */
+/** The node that noticed an event, its incarnation, and the event's number in that incarnation. */
 export interface Origin {
   readonly node: number
   readonly incarnation: number

@@ -1,6 +1,6 @@
 /**
- * Incidents that keep coming back (SPEC A6). One that begins three times in an hour flaps, and must stay away
- * longer each time before it is resolved. Pure.
+ * Flap detection (SPEC A6). An incident that starts three times in an hour is flapping, and its condition
+ * must stay clear for longer each time before it is resolved. Pure.
  */
 import { type Millis, millis, type WallTime } from "../../protocol/units.ts"
 
@@ -10,7 +10,7 @@ const flapStepMs = 600_000
 const flapHoldMaxMs = 1_800_000
 const beginningsKept = 16
 
-/** When an incident began or came back, latest times only. */
+/** When an incident started or recurred; only the most recent times. */
 type Beginnings = readonly WallTime[]
 
 export function withBeginning(beginnings: Beginnings, now: WallTime): Beginnings {
@@ -21,7 +21,7 @@ export function isFlapping({ beginnings }: { readonly beginnings: Beginnings }, 
   return recent(beginnings, now) >= flapsFrom
 }
 
-/** How long the condition must stay away; `base` if it does not flap. */
+/** How long the condition must stay clear; `base` if it is not flapping. */
 export function clearHold(beginnings: Beginnings, base: number, now: WallTime): Millis {
   const excess = recent(beginnings, now) - flapsFrom + 1
   return millis(excess <= 0 ? base : Math.max(base, Math.min(flapHoldMaxMs, excess * flapStepMs)))

@@ -2,12 +2,12 @@
  * Groups incidents and decides when to send a notification. Pure. Works as in Alertmanager: incidents of one
  * route with the same `group_by` labels form one group per receiver and are reported together. The first
  * notification is sent after `group_wait`, changes after `group_interval`, and repeats after
- * `repeat_interval` while an incident is not acknowledged. An acknowledgement and the end of all incidents
- * are sent at once.
+ * `repeat_interval` while an incident is not acknowledged. An acknowledgement and the resolution of all
+ * incidents are sent immediately.
  *
- * Each escalation step is a group of its own, which waits for the time of that step. If the incident is
- * acknowledged before, the step sends nothing. A group exists until all its incidents have ended. If any of
- * them was sent, the end is sent too.
+ * Each escalation step is a separate group that waits for the step's delay. If the incident is acknowledged
+ * before then, the step sends nothing. A group exists until all its incidents have ended. If any of them was
+ * sent, the resolution is sent too.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
@@ -19,8 +19,8 @@ import type { AlertRules } from "./rules/rules.ts"
 import { mutedByTime, type Silence, type Suppression, suppression } from "./suppression.ts"
 
 /**
- * What the receiver last heard about an incident. `explained`: the incident is a single occurrence that
- * another one explained at the time, so it is not reported later either.
+ * The last state of an incident that was sent to the receiver. `explained`: the incident is a one-off event
+ * that another incident inhibited at the time, so it is not reported later either.
  */
 type Reported = "nothing" | "firing" | "acknowledged" | "explained"
 
@@ -33,11 +33,11 @@ export interface Group {
   readonly escalation: number
   /** Id of the first incident. It is part of the dedup key as long as the group exists. */
   readonly lead: string
-  /** By id of the incident. */
+  /** By incident id. */
   readonly members: Readonly<Record<string, Reported>>
-  /** End of `group_wait` or of the escalation step's wait. Nothing is sent before. */
+  /** End of `group_wait` or of the escalation step's wait. Nothing is sent earlier. */
   readonly from: WallTime
-  /** When to check the group next; `undefined` if only a changed incident is a reason to. */
+  /** When to check the group next; `undefined` to check only when an incident changes. */
   readonly lookAt: WallTime | undefined
   /** When the last notification was queued; `undefined` if there was none. */
   readonly toldAt: WallTime | undefined
@@ -50,7 +50,7 @@ export interface Circumstances {
   readonly silences: readonly Silence[]
   /** Address of the cluster's page, for links; `undefined` if the deployment has no public address. */
   readonly publicUrl: string | undefined
-  /** Missing where only events are known, for example in a rehearsal. */
+  /** Missing where only events are known, for example in a dry run. */
   readonly evidence?: Evidence
 }
 
@@ -219,7 +219,7 @@ function notify(
   }
   const sent = remarksOf(view, sorted, `sent: ${action}${repeat > 0 ? `, repeat ${repeat}` : ""}`)
   const members = Object.fromEntries(
-    // Ended incidents leave the group. Firing incidents stay, also those that were not part of this
+    // Ended incidents leave the group. Firing incidents stay, including those that were not part of this
     // notification.
     Object.entries(group.members).flatMap(([id, reported]) => {
       const incident = firing.find((each) => each.id === id)

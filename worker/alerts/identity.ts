@@ -1,4 +1,4 @@
-/** Computes the id of an incident. It is the same everywhere, so that a pager sees all reports as one. */
+/** Computes the id of an incident. It is the same everywhere, so that a pager merges all reports. */
 import { sha256 } from "@noble/hashes/sha2.js"
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js"
 

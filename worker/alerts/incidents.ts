@@ -11,9 +11,9 @@
  *   clearing     -- did not come back ------------> resolved
  *   resolved     -- back within `flapWindowMs` ---> open          (the same incident)
  *
- * An incident that keeps coming back must stay away longer each time before it is resolved. So a node that
- * goes up and down for an hour is one incident with a count. Whether a condition has ended does not depend on
- * events alone (`evidence.ts`).
+ * A recurring incident must stay clear for longer each time before it is resolved. A node that flaps for an
+ * hour is therefore one incident with a count. Whether a condition has ended does not depend on events alone
+ * (`evidence.ts`).
  */
 
 import { type CatalogueEntry, entryOfKind } from "../../protocol/events/catalogue.ts"
@@ -49,15 +49,15 @@ export interface Incident {
   readonly since: WallTime
   /** When it opened; `undefined` if it never did. */
   readonly openedAt: WallTime | undefined
-  /** When a `pending` incident opens, or when a `clearing` incident or an occurrence is resolved. */
+  /** When a `pending` incident opens, or when a `clearing` incident or a one-off event is resolved. */
   readonly dueAt: WallTime | undefined
   readonly resolvedAt: WallTime | undefined
-  /** How often it began or came back. */
+  /** How many times it started or recurred. */
   readonly count: number
-  /** When it began or came back, latest times only. */
+  /** When it started or recurred; only the most recent times. */
   readonly beginnings: readonly WallTime[]
   readonly notes: readonly Note[]
-  /** The latest event about its beginning. Missing in incidents of earlier versions. */
+  /** Origin of the latest event that reported its start. Missing in incidents stored by older versions. */
   readonly reported?: Origin | undefined
 }
 
@@ -98,12 +98,12 @@ export function isFiring({ phase }: Incident): boolean {
   return phase === "open" || phase === "clearing"
 }
 
-/** Whether the incident is a single occurrence, which is resolved after a fixed time. */
+/** Whether the incident is a one-off event, which is resolved after a fixed time. */
 export function isMomentary({ phase, dueAt }: Incident): boolean {
   return phase === "open" && dueAt !== undefined
 }
 
-/** How incidents are judged. */
+/** The inputs for evaluating incidents. */
 export interface Judgement {
   readonly rules: Readonly<Record<string, KindRule>>
   readonly evidence: Evidence
@@ -135,7 +135,7 @@ export function takeSignal(
   }
 }
 
-/** The incidents about which the evidence says something else than they do, with what it says. */
+/** The incidents whose phase contradicts the evidence, each with the state that the evidence shows. */
 export function contradicted(
   incidents: Incidents,
   { standing }: Evidence,
@@ -149,7 +149,7 @@ export function contradicted(
   })
 }
 
-/** Ends an incident as the evidence says, or opens it again. */
+/** Ends or reopens an incident to match the evidence. */
 export function corrected(
   incident: Incident,
   standing: Standing,
@@ -164,10 +164,10 @@ export function corrected(
   return noted({ ...incident, phase: "open", dueAt: undefined }, { at: now, receiver: undefined, text })
 }
 
-/** After a start, a node reports within this time what still lasts. */
+/** After a restart, a node reports ongoing conditions again within this time. */
 const reportedAgainMs = 600_000
 
-/** Opens, resolves and forgets the incidents for which this is due. */
+/** Opens, resolves and forgets incidents whose deadlines have passed. */
 export function expireIncidents(incidents: Incidents, now: WallTime): Incidents {
   let next = incidents
   for (const [symptom, incident] of incidents) {
@@ -183,7 +183,7 @@ export function expireIncidents(incidents: Incidents, now: WallTime): Incidents 
   return next
 }
 
-/** When `expireIncidents` has something to do. Forgetting resolved incidents is no reason to run it. */
+/** When `expireIncidents` next has work to do. Forgetting resolved incidents does not trigger a run. */
 export function nextExpiry(incidents: Incidents): WallTime | undefined {
   const due = [...incidents.values()].flatMap(({ phase, dueAt }) =>
     phase === "resolved" || dueAt === undefined ? [] : [dueAt],
@@ -198,7 +198,7 @@ export function acknowledged(incident: Incident, by: string, now: WallTime): Inc
   )
 }
 
-/** Resolves an incident by hand. If its condition still holds, the next event opens it again. */
+/** Resolves an incident manually. If its condition still holds, the next event reopens it. */
 export function resolvedBy(incident: Incident, by: string, now: WallTime): Incident {
   return resolved(incident, `resolved by ${by}`, now)
 }
@@ -265,7 +265,7 @@ function begin(
   return new Map(incidents).set(symptom, noted(open, { at: now, receiver: undefined, text }))
 }
 
-/** Resolves an incident that has just begun if its condition is over: the report came late. */
+/** Resolves an incident that has just opened if its condition has already ended (a late report). */
 function unlessOver(
   before: Incidents,
   after: Incidents,
@@ -286,7 +286,7 @@ function unlessOver(
   if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
   if (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event)) return after
   const text = "it had ended before it was reported"
-  // An incident that is still firing goes on clearing.
+  // An incident that is still firing continues to clear.
   const past = was?.phase === "clearing" ? { ...was, count: is.count } : resolved(is, text, now)
   return new Map(after).set(symptom, past)
 }
@@ -301,13 +301,13 @@ function end(
   const symptom = symptomOf(kind, subjectOf(entryOfKind(kind, "warning"), signal))
   const known = incidents.get(symptom)
   if (known === undefined || known.phase === "resolved" || known.phase === "clearing") return incidents
-  // The end came late, and the condition has begun again since.
+  // The end event arrived late, and the condition has recurred since.
   if (isBefore(originOf(signal.event.id), known.reported) || evidence.standing(known) === "lasts")
     return incidents
   return new Map(incidents).set(symptom, ended(known, rules[kind] ?? {}, { atLeast: 0, now }))
 }
 
-/** `atLeast`: how long the condition must stay away, in ms, if its kind does not require more. */
+/** `atLeast`: how long the condition must stay clear, in ms, if its kind does not require more. */
 function ended(
   known: Incident,
   rule: KindRule,
@@ -341,7 +341,7 @@ function resolved(incident: Incident, text: string, now: WallTime): Incident {
   )
 }
 
-/** Forgets a resolved incident to make room. If there is none, one incident reports the missing ones. */
+/** Forgets a resolved incident to make room. If there is none, one incident reports the overflow. */
 function overflow(incidents: Incidents, signal: Signal, now: WallTime): Incidents {
   const [symptom] = [...incidents].find(([, { phase }]) => phase === "resolved") ?? []
   if (symptom !== undefined) {

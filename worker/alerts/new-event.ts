@@ -1,8 +1,8 @@
-/** Makes an event that the witness, or a node's own pager, has noticed. Pure. */
+/** Creates an event that the witness or a node's pager has detected. Pure. */
 import { catalogue, type EventKind } from "../../protocol/events/catalogue.ts"
 import type { PlacedEvent } from "./incidents.ts"
 
-/** `key` tells events of one kind apart. An event with the same kind and key is recorded only once. */
+/** `key` distinguishes events of the same kind. An event with the same kind and key is recorded only once. */
 export function newEvent(
   kind: EventKind,
   key: string | number,

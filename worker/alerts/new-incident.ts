@@ -1,4 +1,4 @@
-/** Makes an incident from its first event. Pure. */
+/** Creates an incident from its first event. Pure. */
 
 import type { CatalogueEntry } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
@@ -7,7 +7,7 @@ import { originOf } from "./evidence.ts"
 import { incidentId } from "./identity.ts"
 import type { Incident, KindRule, Signal } from "./incidents.ts"
 
-/** The incident of a condition or occurrence that was not known before. It is not open yet. */
+/** Creates the incident for a new condition or one-off event. It is not open yet. */
 export function newIncident(
   entry: CatalogueEntry & { readonly effect: "opens" | "happens" },
   signal: Signal,
@@ -46,7 +46,7 @@ export function newIncident(
   }
 }
 
-/** What an event is about, with the word for it. Incidents are told apart by it. */
+/** The event's subject, prefixed with its type. It distinguishes incidents of the same kind. */
 export function subjectOf({ noun }: CatalogueEntry, { event }: Signal): string {
   const { peer, site } = event
   const subject = `${noun} ${event.subject}`

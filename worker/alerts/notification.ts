@@ -1,10 +1,10 @@
 /**
- * The types between the router, which decides what to send, and the receivers (`receivers/`), which know the
- * format of each service: a notification, the HTTP request it becomes, and the outcome.
+ * The types shared by the router, which decides what to send, and the receivers (`receivers/`), which know
+ * the format of each service: a notification, the HTTP request it becomes, and the outcome.
  *
  * One notification is about one group of incidents and goes to one receiver. All notifications about a group
- * have the same `dedupKey`, which comes from the group's first incident. So a pager shows them as one alert,
- * together with what the agents page directly.
+ * have the same `dedupKey`, which comes from the group's first incident. A pager therefore shows them as one
+ * alert, together with what the agents page directly.
  */
 
 import type { WallTime } from "../../protocol/units.ts"
@@ -12,16 +12,14 @@ import type { Severity } from "../../protocol/witness/summaries.ts"
 
 /**
  * `trigger`: the first notification or a repeat. `update`: incidents joined or left the group. `acknowledge`:
- * a person works on it. `resolve`: all incidents have ended. Actions that a service does not support are not
- * sent to it.
+ * an operator is working on it. `resolve`: all incidents have ended. Actions that a service does not support
+ * are not sent to it.
  */
 export type NotificationAction = "trigger" | "update" | "acknowledge" | "resolve"
 
 export type IncidentPhase = "open" | "acknowledged" | "resolved"
 
-/**
- * One incident as receivers see it. Its texts come from operators and nodes, so each format must escape them.
- */
+/** An incident as receivers see it. Its text comes from operators and nodes, so formats must escape it. */
 export interface NotifiedIncident {
   /** 32 hexadecimal digits (`identity.ts`). */
   readonly id: string
@@ -52,14 +50,14 @@ export interface Notification {
   readonly receiver: string
   /** `<cluster>:<id of the group's first incident>`: `[A-Za-z0-9._:-]`, at most 128. */
   readonly dedupKey: string
-  /** The most severe open incident comes first. At most 50; mostly one. */
+  /** The most severe open incident comes first. At most 50; usually one. */
   readonly incidents: readonly [NotifiedIncident, ...NotifiedIncident[]]
   /** Number of further incidents in the group. */
   readonly omitted: number
   /** Number of repeats so far, and number of the escalation step. Both start at 0. */
   readonly repeat: number
   readonly escalation: number
-  /** When it was decided to send the notification. */
+  /** When the router decided to send the notification. */
   readonly at: WallTime
   /** Address of the incident's page; `undefined` if the deployment has no public address. */
   readonly link: string | undefined
@@ -74,7 +72,7 @@ export interface HttpRequest {
   readonly body: string
 }
 
-/** The answer of a service, or the reason why there is none. The reason contains no secrets. */
+/** A service's response, or the reason why there is none. The reason contains no secrets. */
 export type HttpAnswer =
   | {
       readonly kind: "answered"
@@ -86,7 +84,7 @@ export type HttpAnswer =
     }
   | { readonly kind: "failed"; readonly reason: string }
 
-/** The outcome of one attempt. `delivery.ts` and `rate-limit.ts` decide what follows from it. */
+/** The outcome of one attempt. `delivery.ts` and `rate-limit.ts` decide what happens next. */
 export type Outcome =
   /** `reference`: the service's own id for the message or incident, needed to update or close it. */
   | { readonly kind: "delivered"; readonly reason: string; readonly reference: string | undefined }
@@ -96,7 +94,8 @@ export type Outcome =
   /** The service does not accept this body. There is one more attempt, with a minimal body. */
   | { readonly kind: "message-rejected"; readonly reason: string }
   /**
-   * The service does not accept this address or key. `gone`: the service says that the address was removed.
+   * The service does not accept this address or key. `gone`: the service reports that the address was
+   * removed.
    */
   | { readonly kind: "endpoint-rejected"; readonly reason: string; readonly gone: boolean }
 

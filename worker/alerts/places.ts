@@ -1,6 +1,4 @@
-/**
- * Adds the names of site and node to events, so that alert rules can match, group and inhibit by them. Pure.
- */
+/** Adds site and node names to events, so that alert rules can match, group and inhibit by them. Pure. */
 
 import { entryOfKind } from "../../protocol/events/catalogue.ts"
 import type { NodeId, SiteId } from "../../protocol/units.ts"
@@ -23,7 +21,7 @@ export function nameOfNode(configuration: Places, node: NodeId): string {
   return configuration.nodes.find((each) => each.node === node)?.name ?? String(node)
 }
 
-/** All names in a configuration, for warnings about alert rules with others. */
+/** All names in a configuration, used to warn about unknown names in alert rules. */
 export function namesIn(
   cluster: string,
   configuration: Places & { readonly sites: readonly SiteId[] },
@@ -33,18 +31,16 @@ export function namesIn(
 }
 
 /**
- * An event that `node` posted. The id begins with the number of the node that noticed it, because another
- * node may post the same event again, and it must count once. Without another cause the original id is the
- * cause, so that the incident has the same id wherever it is computed.
+ * An event that `node` posted. The id starts with the id of the node that detected the event, because another
+ * node may post the same event and it must be recorded only once. If the event has no cause, its original id
+ * is used, so that the incident has the same id wherever it is computed.
  */
 export function ofNode(event: ReportedEvent, node: NodeId): ReportedEvent {
   const first = originOf(event.id)?.node ?? node
   return { ...event, id: `${first}:${event.id}`, cause: event.cause ?? event.id }
 }
 
-/**
- * Adds the names to an event that a node of site `reporter` reported. They follow from the event's subject.
- */
+/** Adds the names to an event that a node of site `reporter` reported. They are derived from its subject. */
 export function placed(
   event: ReportedEvent,
   configuration: Places,

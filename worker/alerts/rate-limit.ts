@@ -1,16 +1,16 @@
 /**
- * How fast one receiver may be sent notifications, and whether the receiver works. Each receiver has a limit
- * of its own, so that one in trouble does not delay the others. Pure; the caller stores the state.
+ * Rate limit and circuit breaker for one receiver. Each receiver has its own, so that a failing receiver does
+ * not delay the others. Pure; the caller stores the state.
  *
  *   rate      a token bucket: `burst` tokens, refilled at `perMinute`; each attempt takes one
  *   pause     the service asked for one (Retry-After): nothing is sent until it ends
  *   breaker   opens after `failuresToOpen` failures in a row. Then one attempt at a time is allowed, less and
  *             less often, until one succeeds. Waiting notifications do not use up their attempts.
  *
- * A receiver is `failing` while the breaker is open, and `broken` after `brokenAfterMs` of that, or at once
- * if the service says that the address is gone. A success makes it `well` again. A rejected message does not
- * count as a failure, because the receiver did answer. A service that only asks for pauses never opens the
- * breaker. `outbox.ts` notices that by the notifications that do not arrive.
+ * A receiver is `failing` while the breaker is open. It is `broken` after `brokenAfterMs` in that state, or
+ * immediately if the service reports that the address is gone. A success makes it `well` again. A rejected
+ * message is not a failure, because the receiver did respond. A service that only throttles never opens the
+ * breaker; `outbox.ts` detects that case from the undelivered notifications.
  */
 import { never } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
@@ -29,12 +29,12 @@ export interface RateLimit {
   readonly failingSince: WallTime
   /** When the open breaker allows the next attempt. */
   readonly trialAt: WallTime
-  /** The service says that the address does not exist anymore. */
+  /** The service reports that the address no longer exists. */
   readonly gone: boolean
   readonly reason: string
   /** When a notification was last delivered; 0 if unknown. */
   readonly deliveredAt: WallTime
-  /** People were told that the receiver fails, and not yet that it works again. */
+  /** The receiver's failure has been reported, and its recovery has not. */
   readonly isReported: boolean
 }
 
@@ -49,17 +49,17 @@ export type Condition =
 const minuteMs = 60_000
 /** Enough for a restart of the service, and few enough to avoid an hour of timeouts. */
 export const failuresToOpen = 5
-/** The waits of an open breaker double, up to the longest delay between two attempts to page. */
+/** While the breaker is open, the wait doubles up to the longest delay between two paging attempts. */
 const trialFirstMs = 15_000
 const trialMaxMs = 300_000
 /** If the result of such an attempt is lost in a restart, the next one is allowed after this. */
 const trialLostMs = 60_000
-/** Length of a pause if the service does not name one. */
+/** Length of a pause if the service does not specify one. */
 const pauseDefaultMs = 30_000
 /** One refusal, or an outage of less than an hour, does not make a receiver broken. */
 export const brokenAfterMs = 3_600_000
 
-/** The limit of a receiver that was not used yet. Its bucket is full, whatever its size. */
+/** The limit of a receiver that has not been used yet. Its bucket is full, whatever its size. */
 export const freshLimit: RateLimit = {
   tokens: Number.MAX_SAFE_INTEGER,
   filledAt: wallTime(0),
@@ -79,7 +79,7 @@ export function restoredLimit(stored: Partial<RateLimit>, now: WallTime): RateLi
   return { ...limit, isReported: stored.isReported ?? conditionOf(limit, now).kind !== "well" }
 }
 
-/** Whether an attempt is allowed at `now`. If it is, the answer has the limit after that attempt. */
+/** Whether an attempt is allowed at `now`. If so, the result contains the limit after that attempt. */
 export function mayAttempt(limit: RateLimit, { perMinute, burst }: Traits, now: WallTime): Permission {
   if (limit.pausedUntil > now)
     return later(limit.pausedUntil, `the service asked for a pause: ${limit.reason}`)
@@ -98,9 +98,7 @@ export function mayAttempt(limit: RateLimit, { perMinute, burst }: Traits, now: 
   return { kind: "now", limit: { ...limit, tokens: tokens - 1, filledAt: now, trialAt } }
 }
 
-/**
- * The limit after an attempt. `chance` in [0, 1) spreads the next attempts of receivers that failed together.
- */
+/** The limit after an attempt. `chance` in [0, 1) adds jitter for receivers that failed together. */
 export function noteAttempt(
   limit: RateLimit,
   outcome: Outcome,

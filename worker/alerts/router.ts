@@ -1,7 +1,7 @@
 /**
  * The alert router: takes events and the time, returns the new state and the notifications to send. Pure. The
  * caller stores what changed and queues the notifications in one transaction. Agents use the same code to
- * page while the witness is unreachable, and `rehearsal.ts` uses it to try rules on recorded events.
+ * page while the witness is unreachable, and `rehearsal.ts` uses it to test rules against recorded events.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
@@ -87,12 +87,12 @@ export function reroute(state: AlertState, circumstances: Circumstances, now: Wa
   return settle({ incidents: state.incidents, groups: new Map(kept) }, new Map(), circumstances, now)
 }
 
-/** Checks all groups again, after a silence was set or ended. */
+/** Checks all groups again, after a silence was created or ended. */
 export function recheckGroups(state: AlertState, circumstances: Circumstances, now: WallTime): Advanced {
   return settle(state, new Map(), circumstances, now)
 }
 
-/** Whether `advance` has something to do without a new event, because of the evidence. */
+/** Whether the evidence gives `advance` work to do without a new event. */
 export function isContradicted({ incidents }: AlertState, evidence: Evidence): boolean {
   return contradicted(incidents, evidence).length > 0
 }
@@ -104,7 +104,7 @@ function eventOf({ id, kind, severity, subject, detail, labels }: Incident, now:
   return { id: `evidence:${id}`, kind, subject, severity, detail, at: now, ...places }
 }
 
-/** When `advance` has something to do without a new event. */
+/** When `advance` next has work to do without a new event. */
 export function nextAdvance(state: AlertState): WallTime | undefined {
   const looks = [...state.groups.values()].flatMap(({ lookAt: at }) => (at === undefined ? [] : [at]))
   const expiry = nextExpiry(state.incidents)
@@ -183,8 +183,8 @@ function enrol(
 }
 
 /**
- * The incidents that changed. If a receiver has begun to fail, also those that it probably did not get, which
- * may now be sent to others.
+ * The incidents that changed. If a receiver has started failing, this includes the incidents that it probably
+ * missed, which may now be sent to other receivers.
  */
 function toEnrol(
   incidents: Incidents,
@@ -197,7 +197,7 @@ function toEnrol(
   return [...new Set([...own, ...missed])]
 }
 
-/** A failing receiver is noticed after three minutes, or later if the witness itself was away. */
+/** A failing receiver is detected after three minutes, or later if the witness itself was down. */
 const missedMs = 900_000
 
 function withRemarks(incidents: Incidents, remarks: readonly Remark[], now: WallTime): Incidents {
@@ -221,7 +221,7 @@ function sameGroup(a: Group, b: Group): boolean {
   return JSON.stringify(a) === JSON.stringify(b)
 }
 
-/** Two sites that cannot reach each other but both report it are up: only their connection is cut. */
+/** If two sites both report the other as unreachable, both are up and only their connection is down. */
 function wanSignal(incidents: Incidents, { event, cluster }: Signal): Signal | undefined {
   const { site, peer } = event
   if (site === undefined || peer === undefined) return undefined

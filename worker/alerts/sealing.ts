@@ -1,6 +1,6 @@
 /**
- * Encrypts the receivers' secrets for storage: AES-256-GCM with a key that is a secret of the Worker. A copy
- * of the storage or a log of it then reveals nothing. Pure except for WebCrypto.
+ * Encrypts the receivers' secrets for storage: AES-256-GCM with a key from a Worker secret. A copy of the
+ * storage or a log of it then reveals nothing. Pure except for WebCrypto.
  *
  * The keys are `id:base64` of 32 bytes each, newest first, separated by spaces. The first key encrypts, all
  * keys decrypt. To rotate, put a new key in front and remove the old one later. Stored secrets are encrypted
@@ -16,7 +16,7 @@
 import * as jose from "jose"
 import { err, ok, type Result } from "../../protocol/result.ts"
 
-/** The type has different names in the runtimes. */
+/** The type's name differs between runtimes. */
 type CryptoKey = Awaited<ReturnType<typeof crypto.subtle.importKey>>
 
 export interface SealingKey {
@@ -63,7 +63,7 @@ export async function sealText([{ id, key }]: KeyRing, text: string, context: st
   return ["sealed", "1", id, ...encoded].join(".")
 }
 
-/** Decrypts a text. The error contains nothing of the text. */
+/** Decrypts a text. The error reveals nothing about the text. */
 export async function openText(
   ring: KeyRing,
   sealed: string,
@@ -83,7 +83,7 @@ export async function openText(
   }
 }
 
-/** Whether the newest key encrypted a text. If not, it should be encrypted again. */
+/** Whether the text was encrypted with the newest key. If not, it should be re-encrypted. */
 export function isSealedByNewest([newest]: KeyRing, sealed: string): boolean {
   return partsOf(sealed)?.id === newest.id
 }
@@ -141,7 +141,7 @@ function decoded(text: string): Uint8Array<ArrayBuffer> | undefined {
   try {
     return Uint8Array.from(jose.base64url.decode(text.replaceAll("+", "-").replaceAll("/", "_")))
   } catch {
-    // No base64 text has this length.
+    // The length is invalid for base64.
     return undefined
   }
 }

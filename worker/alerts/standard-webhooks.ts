@@ -21,7 +21,7 @@ export function isWebhookSecret(text: string): boolean {
   return text.startsWith("whsk_") && (bytes.length === 32 || bytes.length === 64)
 }
 
-/** The three headers, with one signature per secret. There are two while a consumer changes its secret. */
+/** The three headers, with one signature per secret. There are two while a consumer rotates its secret. */
 export async function webhookHeaders(
   content: SignedContent,
   secrets: readonly string[],
@@ -59,7 +59,7 @@ function bytesOf(secret: string): Uint8Array<ArrayBuffer> | undefined {
   try {
     return Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0))
   } catch {
-    // No base64 text has this length.
+    // The length is invalid for base64.
     return undefined
   }
 }

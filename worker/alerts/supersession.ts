@@ -4,7 +4,7 @@
  * - A waiting update, repeat or acknowledgement is replaced, because the new notification contains its
  *   information.
  * - If all incidents end before the first notification was tried, neither it nor the end is sent, so that
- *   nobody is woken for nothing. If it was tried, the receiver may have got it, so the end is sent.
+ *   nobody is woken for nothing. If it was tried, the receiver may have received it, so the end is sent.
  */
 import type { Notification } from "./notification.ts"
 

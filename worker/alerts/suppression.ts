@@ -2,8 +2,8 @@
  * Decides whether a firing incident is held back: by a silence or maintenance window, by another incident
  * that explains it, or by the time of the week. Pure. The reasons are texts for `quorumbeat alerts explain`.
  *
- * Some incidents explain others without a rule, because they are the cause: those that the catalogue names
- * in `explainedBy`, and a silent site for the other incidents of that site.
+ * Some incidents inhibit others without a rule, because they are the cause: those that the catalogue names in
+ * `explainedBy`, and a silent site for the other incidents of that site.
  */
 
 import { catalogue, knownEntry, knownKind } from "../../protocol/events/catalogue.ts"
@@ -13,7 +13,7 @@ import { type Incident, isFiring } from "./incidents.ts"
 import { type Labels, type Matcher, matchesAll } from "./rules/matchers.ts"
 import type { AlertRules, NamedTime, Route } from "./rules/rules.ts"
 
-/** Set by an operator for some time. A maintenance window is a planned silence. */
+/** Set by an operator for a limited time. A maintenance window is a planned silence. */
 export interface Silence {
   readonly id: string
   readonly kind: "silence" | "maintenance"
@@ -53,7 +53,7 @@ export function mutedByTime(
   return { reason: `outside the route's active times (${route.active.join(", ")})`, until }
 }
 
-/** A notification that waited for its time of the week may be this late. */
+/** Maximum extra delay of a notification that waited for its time range. */
 const lookAgainMs = 300_000
 
 function bySilence(labels: Labels, silences: readonly Silence[], now: WallTime): Suppression | undefined {
@@ -78,7 +78,7 @@ function byIncident(
   return undefined
 }
 
-/** Whether one incident explains another without a rule. */
+/** Whether one incident inhibits another without a rule. */
 function explains({ labels: source }: Incident, { labels: target }: Incident): boolean {
   const { explainedBy = [], despiteSilentSite = false } = knownEntry(target.kind) ?? {}
   const cause = knownKind(source.kind)
@@ -107,7 +107,7 @@ function inhibits(source: Labels, target: Labels, { inhibit }: AlertRules): bool
 
 const dayNames: readonly string[] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"]
 
-/** If `from` is after `to`, the time spans midnight and belongs to the day on which it begins. */
+/** If `from` is after `to`, the range spans midnight and belongs to the day on which it starts. */
 function isWithin({ days, from, to, zone }: NamedTime, now: WallTime): boolean {
   const { day, minute } = localTime(zone, now)
   const on = (index: number): boolean => days.some((name) => name === dayNames[(index + 7) % 7])
@@ -122,8 +122,8 @@ function localTime(zone: string, now: WallTime): { readonly day: number; readonl
   return { day, minute: Number(part("hour")) * 60 + Number(part("minute")) }
 }
 
-// By time zone, for the life of the isolate, because making one takes longer than all the rest. There are
-// some six hundred zones, but their names may be written in capitals or small letters.
+// Cached by time zone for the life of the isolate, because creating a formatter takes longer than everything
+// else. There are about 600 zones, but their names are case-insensitive.
 const formats = new Map<string, Intl.DateTimeFormat>()
 const formatsMax = 1_000
 

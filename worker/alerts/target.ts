@@ -8,7 +8,7 @@
  * reaches only public addresses.
  *
  * A deployment inside the operator's network may allow private receivers. Link-local addresses are refused
- * even there, because cloud machines have their metadata service at one, and it hands out credentials.
+ * even there, because cloud machines use one for their metadata service, which hands out credentials.
  */
 import { err, ok, type Result } from "../../protocol/result.ts"
 
@@ -26,7 +26,7 @@ const metadataHosts = [
   "192.0.0.192",
 ]
 
-/** The URL, or the reason for operators why it is refused. */
+/** The URL, or a message for operators that explains why it is refused. */
 export function webhookTarget(text: string, policy: TargetPolicy): Result<URL, string> {
   if (!URL.canParse(text)) return err("not a URL")
   const url = new URL(text)

@@ -1,6 +1,6 @@
 /**
- * The texts of a notification, cut to the limits of each service. Names and details come from configurations
- * and nodes, so they are untrusted. They are escaped before their length is measured.
+ * The text of a notification, truncated to the limits of each service. Names and details come from
+ * configurations and nodes, so they are untrusted. They are escaped before their length is measured.
  */
 import { oneLine, printable } from "../../protocol/printable.ts"
 import type { WallTime } from "../../protocol/units.ts"
@@ -23,19 +23,19 @@ const entities = new Map([
   [">", "&gt;"],
 ])
 
-/** Escapes everything that Markdown gives a meaning, for Discord and incident.io. */
+/** Escapes all characters that are special in Markdown, for Discord and incident.io. */
 export const markdownEscape: Escape = (character) =>
   /[-+=&\\*_~|`>[\]()#<@]/.test(character) ? `\\${character}` : character
 
 /**
- * Cuts a text to at most `max` UTF-16 units after escaping, with an ellipsis at the end. Some services count
- * code points instead. There are never more of those than UTF-16 units, so the text fits there too.
+ * Truncates a text to at most `max` UTF-16 units after escaping, with an ellipsis at the end. Some services
+ * count code points instead. There are never more of those than UTF-16 units, so the text fits there too.
  */
 export function truncated(text: string, max: number, written: Escape = asIs): string {
   return cut(text, max, written, (part) => part.length)
 }
 
-/** Cuts a text to at most `max` bytes of UTF-8. */
+/** Truncates a text to at most `max` bytes of UTF-8. */
 export function truncatedBytes(text: string, max: number): string {
   return cut(text, max, asIs, byteLength)
 }

@@ -29,7 +29,7 @@ const ticketsMax = 32
 
 /** Rival claims arrive within one round trip (SPEC W10). */
 const arbitrationWindowDefault = millis(50)
-/** Three signs of life, half a minute apart. Other sites report a silent site within seconds (SPEC A2). */
+/** Three keepalives, 30 s apart. Other sites report a silent site within seconds (SPEC A2). */
 const deadManDefault = millis(90_000)
 const intervalDefault = millis(2_000)
 const voiceTtlDefault = millis(10_000)
@@ -67,10 +67,10 @@ const configurationSchema = v.object({
   receivers: v.optional(v.never("receivers belong in the alert rules: quorumbeat alerts apply FILE")),
 })
 
-/** Has the field names of the JSON that operators send and that is stored. */
+/** Uses the field names of the JSON that operators send and the witness stores. */
 export type WitnessConfiguration = v.InferOutput<typeof configurationSchema>
 
-/** What is wrong with a configuration, as a message to the operator. Nothing was stored. */
+/** A configuration error, with a message for the operator. Nothing was stored. */
 export interface ConfigurationError {
   readonly kind: "malformed"
   readonly detail: string
@@ -110,7 +110,7 @@ export function arbiterRules(configuration: WitnessConfiguration): ArbiterRules 
   }
 }
 
-/** The shortest TTL of any lease of the cluster. Nodes post at least three times in it. */
+/** The shortest TTL of any lease of the cluster. Nodes post at least three times per TTL. */
 export function shortestTtl(configuration: WitnessConfiguration): Millis {
   return millis(Math.min(configuration.voice_ttl_ms, configuration.mandate_ttl_ms))
 }

@@ -1,13 +1,16 @@
 /**
- * Tells a node from a copy of it, such as a cloned VM, which has the same key (SPEC CP3 to CP6). Pure.
+ * Distinguishes a node from a copy of it, such as a cloned VM, which has the same key (SPEC CP3 to CP6).
+ * Pure.
  *
- * To the witness a copy looks like a restart. The other members know better: they keep posting that the node
- * is in their ring. So a start that has met no peer is a suspect while its node is in a ring that posts.
+ * To the witness a copy looks like a restart. Only the other members can tell the difference: they keep
+ * reporting that the node is in their ring. An agent that has not reached any peer is therefore a suspect
+ * while its node is in a ring that is still posting.
  *
- *   suspect  -- the ring is not heard for `holdOff` -->  admitted: it was a restart
- *   suspect  -- the ring still has another start ---->  copy: refused for as long as it posts
+ *   suspect  -- the ring is silent for `holdOff` ----->  admitted: it was a restart
+ *   suspect  -- the ring still has another agent ---->  copy: refused for as long as it posts
  *
- * The witness's clock is used here, but only to refuse claims and to alert. It ends no lease (SPEC W3).
+ * The witness's clock is used here, but only to refuse claims and to alert. It never expires a lease
+ * (SPEC W3).
  */
 import type { Incarnation, NodeId, SiteId } from "../../protocol/units.ts"
 import type { RefusalReason } from "../../protocol/witness/lease.ts"
@@ -15,23 +18,23 @@ import type { Summary } from "../../protocol/witness/summaries.ts"
 import { type ArbiterState, documentAge, type LastDocument, submissionOf } from "./arbiter.ts"
 
 export interface CopyWatch {
-  /** By site and node: the incarnations in the last ring of several nodes, until a member reports its end. */
+  /** By site and node: the incarnations in the last multi-node ring, until a member reports its end. */
   readonly rings: Readonly<Record<string, Readonly<Record<string, Incarnation>>>>
   readonly suspects: readonly Suspect[]
 }
 
-/** One start of an agent that may not be the only one of its node. Times are by the witness's clock. */
+/** A running agent that may not be the only one for its node. Times are from the witness's clock. */
 interface Suspect extends Start {
   readonly node: NodeId
   readonly site: SiteId
   /**
-   * `outnumbered`: it keeps posting although a later start has posted, and no ring says which of the two is
-   * the node. `copy`: the node's ring has another start.
+   * `outnumbered`: it keeps posting although a newer agent has posted, and no ring shows which of the two is
+   * the real node. `copy`: the node's ring contains a different agent.
    */
   readonly kind: "suspect" | "outnumbered" | "copy"
   readonly firstSeenAt: number
   readonly lastSeenAt: number
-  /** The last sign of life of the ring that has its node. */
+  /** The last keepalive from the ring that contains its node. */
   readonly ringHeardAt: number
 }
 
@@ -50,16 +53,16 @@ export interface Screening {
 export interface Screened {
   readonly state: ArbiterState
   readonly watch: CopyWatch
-  /** Why no claim of the document counts; `undefined` if the arbiter decides. */
+  /** Why all claims in the document are refused; `undefined` if the arbiter decides. */
   readonly barred: RefusalReason | undefined
 }
 
-/** In ms. A post that was under way during a restart is not this late, so it causes no false alarm. */
+/** In ms. A post in flight during a restart is never this late, so it causes no false alarm. */
 const confirmationTime = 5_000
-/** A template may be started many times. The suspects that were not seen for the longest time are dropped. */
+/** A VM template may be started many times. The least recently seen suspects are dropped. */
 const suspectsMax = 16
 
-/** Looks at a verified document before the arbiter does. */
+/** Checks a verified document before it reaches the arbiter. */
 export function screen(state: ArbiterState, before: CopyWatch, summary: Summary, at: Screening): Screened {
   // Nodes of a Corosync cluster do not know each other's incarnations.
   if (summary.challenge !== state.witness || summary.state.posting === "each")
@@ -94,7 +97,7 @@ export function copiedNodes({ suspects }: CopyWatch): readonly NodeId[] {
   return [...new Set(suspects.filter(({ kind }) => kind !== "suspect").map(({ node }) => node))]
 }
 
-/** Time in ms until the site's next sign of life: `usual`, or less if that post can confirm a suspect. */
+/** Time in ms until the site's next keepalive: `usual`, or less if that post can confirm a suspect. */
 export function quietTime({ suspects }: CopyWatch, site: SiteId, now: number, usual: number): number {
   const isOpen = ({ kind, firstSeenAt }: Suspect) =>
     kind === "suspect" && Math.abs(now - firstSeenAt) < 2 * confirmationTime
@@ -103,7 +106,7 @@ export function quietTime({ suspects }: CopyWatch, site: SiteId, now: number, us
     : usual
 }
 
-/** The clock of the witness may step in both directions. */
+/** The witness's clock may jump in either direction. */
 const since = (time: number, { now }: Screening): number => Math.abs(now - time)
 
 const isSameStart = (a: Start | undefined, b: Start): boolean =>
@@ -142,15 +145,15 @@ function withSuspect(
   return [...others.toSorted((a, b) => a.lastSeenAt - b.lastSeenAt).slice(1 - suspectsMax), suspect]
 }
 
-/** CP4: a copy stays refused when the ring ends, or it would compete with the survivor. */
+/** CP4: a copy stays refused when the ring ends, because it would otherwise compete with the survivor. */
 function isBarred({ rings }: CopyWatch, { kind }: Suspect, summary: Summary): boolean {
   if (kind !== "copy" || (summary.view?.members.length ?? 0) > 1) return false
   return summary.alone === true || rings[summary.site]?.[summary.node] !== summary.incarnation
 }
 
 /**
- * CP3: the ring has one and a half of its posting intervals to show that it lives. This also holds for a
- * start that was admitted while its node was off.
+ * CP3: the ring gets 1.5 posting intervals to show that it is alive. This also applies to an agent that was
+ * admitted while its node was off.
  */
 function isHeldOff({ rings }: CopyWatch, suspect: Suspect, summary: Summary, at: Screening): boolean {
   if (summary.alone !== true || rings[summary.site]?.[summary.node] === undefined) return false
@@ -165,7 +168,7 @@ function reclaimed(state: ArbiterState, watch: CopyWatch, summary: Summary): Scr
   return { state: next, watch: { ...watch, rings }, barred: undefined }
 }
 
-/** A site leaves its signs of life to another site that hears it (SPEC W16). That one hears no lone copy. */
+/** A site delegates its keepalives to a site that hears it (SPEC W16). That site never hears a lone copy. */
 function noteHeard(watch: CopyWatch, { state }: Summary, { now }: Screening): CopyWatch {
   const suspects = watch.suspects.map((each) =>
     each.kind === "suspect" && state.hears?.includes(each.site) === true
@@ -177,12 +180,12 @@ function noteHeard(watch: CopyWatch, { state }: Summary, { now }: Screening): Co
 
 type Known = Omit<Screened, "barred">
 
-/** Takes what the coordinator of a view says about its members. */
+/** Records what a coordinator reports about its members. */
 function noteRing(state: ArbiterState, watch: CopyWatch, summary: Summary, at: Screening): Known {
   const { view, site } = summary
   const { [site]: former = {}, ...otherRings } = watch.rings
   if (view === undefined) return { state, watch }
-  // The survivor of a ring speaks for itself against a suspect that appeared before the ring ended.
+  // The last member of a ring still vouches for itself against a suspect that appeared before the ring ended.
   const isContested =
     former[summary.node] === summary.incarnation &&
     watch.suspects.some((each) => each.node === summary.node && !isSameStart(each, summary))
@@ -201,7 +204,7 @@ function noteRing(state: ArbiterState, watch: CopyWatch, summary: Summary, at: S
   return known
 }
 
-/** CP4, CP5: every other start of this member is a copy, and the member gets its place back. */
+/** CP4, CP5: every other agent of this member's node is a copy, and the member is reinstated. */
 function noteMember(
   { state, watch }: Known,
   member: Pick<Summary, "node" | "site">,

@@ -1,7 +1,4 @@
-/**
- * Partitions of Corosync clusters, whose members claim the quorum lease each for itself (SPEC QD3, QD6).
- * Pure.
- */
+/** Corosync partitions, whose members each claim the quorum lease individually (SPEC QD3, QD6). Pure. */
 import { type NodeId, sameRing } from "../../protocol/units.ts"
 import type { LeaseClaim, LeaseHolder } from "../../protocol/witness/lease.ts"
 import { sameHolder } from "../../protocol/witness/lease.ts"
@@ -10,7 +7,7 @@ import type { ClaimOf, LeaseEntry, MemberRenewal } from "./lease-rules.ts"
 
 type MemberClaim = ClaimOf<"voice">
 
-/** Whether both claims are of members of one partition, so that both may get the lease. */
+/** Whether both claims come from members of the same partition, so that both may get the lease. */
 export function isOtherMember(a: LeaseClaim, b: LeaseClaim): boolean {
   return isMember(a) && isMember(b) && sameRing(a.ring, b.ring)
 }
@@ -26,7 +23,7 @@ export function comparePartitions(rivals: readonly LeaseClaim[], a: LeaseClaim, 
   return decisive === -1 ? 0 : (second[decisive] ?? 0) - (first[decisive] ?? 0)
 }
 
-/** The renewals of an entry that a claim of `holder` raises. A new holder begins without any. */
+/** The renewals of an entry that a claim of `holder` raises. A new holder starts with none. */
 export function nextRenewals(
   { renewals, grant }: LeaseEntry,
   claim: LeaseClaim,
@@ -39,8 +36,9 @@ export function nextRenewals(
 }
 
 /**
- * The `nodelist` that a service of 0.2.0 or earlier reports; empty in the first seconds of a ring.
- * Later services name the `active` version, and claim under it only if their list is not older (SPEC QD10).
+ * The `nodelist` reported by a qnetd service of version 0.2.0 or earlier; empty in the first seconds of a
+ * ring. Later versions send the `active` version, and claim under it only if their list is not older
+ * (SPEC QD10).
  */
 export function uncheckedNodelist({ state, configuration }: Summary): readonly NodeId[] | undefined {
   const isUnchecked = state.posting === "each" && configuration.active === undefined

@@ -1,7 +1,7 @@
 /**
- * Registers a configuration that a running cluster changed (SPEC LC4, W15). The view that made the change
- * registers it, as compare-and-set on the version. From then on the witness refuses views that do not know
- * the new version (W14). Pure.
+ * Registers a configuration that a running cluster changed (SPEC LC4, W15). The membership that made the
+ * change registers it, with a compare-and-set on the version. From then on the witness refuses memberships
+ * that do not know the new version (W14). Pure.
  */
 
 import { sameRing } from "../../protocol/units.ts"
@@ -12,8 +12,8 @@ import { parseConfiguration, type WitnessConfiguration } from "./configuration.t
 import type { LeaseEntry } from "./lease-rules.ts"
 
 /**
- * The configuration after this document; `undefined` if it does not change. Settings that only the operator
- * makes, for example the arbitration window, stay.
+ * The configuration after this document; `undefined` if it does not change. Operator-only settings, for
+ * example the arbitration window, are preserved.
  */
 export function registered(
   stored: WitnessConfiguration,
@@ -27,8 +27,8 @@ export function registered(
 }
 
 /**
- * A view with a majority of its site may register by its own statement, as for a release (W13). Any other
- * view must hold the site's quorum lease.
+ * A membership that reports a majority of its site is trusted to register, as for a release (W13). Any other
+ * membership must hold the site's quorum lease.
  */
 function mayRegister(
   leases: Readonly<Record<string, LeaseEntry>>,
@@ -61,8 +61,8 @@ function objectOf(text: string): object | undefined {
 }
 
 /**
- * What a reply says about the configuration. A node with an older version, or with a proposal that did not
- * become active, gets the whole document, if a live change registered one.
+ * The configuration part of a reply. A node with an older version, or with a proposal that did not become
+ * active, gets the whole document, if a live change registered one.
  */
 export function configurationInReply(
   { version, checksum, document }: Pick<WitnessConfiguration, "version" | "checksum" | "document">,

@@ -1,4 +1,4 @@
-/** Runs administrators' commands about credentials and node keys. */
+/** Runs admin commands for credentials and node keys. */
 import { never } from "../../protocol/assert.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"

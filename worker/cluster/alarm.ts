@@ -1,8 +1,8 @@
 /**
- * The object's alarm, set for the earliest thing that is due. It is set again to fire earlier, to notice
- * silent sites later (`watch/dead-man.ts`), or if the platform has lost it. That can happen after a failover
- * or when its handler throws seven times. The next request or the cron trigger then sets it again. Alerts
- * depend on the alarm, leases do not.
+ * The object's alarm, set to the earliest deadline. It is rescheduled when it must fire earlier, to postpone
+ * the check for silent sites (`watch/dead-man.ts`), or if the platform has lost it. An alarm can be lost
+ * after a failover or when its handler throws seven times. The next request or the cron trigger then sets it
+ * again. Alerts depend on the alarm; leases do not.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
@@ -13,19 +13,19 @@ import { forOtherWork, isDeadMan } from "./watch/dead-man.ts"
 
 export interface AlarmDependencies {
   readonly cluster: () => string
-  /** When the alarm has something to do, if it is set to `armed` now. */
+  /** When the alarm next has work to do, given that it is currently set to `armed`. */
   readonly dueAt: (armed?: WallTime) => WallTime | undefined
   /** Counts what the alarm costs: a written row when it is set, a request when it fires. */
   readonly count: (cost: { readonly rowsWritten: number } | { readonly calls: number }, now: WallTime) => void
 }
 
-/** The platform promises to fire an alarm within a minute. A later one is lost. */
+/** The platform promises to fire an alarm within a minute. After that it is considered lost. */
 export const overdueMs = 60_000
 /** Shortest time until the alarm fires. An alarm in the past would fire in a loop. */
 const soonestMs = 50
-/** A run of the handler that takes longer hangs, and another one may start. */
+/** A handler run that takes longer is considered hung, and another one may start. */
 const runLongestMs = 120_000
-/** Each run costs a request and a written row, so a failed run is not repeated at once. */
+/** Each run costs a request and a written row, so a failed run is not retried immediately. */
 const soonestAfterFailureMs = 15_000
 
 export class Alarm {
@@ -83,11 +83,11 @@ export class Alarm {
     const now = readClock()
     const armed = stored === null || isGone(stored, now) ? undefined : wallTime(stored)
     const due = this.#dependencies.dueAt(armed)
-    // A running handler sets the alarm when it ends.
+    // A running handler sets the alarm when it finishes.
     if (due === undefined || this.#isRunning()) return
     const soonest = wallTime(Math.max(now + soonestMs, this.#notBefore))
     const at = due >= soonest ? due : forOtherWork(soonest)
-    // An alarm for other work may fire too early: it is then set again. One for silent sites may not.
+    // An alarm for other work may fire early and is then rescheduled. The dead man's alarm must not.
     if (armed !== undefined && (armed === at || (armed < at && !isDeadMan(armed)))) return
     this.#dependencies.count({ rowsWritten: 1 }, now)
     await this.#storage.setAlarm(at)

@@ -1,4 +1,4 @@
-/** Who changed what at the witness: acknowledgements, silences, rules, credentials and keys. */
+/** The witness's audit log: acknowledgements, silences, rules, credentials and keys. */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { AlertCommand } from "../alert-service/commands.ts"
@@ -9,7 +9,7 @@ import type { CountedSql } from "../storage/sql.ts"
 export interface Change {
   readonly id: string
   readonly at: WallTime
-  /** The name of a credential or of a person; `operator` for the deployment's own credential. */
+  /** The name of a credential or user; `operator` for the deployment's own credential. */
   readonly by: string
   readonly what: string
   readonly subject: string
@@ -55,7 +55,7 @@ export class Changes {
   }
 }
 
-/** What a command changes. `undefined` if it only reads. */
+/** The object that a command changes; `undefined` for read-only commands. */
 function subjectOf(command: AlertCommand | AdminCommand): string | undefined {
   switch (command.kind) {
     case "acknowledge":

@@ -2,10 +2,10 @@
  * The Durable Object of one cluster: answers the nodes' posts and the operators' requests. `record.ts`
  * decides, `store.ts` stores each decision before it is answered.
  *
- * The clock is read for alerts, deliveries and daily counters only. It never ends a lease (SPEC W3).
+ * The clock is read for alerts, deliveries and daily counters only. It never expires a lease (SPEC W3).
  *
  * One more instance, named `registryName`, has no cluster. It lists all clusters for the cron trigger. A
- * class of its own would need a second migration and binding in every deployment, for one table of names.
+ * separate class would need a second migration and binding in every deployment, for one table of names.
  */
 import { DurableObject } from "cloudflare:workers"
 import { assert } from "../../protocol/assert.ts"
@@ -56,9 +56,9 @@ export type ConfigureAnswer =
   | { readonly kind: "refused"; readonly reason: RequestReason; readonly detail: string }
 
 export interface KeyUse {
-  /** Names of the nodes that have not said that they know the next key. */
+  /** Names of the nodes that have not confirmed the next key. */
   readonly nodes: readonly string[]
-  /** The secrets of alert receivers are encrypted with a key that is derived from the witness's own. */
+  /** Whether the receivers' secrets are encrypted with a key derived from the witness key. */
   readonly receivers: boolean
 }
 
@@ -129,7 +129,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     this.#store.open()
   }
 
-  /** Creates the cluster or replaces its configuration, unless the stored one is newer. Leases stay. */
+  /** Creates the cluster or replaces its configuration, unless the stored one is newer. Leases are kept. */
   async configure(cluster: string, text: string): Promise<ConfigureAnswer> {
     const parsed = parseConfiguration(text)
     if (parsed.kind === "error") {
@@ -157,7 +157,7 @@ export class ClusterWitness extends DurableObject<Environment> {
 
   /**
    * Answers the verified documents of one post. Idempotent: a repeated document gets the same grant again.
-   * `replyKey` is the key of the witness that the sender knows, while the witness has two.
+   * `replyKey` is the witness key that the sender trusts, during a key rotation.
    */
   async post(documents: readonly VerifiedDocument[], replyKey?: string): Promise<PostAnswer> {
     const { known } = this.#store
@@ -205,7 +205,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     )
   }
 
-  /** What needs another key of the witness than `next`. */
+  /** The nodes and secrets that still depend on a witness key other than `next`. */
   async keyUse(next: string): Promise<KeyUse | undefined> {
     const { known } = this.#store
     if (known === undefined) return undefined
@@ -227,7 +227,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     return `{"events":[${events}]${next === undefined ? "" : `,"next":${JSON.stringify(next)}`}}`
   }
 
-  /** Runs an operator's command about alerts. `by` is for the list of changes. */
+  /** Runs an operator's command about alerts. `by` is recorded in the audit log. */
   async alerts(command: AlertCommand, by: string): Promise<ObjectAnswer | undefined> {
     if (this.#store.known === undefined) return undefined
     this.#noteCall()
@@ -261,7 +261,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     return this.#credentials.authorize(credential, readClock())
   }
 
-  /** Deletes the cluster with its alerts and credentials. The epochs of its leases stay. */
+  /** Deletes the cluster with its alerts and credentials. Its lease epochs are kept. */
   async remove(): Promise<boolean> {
     const { known } = this.#store
     if (known === undefined) return false
@@ -307,21 +307,21 @@ export class ClusterWitness extends DurableObject<Environment> {
     return this.#registry.endMove(cluster, from, place)
   }
 
-  /** Ends this object's part in a cluster that moves to another object (SPEC W18). */
+  /** Retires this object because its cluster is moving to another one (SPEC W18). */
   async seal(): Promise<Handover | undefined> {
     const handover = this.#store.seal()
     await this.ctx.storage.deleteAlarm()
     return handover
   }
 
-  /** Begins with what the cluster's former object had at its end. */
+  /** Takes over the final state of the cluster's old object. */
   async adopt(handover: Handover): Promise<boolean> {
     this.#store.adopt(handover)
     await this.#alarm.keep()
     return this.#store.known !== undefined
   }
 
-  /** Deletes what a sealed object still has. It must have been adopted by the next one. */
+  /** Deletes a sealed object's remaining data. The new object must already have adopted it. */
   async forget(): Promise<void> {
     this.#store.forget()
   }
@@ -339,10 +339,10 @@ export class ClusterWitness extends DurableObject<Environment> {
     return wallTime(((await this.#alarm.armed()) ?? now + idleMs) + overdueMs)
   }
 
-  /** Looks for silent sites, advances the alerts and sends notifications. Idempotent. */
+  /** Checks for silent sites, advances the alerts and sends notifications. Idempotent. */
   override async alarm(invocation?: AlarmInvocationInfo): Promise<void> {
     const rangAt = wallTime(invocation?.scheduledTime ?? 0)
-    // After an outage of the platform, the sites may have posted without success.
+    // A late alarm suggests a platform outage, during which the sites' posts may have failed.
     const isInTime = readClock() - rangAt < overdueMs
     await this.#alarm.run(async () => {
       if (this.#store.known === undefined) return
@@ -381,8 +381,8 @@ export class ClusterWitness extends DurableObject<Environment> {
   }
 
   /**
-   * Does what is due outside of the alert service. `deadMan` is the time of the alarm that fires because no
-   * site has posted.
+   * Does the work that is due outside the alert service. `deadMan` is the time of the alarm that fires
+   * because no site has posted.
    */
   #expire(deadMan: WallTime | undefined): void {
     if (this.#store.known === undefined) return
@@ -396,7 +396,7 @@ export class ClusterWitness extends DurableObject<Environment> {
       this.#store.commitAlerts(now, () => this.#credentials.reportExpiry(now))
   }
 
-  /** When the alarm has something to do. `armed` is the time to which it is set now. */
+  /** When the alarm next has work to do. `armed` is its current setting. */
   #dueAt(armed?: WallTime): WallTime | undefined {
     if (this.#store.known === undefined) return undefined
     const { record, configuration } = this.#store.known
@@ -423,7 +423,7 @@ function asText(answer: AlertAnswer | AdminAnswer): ObjectAnswer {
 
 /**
  * The configuration to store. If an operator registers the same version again, the document of the live
- * change that made this version stays.
+ * change that created this version is kept.
  */
 function keepingDocument(stored: WitnessConfiguration | undefined, next: WitnessConfiguration): string {
   const document = stored?.version === next.version ? stored.document : undefined

@@ -1,6 +1,6 @@
 /**
- * The credentials of one cluster, each with a name, a scope and an optional end. Only their hashes are
- * stored, so that a copy of the storage opens nothing. The text of a credential is shown once, when it is
+ * The credentials of one cluster, each with a name, a scope and an optional expiry. Only their hashes are
+ * stored, so that a copy of the storage grants no access. A credential's secret is shown once, when it is
  * created. The deployment's own credential (`OPERATOR_CREDENTIAL_SHA256`) is not stored here; it has scope
  * `admin` in every cluster.
  */
@@ -49,7 +49,7 @@ export class Credentials {
       .map(({ text }) => JSON.parse(String(text)))
   }
 
-  /** Creates a credential and returns its text, which cannot be read again later. */
+  /** Creates a credential and returns its secret, which cannot be retrieved later. */
   async create(
     { name, scope, expiresAt }: Pick<Credential, "name" | "scope" | "expiresAt">,
     now: WallTime,

@@ -1,6 +1,6 @@
 /**
  * Reads documents whose signature the Worker has verified. The object checks the key again, because the
- * Worker's copy of the keys may be outdated.
+ * Worker's key cache may be stale.
  */
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { parseSummary, type Summary } from "../../protocol/witness/summaries.ts"

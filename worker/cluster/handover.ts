@@ -1,6 +1,6 @@
 /**
- * What a cluster's object gives to the next one when the cluster moves (SPEC W18): everything that decides,
- * and the newest part of what people look up. One answer between objects has 32 MB at most.
+ * The data that a cluster's object hands over when the cluster moves (SPEC W18): all state that affects
+ * decisions, and the most recent history. A response between objects is limited to 32 MB.
  */
 import type { CountedSql, Row } from "../storage/sql.ts"
 
@@ -27,12 +27,12 @@ export function readHandover(sql: CountedSql): Handover {
   return Object.fromEntries(Object.entries(queries).map(([table, query]) => [table, sql.rows(query)]))
 }
 
-/** Deletes what was handed over. The seal stays, so the object never knows a cluster again. */
+/** Deletes the data that was handed over. The seal stays, so the object never serves a cluster again. */
 export function clearHandover(sql: CountedSql): void {
   for (const table of Object.keys(queries)) sql.run(`DELETE FROM ${table}`)
 }
 
-/** Within the caller's transaction. The tables must be empty. */
+/** Runs in the caller's transaction. The tables must be empty. */
 export function storeHandover(sql: CountedSql, handover: Handover): void {
   for (const table of Object.keys(queries)) {
     for (const row of handover[table] ?? []) {

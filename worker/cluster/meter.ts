@@ -1,6 +1,6 @@
 /**
- * Counts what the cluster uses of the free plan's daily quota, because the platform refuses every request
- * after the quota is used up, until midnight UTC. Near the quota nodes are asked to post less often. The wall
+ * Tracks the cluster's use of the free plan's daily quota, because the platform refuses every request after
+ * the quota is used up, until midnight UTC. Near the limit, nodes are asked to post less often. The wall
  * clock is good enough for that. Pure.
  */
 
@@ -16,19 +16,18 @@ export interface Meter {
   readonly posts: number
   readonly reportedEvents: number
   /**
-   * Requests to the object that are no posts: alarms, the cron trigger, operators. Missing in older
-   * records.
+   * Requests to the object other than posts: alarms, the cron trigger, operators. Missing in older records.
    */
   readonly calls?: number | undefined
 }
 
-/** Limit for events from nodes, so that a node that reports in a loop does not use up the leases' rows. */
+/** Limit for events from nodes, so that a node stuck in a loop cannot use up the rows that leases need. */
 export const reportedEventsPerDay = 2_000
 
 const dayMs = 86_400_000
 /**
- * From this share of the quota on, posts are spread over the rest of the day. Whenever it is reached, the
- * longest interval of a default TTL is enough for the rest.
+ * Above this share of the quota, posts are spread over the rest of the day. Whenever this threshold is
+ * reached, the longest interval that a default TTL allows makes the remaining quota last.
  */
 const spreadFromPercent = 40
 const alertFromPercent = 80
@@ -56,9 +55,8 @@ export function metered(meter: Meter, now: WallTime, counts: Partial<Omit<Meter,
 }
 
 /**
- * The counts of an object that wakes. Signs of life store nothing, so those since `storedAt` are not among
- * the counts. Their number follows from the time that has passed and from the number of sites that were
- * heard.
+ * The counts of an object that has just woken up. Keepalives are not stored, so the ones since `storedAt` are
+ * estimated from the elapsed time and the number of sites that were reporting.
  */
 export function withSignsOfLife(
   meter: Meter,
@@ -84,7 +82,7 @@ function usedShare({ rowsWritten, posts, calls = 0 }: Meter): number {
   return Math.max(rowsWritten / freePlan.rowsWritten, (posts + calls) / freePlan.requests)
 }
 
-/** Whether most of the quota is used, and posts have to be rarer than configured so that the rest lasts. */
+/** Whether most of the quota is used, and nodes must post less often than configured to make it last. */
 export function quotaNear(configuration: WitnessConfiguration, meter: Meter, now: WallTime): boolean {
   return (
     quotaPercent(meter) >= alertFromPercent &&
@@ -93,8 +91,8 @@ export function quotaNear(configuration: WitnessConfiguration, meter: Meter, now
 }
 
 /**
- * The configured interval between posts. Once 40 % of the quota are used, it is as long as it has to be so
- * that the rest lasts until midnight UTC, but at most a third of the shortest TTL.
+ * The configured interval between posts. Once 40 % of the quota is used, the interval is extended so that the
+ * rest lasts until midnight UTC, but to at most a third of the shortest TTL.
  */
 export function postingInterval(configuration: WitnessConfiguration, meter: Meter, now: WallTime): Millis {
   const longest = shortestTtl(configuration) / 3
@@ -102,7 +100,7 @@ export function postingInterval(configuration: WitnessConfiguration, meter: Mete
   return millis(Math.floor(Math.min(longest, Math.max(configuration.interval_ms, needed))))
 }
 
-/** The interval with which one reporter for each site uses up what is left of the quota at midnight. */
+/** The interval at which one reporter per site uses up the remaining quota exactly at midnight. */
 function lastingInterval({ sites }: WitnessConfiguration, meter: Meter, now: WallTime): number {
   const left = (shareOfPosts - usedShare(meter)) * freePlan.requests
   return left <= 0 ? Number.POSITIVE_INFINITY : (sites.length * (dayMs - (now % dayMs))) / left

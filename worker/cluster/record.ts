@@ -42,11 +42,11 @@ import { leaseEvents, rollbackEvents } from "./watch/leases.ts"
 import { checkSilence, emptyWatch, noteSummary, pictureOf, type Watch } from "./watch/sites.ts"
 
 export interface WitnessRecord {
-  /** Incarnation of the witness: random, made when the cluster is created (W6). */
+  /** Incarnation of the witness: random, generated when the cluster is created (W6). */
   readonly witness: string
   readonly leases: Readonly<Record<string, LeaseEntry>>
   readonly lastDocuments: Readonly<Record<string, LastDocument>>
-  /** Missing in records of earlier versions. */
+  /** Missing in records from older versions. */
   readonly copies?: CopyWatch | undefined
   readonly watch: Watch
   readonly meter: Meter
@@ -63,7 +63,7 @@ export interface Receipt {
   readonly outcomes: readonly Outcome[]
   readonly events: readonly PlacedEvent[]
   /**
-   * `required` if an answer grants, renews, repeats or releases a lease, or if people would see a difference.
+   * `required` if an answer grants, renews, repeats or releases a lease, or if operators would see a change.
    * New events must be stored too, and only the caller knows which events are new.
    */
   readonly storing: "required" | "not-needed"
@@ -136,7 +136,7 @@ interface ScreenedAll extends Pick<WitnessRecord, "lastDocuments"> {
   readonly isChanged: boolean
 }
 
-/** Looks for copies of nodes among the senders (SPEC CP3). */
+/** Checks for copies of nodes among the senders (SPEC CP3). */
 function screenAll(
   configuration: WitnessConfiguration,
   record: WitnessRecord,
@@ -147,7 +147,7 @@ function screenAll(
   let known = { state: arbiterState(configuration, record), watch: before }
   const submissions = summaries.map((summary) => {
     const site = record.watch.sites[summary.site]
-    // An object that woke up does not know of the signs of life that it did not store.
+    // An object that woke up has no record of keepalives, because they are not stored.
     const siteHeardAt = site?.kind === "heard" || site?.kind === "silent" ? site.at : now
     const at = { now, deadMan: configuration.dead_man_ms, siteHeardAt }
     const { barred, ...next } = screen(known.state, known.watch, summary, at)
@@ -176,7 +176,7 @@ function registration(
   return undefined
 }
 
-/** Looks for sites that have become silent. Called when the alarm fires. */
+/** Checks for sites that have become silent. Called when the alarm fires. */
 export function expire(
   configuration: WitnessConfiguration,
   record: WitnessRecord,
@@ -206,8 +206,8 @@ interface Noted {
 }
 
 /**
- * Takes the reports of these documents into account. Replays and documents for another witness must not be
- * among them, because they do not even show that their node is alive.
+ * Applies the reports in these documents. Replays and documents for another witness must be excluded, because
+ * they do not even prove that their node is alive.
  */
 function noteAll(
   configuration: WitnessConfiguration,
@@ -242,7 +242,7 @@ function quotaEvent(meter: Meter, now: WallTime): PlacedEvent {
 
 interface Receiving {
   readonly arbitration: Arbitration
-  /** The documents that count. */
+  /** The documents that were admitted. */
   readonly current: readonly Summary[]
   readonly now: WallTime
 }
@@ -259,7 +259,7 @@ function mustStore(
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs
 }
 
-/** True if no lease has to be renewed or watched, so that sites only send signs of life (SPEC W16). */
+/** True if no lease has to be renewed or watched, so that sites only send keepalives (SPEC W16). */
 function isQuiet({ leases }: WitnessRecord): boolean {
   return Object.values(leases).every(({ grant, ttl }) => grant === undefined || ttl <= restTtl)
 }
@@ -287,7 +287,7 @@ function outcomeOf(
     leases: leaseSummaries(arbitration.state),
     answers: arbitration.answers[index] ?? [],
     interval: postingInterval(configuration, record.meter, now),
-    // A site counts as silent when three signs of life in a row are missing (SPEC A2).
+    // A site is treated as silent after three missed keepalives in a row (SPEC A2).
     quiet: millis(quietTime(watch, summary.site, now, Math.floor(configuration.dead_man_ms / 3))),
     quotaPercent: quotaPercent(record.meter),
     configuration: configurationInReply(configuration, summary),

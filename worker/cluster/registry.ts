@@ -1,6 +1,6 @@
 /**
- * The list of all clusters, in an object of its own: where their objects are, and when the cron trigger has
- * to call them.
+ * The list of all clusters, kept in a separate object: where their objects are located, and when the cron
+ * trigger has to call them.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { AlertTables } from "../alert-service/tables.ts"
@@ -54,22 +54,22 @@ export class Registry {
       .map((name) => ({ name, place: this.placeOf(name) ?? { object: name } }))
   }
 
-  /** When the clusters that the cron trigger has called have to be called again. */
+  /** Records when the cron trigger must next call each of these clusters. */
   noteCalled(next: Readonly<Record<string, WallTime>>): void {
     const all = { ...this.#nextCalls(), ...next }
     const known = this.names().map((name) => [name, all[name]])
     this.#settings.storeSetting("next_calls", JSON.stringify(Object.fromEntries(known)))
   }
 
-  /** Where the object of a registered cluster is. */
+  /** The location of a registered cluster's object. */
   placeOf(cluster: string): KnownPlace | undefined {
     if (!this.#tables.exist() || !this.#tables.isRegistered(cluster)) return undefined
     return this.#tables.place(cluster) ?? { object: cluster }
   }
 
   /**
-   * Where the object of a cluster is that is about to be registered. `wanted` counts only for a cluster that
-   * never had an object.
+   * The location of the object for a cluster that is about to be registered. `wanted` applies only to a
+   * cluster that has never had an object.
    */
   assignPlace(cluster: string, wanted: Place): KnownPlace {
     return this.#storage.transactionSync(() => {
@@ -83,8 +83,8 @@ export class Registry {
   }
 
   /**
-   * Begins to move a cluster. A move that was interrupted continues to the place that it began with, because
-   * the object there may have begun. `undefined` if there is no such cluster.
+   * Starts moving a cluster. An interrupted move resumes with its original destination, because the object
+   * there may already be active. `undefined` if there is no such cluster.
    */
   beginMove(cluster: string, wanted: Omit<Place, "object">): Move | undefined {
     const known = this.placeOf(cluster)
@@ -94,14 +94,14 @@ export class Registry {
     return { from, next }
   }
 
-  /** The cluster is at `place` from now on. Returns false if its object is not `from` any more. */
+  /** Records that the cluster is now at `place`. Returns false if its object is no longer `from`. */
   endMove(cluster: string, from: string, place: Place): boolean {
     if (this.placeOf(cluster)?.object !== from) return false
     this.#tables.storePlace(cluster, place)
     return true
   }
 
-  /** One row for all clusters, because each written row counts. */
+  /** One row for all clusters, because each written row counts towards the quota. */
   #nextCalls(): Readonly<Record<string, number>> {
     return this.#tables.exist() ? JSON.parse(this.#settings.setting("next_calls") ?? "{}") : {}
   }

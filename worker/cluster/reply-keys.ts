@@ -1,6 +1,6 @@
 /**
- * With which key of the witness each node verifies replies, while the witness has two (SPEC W20). Operators
- * learn from it when no node needs the former key any more. No right rests on it.
+ * Tracks which witness key each node uses to verify replies during a key rotation (SPEC W20). This shows
+ * operators when no node needs the old key any more. No lease depends on it.
  */
 import type { NodeId } from "../../protocol/units.ts"
 
@@ -16,7 +16,7 @@ export class ReplyKeys {
     this.#table = table
   }
 
-  /** These nodes posted, and know `key`. Writes only what is new. */
+  /** Records that these nodes posted and trust `key`. Writes only if something changed. */
   note(nodes: readonly NodeId[], key: string): void {
     const known = this.#known()
     const changed = nodes.filter((node) => known[node] !== key)
@@ -25,7 +25,7 @@ export class ReplyKeys {
     this.#table.storeSetting("reply_keys", JSON.stringify(next))
   }
 
-  /** Whether the node posted last with this key. */
+  /** Whether the node's last post named this key. */
   knows(node: NodeId, key: string): boolean {
     return this.#known()[node] === key
   }

@@ -68,14 +68,14 @@ export class ClusterStore {
   open(): void {
     const { storage, tables } = this.#dependencies
     if (!tables.exist()) return
-    // Most objects wake for one post, so nothing is written that is there already.
+    // Most objects wake up for a single post, so avoid redundant writes.
     if (tables.areOutdated()) storage.transactionSync(() => tables.migrate())
     this.#load()
   }
 
   /**
-   * Ends this object's part in the cluster, which it does not know any more (SPEC W18). Can be repeated.
-   * Returns `undefined`, and seals nothing, if the object has no cluster.
+   * Retires this object, which then no longer serves the cluster (SPEC W18). Idempotent. Returns `undefined`,
+   * and seals nothing, if the object has no cluster.
    */
   seal(): Handover | undefined {
     const { sql, tables } = this.#dependencies
@@ -88,13 +88,13 @@ export class ClusterStore {
     return handover
   }
 
-  /** Deletes what the next object has begun with. Only a sealed object does so. */
+  /** Deletes the data that the new object has adopted. Only allowed on a sealed object. */
   forget(): void {
     assert(this.isSealed, "the next object has everything that this one knew")
     this.#transact(() => clearHandover(this.#dependencies.sql))
   }
 
-  /** Begins with what another object had at its end. Does nothing if it has begun already. */
+  /** Takes over another object's final state. Does nothing if this object already has a cluster. */
   adopt(handover: Handover): void {
     const { sql, tables } = this.#dependencies
     if (this.#known !== undefined) return
@@ -171,13 +171,13 @@ export class ClusterStore {
   commitAlerts(now: WallTime, work: () => readonly PlacedEvent[]): void {
     const { sql, tables } = this.#dependencies
     const known = this.#known
-    // An attempt to notify may end after its cluster was deleted.
+    // A delivery attempt may finish after its cluster was deleted.
     const evidence = known === undefined ? noEvidence : this.#evidence(known.record, known.configuration)
     this.#transact(() => this.#storeEvents(tables.unknownEvents(work()), evidence, now))
     this.count({ rowsWritten: sql.takeRowsWritten() }, now)
   }
 
-  /** Counts towards the day's quota. The counts are stored with the next write of the record. */
+  /** Adds to the day's quota usage. The counts are stored with the next write of the record. */
   count(cost: Partial<Pick<Meter, "rowsWritten" | "calls">>, now: WallTime): void {
     if (this.#known === undefined) return
     const { record } = this.#known
@@ -212,8 +212,8 @@ export class ClusterStore {
   }
 
   /**
-   * The record of a new cluster. If the name had a cluster before, the epochs of its leases stay, but the
-   * witness gets a new incarnation, which nodes put into quarantine (SPEC W6).
+   * The record of a new cluster. If the name was used before, the old lease epochs are kept, but the witness
+   * gets a new incarnation, which nodes quarantine (SPEC W6).
    */
   #createRecord(): void {
     const { tables } = this.#dependencies

@@ -1,4 +1,4 @@
-/** Commands for administrators of a cluster, except those about alerts. The schemas check HTTP requests. */
+/** Admin commands for a cluster, except for alert commands. The schemas validate HTTP requests. */
 import * as v from "valibot"
 import { nameSchema } from "../../protocol/witness/schemas.ts"
 import type { PageQuery } from "./page.ts"

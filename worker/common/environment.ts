@@ -8,7 +8,7 @@ export interface Environment<Cluster extends Rpc.DurableObjectBranded | undefine
   readonly CLUSTER: DurableObjectNamespace<Cluster>
   /** Secret: Ed25519 private key (JWK or PKCS 8) that signs replies. */
   readonly WITNESS_KEY?: string
-  /** Secret: the key that is about to replace `WITNESS_KEY`, while clusters change to it (SPEC W20). */
+  /** Secret: the key that is about to replace `WITNESS_KEY`, during a key rotation (SPEC W20). */
   readonly WITNESS_KEY_NEXT?: string
   /** Secret: SHA-256 of the operator's credential, 64 hexadecimal digits. */
   readonly OPERATOR_CREDENTIAL_SHA256?: string
@@ -27,11 +27,11 @@ export interface Environment<Cluster extends Rpc.DurableObjectBranded | undefine
   /** Cloudflare Access for the dashboard: the team, and the audience tag of the application. */
   readonly ACCESS_TEAM?: string
   readonly ACCESS_AUDIENCE?: string
-  /** What people may do who come through Access (`scopes.ts`). Default: `read`. */
+  /** The scope of users who sign in through Access (`scopes.ts`). Default: `read`. */
   readonly ACCESS_SCOPE?: string
   /**
-   * The scripts and the style of the dashboard. Cloudflare serves them by itself, so only the embedded
-   * witness asks for them here.
+   * The dashboard's scripts and styles. Cloudflare serves them directly, so only the embedded witness uses
+   * this binding.
    */
   readonly ASSETS?: Fetcher
   /** "1" allows private addresses and plain HTTP, for a witness inside the operator's network. */

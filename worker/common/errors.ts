@@ -1,7 +1,6 @@
 /**
- * Why a request was refused: a reason for programs, with the HTTP status and the message that belong to it.
- * Nothing was stored when a request is refused. Messages do not contain stored values, because strangers can
- * read them.
+ * Request errors: a machine-readable reason, with its HTTP status and message. A refused request stores
+ * nothing. Messages do not contain stored values, because unauthenticated clients can read them.
  */
 
 export interface ErrorAnswer {

@@ -1,4 +1,4 @@
-/** Long lists are read page by page. `next` of a page is `after` of the following one. */
+/** Pagination. The `next` value of a page is the `after` value for the following page. */
 export interface PageQuery {
   /** Empty for the first page. */
   readonly after: string
@@ -15,7 +15,7 @@ export function nextOf<T>(
   return last === undefined || page.length < limit ? undefined : cursorOf(last)
 }
 
-/** One page of a short list, in the order of the ids. */
+/** One page of a short list, sorted by id. */
 export function pageById<T extends { readonly id: string }>(
   list: readonly T[],
   { after, limit }: PageQuery,
@@ -27,7 +27,7 @@ export function pageById<T extends { readonly id: string }>(
   return { page, next: nextOf(page, limit, ({ id }) => id) }
 }
 
-/** A place in a list that is in the order of a time, in which several entries can have the same one. */
+/** A position in a list sorted by time, where several entries can have the same timestamp. */
 export interface TimeCursor {
   readonly time: number
   readonly id: string
@@ -37,7 +37,7 @@ export function formatTimeCursor({ time, id }: TimeCursor): string {
   return `${time}_${id}`
 }
 
-/** `undefined` for the first page, and for a text that is no such cursor. */
+/** `undefined` for the first page, and for an invalid cursor. */
 export function readTimeCursor(after: string): TimeCursor | undefined {
   const [, time, id] = /^(\d{1,15})_(.{1,200})$/.exec(after) ?? []
   return id === undefined ? undefined : { time: Number(time), id }

@@ -1,6 +1,6 @@
 /**
- * Where the object of a cluster is. The platform creates an object near the first request for it, or where
- * that request asks for, and never moves it. A jurisdiction is part of an object's identity.
+ * The location of a cluster's object. The platform creates an object near the first request for it, or in the
+ * region that this request specifies, and never moves it. A jurisdiction is part of an object's identity.
  */
 import type { Jurisdiction, Location } from "../../protocol/witness/place.ts"
 
@@ -8,20 +8,18 @@ export interface Place {
   /** Name of the object: the name of the cluster, with a number if the cluster has moved. */
   readonly object: string
   readonly jurisdiction?: Jurisdiction | undefined
-  /** The region that was asked for. */
+  /** The requested region. */
   readonly location?: Location | undefined
-  /**
-   * The data centre that first asked for the object, by its airport: without a region the object is near it.
-   */
+  /** Airport code of the data centre that first requested the object. Without a region, it is near there. */
   readonly near?: string | undefined
 }
 
-/** The place of a registered cluster. While the cluster moves, `next` is the place where it will be. */
+/** The place of a registered cluster. While the cluster moves, `next` is its destination. */
 export interface KnownPlace extends Place {
   readonly next?: Place | undefined
 }
 
-/** In words, for example `weur, jurisdiction eu`. `undefined` if nothing is known. */
+/** A readable description, for example `weur, jurisdiction eu`. `undefined` if nothing is known. */
 export function describePlace({ location, near, jurisdiction }: Place): string | undefined {
   const where = location ?? (near === undefined ? undefined : `near ${near}`)
   const parts = [where, jurisdiction && `jurisdiction ${jurisdiction}`].filter((part) => part !== undefined)

@@ -1,6 +1,6 @@
 /**
  * What a credential allows. Each scope includes the ones before it. `read`: view everything. `operate`:
- * acknowledge and resolve incidents, set silences, test receivers, send notifications again. `admin`: change
+ * acknowledge and resolve incidents, set silences, test receivers, resend notifications. `admin`: change
  * rules, credentials and the configuration, delete the cluster.
  */
 export const scopes = ["read", "operate", "admin"] as const

@@ -1,4 +1,4 @@
-/** A whole HTML document around a page. The browser's script keeps the page up to date. */
+/** The complete HTML document around a page. The browser's script keeps the page up to date. */
 import { type Child, h } from "./element.ts"
 import { inScript, toHtml } from "./html.ts"
 import { draw } from "./pages/index.ts"
@@ -9,7 +9,7 @@ export interface DocumentOptions {
   readonly cluster: string
   /** The pages and their labels. */
   readonly navigation: readonly { readonly href: string; readonly label: string; readonly isHere: boolean }[]
-  /** Folder of the script and the style, with a slash at its end. */
+  /** URL path of the script and the stylesheet, with a trailing slash. */
   readonly assets: string
   readonly view: View
 }
@@ -50,7 +50,7 @@ function wholeDocument(title: string, assets: string, body: string): string {
   return `<!doctype html><html lang="en"><head>${head.map(toHtml).join("")}</head><body>${body}</body></html>\n`
 }
 
-/** What a browser may do with the pages: only what they need, and only from where they come. */
+/** Restricts the pages to the browser features that they need, and to their own origin. */
 export const securityHeaders: Readonly<Record<string, string>> = {
   "content-security-policy": [
     "default-src 'none'",
@@ -58,7 +58,7 @@ export const securityHeaders: Readonly<Record<string, string>> = {
     ...["base-uri 'none'", "form-action 'self'", "frame-ancestors 'none'"],
   ].join("; "),
   "cache-control": "no-store",
-  // With `no-referrer`, browsers would not say from which page a form comes.
+  // With `no-referrer`, browsers would not send the origin of a form.
   "referrer-policy": "same-origin",
   "x-content-type-options": "nosniff",
   "cross-origin-opener-policy": "same-origin",

@@ -31,7 +31,7 @@ function escaped(text: string): string {
   return text.replaceAll(/[&<>"']/g, (character) => entities[character] ?? "")
 }
 
-/** JSON that cannot end the `script` element it is in. */
+/** JSON that cannot close its enclosing `script` element. */
 export function inScript(value: object): string {
   return printableJson(value).replaceAll("<", "\\u003c")
 }

@@ -1,4 +1,4 @@
-/** The lanes of the timeline: what was in which state from when to when. */
+/** The lanes of the timeline: the state of each subject over time. */
 import type { Happening, Tone } from "./picture.ts"
 
 export interface Span {
@@ -13,12 +13,12 @@ export interface Lane {
   readonly spans: readonly Span[]
 }
 
-/** Happenings must be in order. A lane begins with its first happening, because nothing is known before. */
+/** Entries must be sorted by time. A lane starts at its first entry, because nothing earlier is known. */
 export function lanesOf(happenings: readonly Happening[], until: number): readonly Lane[] {
   const lanes = new Map<string, Span[]>()
   for (const { at, lane } of happenings) {
     if (lane === undefined) continue
-    // The end of an incident that never opened is none.
+    // Ignore the end of an incident that never opened.
     if (lane.state === "ended" && !lanes.has(lane.name)) continue
     const spans = lanes.get(lane.name) ?? []
     lanes.set(lane.name, spans)

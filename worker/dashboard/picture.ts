@@ -1,6 +1,6 @@
 /**
- * What the pages show of a cluster. An agent makes it from its status, and the Worker from what the witness
- * knows. All times are readings of the wall clock in ms.
+ * The cluster data that the pages show. An agent builds it from its status, and the Worker from the witness's
+ * state. All times are wall-clock times in ms.
  */
 import type { LaneChange } from "../../protocol/events/display.ts"
 
@@ -8,7 +8,7 @@ export type { Tone } from "../../protocol/events/entry.ts"
 
 export interface Picture {
   readonly cluster: string
-  /** Who knows this: the name of a node, or `the witness`. */
+  /** The source of the data: a node name, or `the witness`. */
   readonly from: string
   readonly verdict: Verdict
   readonly services: readonly ServiceRow[]
@@ -21,20 +21,20 @@ export interface Picture {
   /** Services of this site are not started, stopped or moved. */
   readonly maintenance: boolean
   readonly links: readonly LinkRow[]
-  /** Address of the links of each node at this site, in the order of the links. */
+  /** The link addresses of each node at this site, in link order. */
   readonly addresses: readonly { readonly node: string; readonly links: readonly string[] }[]
 }
 
 export interface Verdict {
   readonly kind: "healthy" | "degraded" | "no-rights" | "hangs"
   readonly problems: readonly Problem[]
-  /** What the next failure would do. */
+  /** The effects of the next failure. */
   readonly next: readonly string[]
 }
 
 export interface Problem {
   readonly text: string
-  /** A command, or what else to do. */
+  /** A command or other remedy. */
   readonly fix: string | undefined
 }
 
@@ -43,10 +43,10 @@ export interface ServiceRow {
   readonly state: string
   readonly owner: string | undefined
   readonly ticket: string
-  /** Who would take over; undefined if nobody, or if that is not known. */
+  /** The node that would take over; undefined if there is none or it is unknown. */
   readonly next: string | undefined
   readonly remarks: readonly string[]
-  /** Of a service with replicas: the role of each node. */
+  /** For a service with replicas: the role of each node. */
   readonly replicas: readonly { readonly node: string; readonly role: string; readonly inSync: boolean }[]
   /** Nodes of this site to which an operator can move the service. */
   readonly targets: readonly { readonly id: number; readonly name: string }[]
@@ -59,9 +59,9 @@ export interface NodeRow {
   readonly site: string
   readonly state: string
   readonly standby: boolean
-  /** When it was last heard; undefined: never, or it is the node that answers. */
+  /** When it was last seen; undefined if never, or if it is the local node. */
   readonly heardAt: number | undefined
-  /** The node waits for somebody to confirm that it is off. */
+  /** An operator must confirm that the node is off. */
   readonly needsConfirmation: boolean
   /** Whether the page's agent can set it to standby. */
   readonly isHere: boolean
@@ -85,7 +85,7 @@ export interface TicketRow {
 export interface LinkRow {
   readonly from: string
   readonly to: string
-  /** Counted from 1. */
+  /** Starts at 1. */
   readonly link: number
   readonly state: string
   readonly rttMs: number | undefined

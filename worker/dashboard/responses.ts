@@ -2,7 +2,7 @@
 import { securityHeaders } from "./document.ts"
 import type { Answered } from "./view.ts"
 
-/** Guards against cross-site requests: browsers name the origin of each request other than GET. */
+/** Guards against cross-site requests: browsers send the origin with each request other than GET. */
 export function isOwnPage({ headers }: Request): boolean {
   const origin = headers.get("origin") ?? ""
   return URL.canParse(origin) && new URL(origin).host === headers.get("host")

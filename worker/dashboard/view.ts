@@ -1,4 +1,4 @@
-/** What server and browser tell each other. */
+/** The messages between server and browser. */
 import type { Page } from "./pages/index.ts"
 
 /** A page with its age, as the server sends it. */
@@ -8,7 +8,7 @@ export interface View {
   readonly now: number
   /** Age of the values at that time, in ms. */
   readonly age: number
-  /** From this age on, the page says that its values are old, and turns grey. Undefined: they do not age. */
+  /** At this age the page marks its values as stale and turns grey. Undefined if they never go stale. */
   readonly staleAfter: number | undefined
   readonly live: Live
 }
@@ -19,7 +19,7 @@ export type Live =
   | { readonly kind: "poll"; readonly path: string; readonly every: number }
   | { readonly kind: "still" }
 
-/** The answer to a request of the page. */
+/** The response to a request from the page. */
 export interface Answered {
   readonly message: string
   readonly isDone: boolean

@@ -1,4 +1,4 @@
-/** What the simulator in the browser needs of a configuration. */
+/** Extracts the parts of a configuration that the browser's simulator needs. */
 import { kindOf } from "../../node-agent/resources/kinds.ts"
 import type { CloneConfig, ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { Page } from "./pages/index.ts"
@@ -22,7 +22,7 @@ function partsToLose(config: ClusterConfig): readonly WhatIfPart[] {
   ]
 }
 
-/** Without programs, variables and passwords: the simulator runs no programs. */
+/** Omits commands, variables and passwords, because the simulator runs no commands. */
 function forSimulation(config: ClusterConfig): object {
   const { fences = [], services, clones = [], ...rest } = config
   return {

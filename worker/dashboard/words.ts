@@ -1,10 +1,10 @@
-/** Times and other small texts of the pages. */
+/** Formats times and other small values for the pages. */
 
 export function timeText(at: number): string {
   return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`
 }
 
-/** `4 s ago`, in the largest unit that has at least two. */
+/** `4 s ago`, in the largest unit that gives a value of at least 2. */
 export function agoText(at: number, now: number): string {
   const seconds = Math.max(Math.round((now - at) / 1_000), 0)
   if (seconds < 120) return `${seconds} s ago`

@@ -1,4 +1,4 @@
-/** The Worker's answers: JSON that nobody stores, and errors with a reason for programs. */
+/** The Worker's responses: uncached JSON, and errors with a machine-readable reason. */
 import { errorAnswer, type RequestReason } from "../common/errors.ts"
 
 export function json(text: string, status = 200): Response {
@@ -6,9 +6,9 @@ export function json(text: string, status = 200): Response {
   return new Response(body, { status, headers: { "content-type": "application/json", ...unstored } })
 }
 
-/** Longer answers are sent in parts of this length, in UTF-16 units. */
+/** Longer responses are sent in chunks of this length, in UTF-16 units. */
 const partUnits = 32_768
-/** A client that takes longer for one part is disconnected, because the rest waits in memory. */
+/** A client that takes longer for one chunk is disconnected, because the rest waits in memory. */
 const patienceMs = 15_000
 
 function inParts(text: string): ReadableStream<Uint8Array> {
@@ -18,7 +18,7 @@ function inParts(text: string): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>({
     pull(controller) {
       clearTimeout(late)
-      // A part must not end inside a surrogate pair.
+      // A chunk must not end inside a surrogate pair.
       const end = at + partUnits - (isHighSurrogate(text.charCodeAt(at + partUnits - 1)) ? 1 : 0)
       controller.enqueue(encoder.encode(text.slice(at, end)))
       at = end
@@ -48,7 +48,7 @@ export function refusal(
 
 const unstored = { "cache-control": "no-store" }
 
-/** What HTTP asks for with a status (RFC 9110 and 6585). */
+/** The headers that HTTP specifies for each status (RFC 9110 and 6585). */
 const headersOf: Readonly<Record<number, Readonly<Record<string, string>>>> = {
   401: { "www-authenticate": 'Bearer realm="quorumbeat"' },
   408: { connection: "close" },

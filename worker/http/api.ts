@@ -40,7 +40,7 @@ export interface ApiRoute {
   readonly command: (request: ApiRequest) => ApiCommand
 }
 
-/** The free plan allows 10 ms of processor time per request, and 500 events take 5 ms. */
+/** The free plan allows 10 ms of CPU time per request, and 500 events take 5 ms. */
 const limitMax = 500
 
 const word = (description: string, ...words: readonly string[]): QueryParameter => ({
@@ -48,7 +48,7 @@ const word = (description: string, ...words: readonly string[]): QueryParameter 
   schema: { type: "string", enum: words },
 })
 
-/** The parameters of a list. Without `limit`, a list that is always short is complete. */
+/** The parameters of a list. Without `limit`, a list that is always short is returned in full. */
 export function pageParameters(largest: number, usual = 100): Readonly<Record<string, QueryParameter>> {
   return {
     after: {
@@ -248,7 +248,7 @@ export const apiRoutes: readonly ApiRoute[] = [
   },
 ]
 
-/** A limit that is no number or too large is replaced by the nearest one that is allowed. */
+/** A limit that is not a number is replaced by the default; one that is out of range is clamped. */
 export function pageOf(
   { after = "", limit }: ApiRequest["query"],
   largest = limitMax,

@@ -1,7 +1,7 @@
 /**
- * Bodies of requests. `limitBody` runs before every route and replaces the client's stream with what it has
- * read, so no route can read too much or wait too long. A client that sends a byte now and then would
- * otherwise hold its connection and memory for ever.
+ * Request bodies. `limitBody` runs before every route and replaces the client's stream with what it has read,
+ * so no route can read too much or wait too long. Otherwise a client that trickles bytes could hold its
+ * connection and memory indefinitely.
  */
 import type { MiddlewareHandler } from "hono"
 import { err, ok, type Result } from "../../protocol/result.ts"
@@ -42,12 +42,12 @@ export async function readTextBody(
   try {
     return ok(new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes))
   } catch {
-    // A text that is not UTF-8 is neither JSON nor TOML.
+    // A body that is not UTF-8 is neither JSON nor TOML.
     return err(expected === "application/json" ? "body-not-json" : "rules-malformed")
   }
 }
 
-/** For a whole body of at most 64 KB. */
+/** Timeout for a whole body of at most 64 KB. */
 const patienceMs = 15_000
 
 /** The whole stream, unless it is longer than `bytesMax`, even if its Content-Length claims less. */
@@ -59,7 +59,7 @@ async function readAtMost(
   const chunks: Uint8Array[] = []
   let length = 0
   let isLate = false
-  // Ends the read that is under way, with or without an error.
+  // Aborts the pending read, with or without an error.
   const timer = setTimeout(() => {
     isLate = true
     void reader.cancel().catch(() => undefined)
@@ -74,11 +74,11 @@ async function readAtMost(
       chunks.push(read.value)
     }
   } catch {
-    // The client has left, or its chunks are malformed.
+    // The client has disconnected, or its chunks are malformed.
     return err(isLate ? "body-too-slow" : "body-malformed")
   } finally {
     clearTimeout(timer)
-    // What has not arrived yet is not waited for.
+    // Do not wait for the rest of the body.
     void reader.cancel().catch(() => undefined)
   }
 }

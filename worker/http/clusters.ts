@@ -1,7 +1,7 @@
 /**
- * Finds the object of a cluster. The registry, an object of its own, knows which clusters exist and where
- * their objects are. A request for any other cluster reaches no object, because the first request for an
- * object creates it, for ever near the stranger who sent it.
+ * Finds the object of a cluster. The registry, a separate object, knows which clusters exist and where their
+ * objects are. A request for an unknown cluster reaches no object, because the first request for an object
+ * creates it, permanently located near whichever client sent that request.
  */
 import { type ClusterWitness, registryName } from "../cluster/cluster.ts"
 import type { Environment } from "../common/environment.ts"
@@ -10,7 +10,7 @@ import type { KnownPlace, Place } from "../common/place.ts"
 type Deployment = Environment<ClusterWitness>
 export type ClusterStub = DurableObjectStub<ClusterWitness>
 
-// Where the clusters are that this isolate has asked for.
+// The locations of the clusters that this isolate has looked up.
 const known = new Map<string, KnownPlace>()
 const knownMax = 10_000
 
@@ -18,7 +18,7 @@ export function registryOf({ CLUSTER }: Deployment): ClusterStub {
   return CLUSTER.getByName(registryName)
 }
 
-/** Each call makes a new stub, because a stub cannot be used again after an error. */
+/** Each call creates a new stub, because a stub cannot be reused after an error. */
 export function objectAt({ CLUSTER }: Deployment, { object, jurisdiction, location }: Place): ClusterStub {
   const namespace = jurisdiction === undefined ? CLUSTER : CLUSTER.jurisdiction(jurisdiction)
   return namespace.getByName(object, location === undefined ? {} : { locationHint: location })
@@ -30,8 +30,9 @@ export async function placeOf(deployment: Deployment, cluster: string): Promise<
 }
 
 /**
- * Asks the cluster's object, whose answer is `undefined` if it does not know the cluster. Then the cluster
- * has been deleted or moved since this isolate found it. Returns `undefined` if there is no such cluster.
+ * Calls the cluster's object, which returns `undefined` if it does not know the cluster. In that case the
+ * cluster has been deleted or moved since this isolate found it. Returns `undefined` if there is no such
+ * cluster.
  */
 export async function askCluster<Answer>(
   deployment: Deployment,

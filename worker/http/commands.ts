@@ -1,10 +1,10 @@
-/** Hands an operator's command to the object of a cluster. */
+/** Forwards an operator's command to the cluster's object. */
 import type { ClusterWitness, ObjectAnswer } from "../cluster/cluster.ts"
 import type { Environment } from "../common/environment.ts"
 import type { ApiCommand } from "./api.ts"
 import { askCluster } from "./clusters.ts"
 
-/** `by` is for the list of changes. `undefined` if there is no such cluster. */
+/** `by` is recorded in the audit log. Returns `undefined` if there is no such cluster. */
 export function carryOut(
   environment: Environment<ClusterWitness>,
   cluster: string,

@@ -10,7 +10,7 @@ export function bearerOf(authorization: string | undefined): string | undefined 
   return /^Bearer +([^\s]+)$/i.exec(authorization ?? "")?.[1]
 }
 
-/** Whether a text has the form of the credentials that clusters have (`cluster/credentials.ts`). */
+/** Whether a string has the format of a cluster credential (`cluster/credentials.ts`). */
 export function isClusterCredential(text: string): boolean {
   return /^qb_[0-9a-f]{8}_[0-9a-f]{64}$/.test(text)
 }

@@ -1,4 +1,4 @@
-/** What still needs the present key of the witness, while an operator replaces it (SPEC W20). */
+/** Lists what still depends on the current witness key during a key rotation (SPEC W20). */
 import type { ClusterWitness } from "../cluster/cluster.ts"
 import type { Environment } from "../common/environment.ts"
 import { nextOf, type PageQuery } from "../common/page.ts"

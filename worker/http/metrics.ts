@@ -1,7 +1,7 @@
-/** A cluster as the witness knows it, as metrics for Prometheus. Pure. */
+/** Exports the witness's state of a cluster as Prometheus metrics. Pure. */
 import { exposition, type Metric, type Sample } from "../../protocol/exposition.ts"
 
-/** What the metrics use of the answer to `GET /v1/clusters/{cluster}`. */
+/** The fields of `GET /v1/clusters/{cluster}` that the metrics use. */
 interface Description {
   readonly cluster: string
   readonly sites: readonly {
@@ -16,7 +16,7 @@ interface Description {
   readonly deliveries: readonly { readonly receiver: string; readonly state: string }[]
 }
 
-/** `description` is the JSON of that answer. */
+/** `description` is the JSON of that response. */
 export function metricsOf(description: string): string {
   const { cluster, sites, nodes, leases, quota, incidents, deliveries } = JSON.parse(
     description,
@@ -28,7 +28,7 @@ export function metricsOf(description: string): string {
   return exposition([
     gauge(
       "site_heard",
-      "Whether the witness receives heartbeats from the site.",
+      "Whether the witness receives keepalives from the site.",
       sites.map(({ site, state }) => ({
         labels: { site },
         value: state === "heard" || state === "late" ? 1 : 0,
@@ -56,7 +56,7 @@ export function metricsOf(description: string): string {
     ]),
     gauge("incidents", "Open incidents.", [
       ...counted(incidents, ({ severity, state }) => ({ severity, state })),
-      // So that an alert rule sees the end of the last incident.
+      // Export a zero, so that an alerting rule sees that the last incident has ended.
       ...(incidents.length === 0 ? [{ labels: { severity: "critical", state: "open" }, value: 0 }] : []),
     ]),
     gauge(

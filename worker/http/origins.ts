@@ -14,7 +14,7 @@ const answering = cors({
 export const allowOrigins: MiddlewareHandler = (context, next) =>
   originsOf(context.env).length === 0 ? next() : answering(context, next)
 
-/** A slash at the end, which no origin has, is a common slip. */
+/** Strips a trailing slash, which is a common mistake and never part of an origin. */
 function originsOf({ ALLOWED_ORIGINS: origins = "" }: Environment): readonly string[] {
   return origins
     .split(/[\s,]+/)

@@ -1,4 +1,4 @@
-/** Decides where the object of a new cluster will be, and moves the object of an existing one. */
+/** Chooses the location of a new cluster's object, and moves the object of an existing cluster. */
 import { err, ok, type Result } from "../../protocol/result.ts"
 import {
   isJurisdiction,
@@ -19,7 +19,7 @@ export interface Refusal {
   readonly detail: string
 }
 
-/** What an operator asked for. */
+/** The placement that an operator requested. */
 interface Wish {
   readonly location?: string | undefined
   readonly jurisdiction?: string | undefined
@@ -48,9 +48,9 @@ export async function placeForRegistration(
 }
 
 /**
- * Moves a cluster to a new object. The former object is sealed before the next one begins, so that never two
- * of them grant leases (SPEC W18). After an error in between, the cluster has no witness until this is
- * repeated.
+ * Moves a cluster to a new object. The old object is sealed before the new one starts, so that two objects
+ * never grant leases at the same time (SPEC W18). If an error occurs in between, the cluster has no witness
+ * until the move is retried.
  */
 export async function moveCluster(
   deployment: Environment<ClusterWitness>,
@@ -76,7 +76,7 @@ export async function moveCluster(
   await objectAt(deployment, from)
     .forget()
     .catch((error) => {
-      // The cluster has moved. What stays behind costs storage and nothing else.
+      // The cluster has moved. The leftover data only costs storage.
       console.error({
         message: "a moved cluster's old object was not cleared",
         cluster,

@@ -1,7 +1,7 @@
 /**
  * Answers the signed documents of a post with signed replies. The Worker verifies signatures before it calls
  * the cluster's object, so that forged documents cost the object nothing. Each document is answered or
- * refused by itself.
+ * refused individually.
  */
 
 import { assert } from "../../protocol/assert.ts"
@@ -59,7 +59,8 @@ interface CachedKeys {
 
 // Keys per cluster, for the life of the isolate. The object checks each key against its configuration again.
 const keyCache = new Map<string, CachedKeys>()
-// With four nodes each they take 6 MB. Beyond the limit most posts ask the object twice.
+// With four nodes per cluster, the cache takes 6 MB. Beyond this limit, most posts need two calls to the
+// object.
 const clustersCachedMax = 10_000
 
 async function verifyAll(
@@ -77,7 +78,7 @@ async function verifyAll(
   return keys === undefined ? err("unknown-cluster") : ok(await verifyWith(keys, cluster, documents))
 }
 
-/** Whether a document may have been refused because the cached keys are outdated. */
+/** Whether a document may have been refused because the cached keys are stale. */
 function mayBeStale(reason: DocumentReason): boolean {
   return reason === "unknown-key" || reason === "signature-invalid"
 }
@@ -136,7 +137,7 @@ async function askObject(
   )
 }
 
-/** Retries once if the platform says that it helps. Posts are idempotent by their counters. */
+/** Retries once if the platform marks the error as retryable. Counters make posts idempotent. */
 async function withRetry<T>(ask: () => Promise<T>): Promise<T> {
   try {
     return await ask()

@@ -1,7 +1,7 @@
 /**
- * Limits the requests for one cluster, so that no cluster can overload a witness that several share. Each
- * isolate counts for itself, before it verifies a signature or wakes an object: an exact count is not needed
- * to stop a flood. Pure.
+ * Limits the requests for one cluster, so that no cluster can overload a shared witness. Each isolate counts
+ * independently, before it verifies a signature or wakes an object: an exact count is not needed to stop a
+ * flood. Pure.
  */
 import type { WallTime } from "../../protocol/units.ts"
 
@@ -17,7 +17,7 @@ export interface Limit {
 
 /** Sixteen sites that post once a second, with room for bursts while memberships change. */
 export const postLimit: Limit = { perSecond: 40, burst: 200 }
-/** For people, dashboards and scripts. */
+/** For operators, dashboards and scripts. */
 export const requestLimit: Limit = { perSecond: 10, burst: 100 }
 
 /** The bucket after one more request; `undefined` if the limit is reached. */

@@ -22,10 +22,10 @@ export interface WitnessKey {
   readonly publicKey: string
 }
 
-/** The key in use, and then the next one, if an operator is replacing it (SPEC W20). */
+/** The current key, followed by the next one during a key rotation (SPEC W20). */
 export type WitnessKeys = readonly [WitnessKey, ...WitnessKey[]]
 
-/** Who claims to have signed a document. It is not trusted before the signature is verified. */
+/** The claimed signer of a document. It is not trusted before the signature is verified. */
 export interface DocumentHeader {
   readonly node: number
 }
@@ -80,7 +80,7 @@ function sign(
     .sign(key)
 }
 
-/** A next key that cannot be used is left out, because the witness has to go on with the present one. */
+/** An unusable next key is ignored, because the witness must keep working with the current one. */
 export async function readWitnessKeys(environment: Environment): Promise<Result<WitnessKeys, RequestReason>> {
   const present = await importWitnessKey(environment.WITNESS_KEY)
   if (present.kind === "error") return present
@@ -89,7 +89,7 @@ export async function readWitnessKeys(environment: Environment): Promise<Result<
   return ok(isOther ? [present.value, next.value] : [present.value])
 }
 
-/** The key for replies to a sender that knows `publicKey`. Older agents do not say which one they know. */
+/** The key for replies to a sender that trusts `publicKey`. Older agents do not send this field. */
 export function replyKey(keys: WitnessKeys, publicKey: string | undefined): WitnessKey {
   return keys.find((key) => key.publicKey === publicKey) ?? keys[0]
 }
@@ -100,9 +100,7 @@ export function signKeys(keys: WitnessKeys): Promise<readonly string[]> {
   return Promise.all(keys.map(({ privateKey }) => sign(list, { typ: keysType }, privateKey)))
 }
 
-/**
- * Imports a key of the witness: an Ed25519 private key as JWK (JSON) or PKCS 8 (PEM, or its base64 alone).
- */
+/** Imports a witness key: an Ed25519 private key as JWK (JSON) or PKCS 8 (PEM, or its base64 alone). */
 async function importWitnessKey(secret: string | undefined): Promise<Result<WitnessKey, RequestReason>> {
   if (secret === undefined || secret === "") return err("witness-key-not-set")
   const known = importedWitnessKeys.get(secret)
@@ -115,7 +113,7 @@ async function importWitnessKey(secret: string | undefined): Promise<Result<Witn
     importedWitnessKeys.set(secret, key)
     return ok(key)
   } catch {
-    // One reason for text that is not JSON, not base64 or another kind of key: the secret was set wrongly.
+    // One reason for text that is not JSON, not base64 or another kind of key: the secret is invalid.
     return err("witness-key-invalid")
   }
 }
@@ -151,7 +149,7 @@ async function importPublicKey(publicKey: string): Promise<CryptoKey> {
 const importedPublicKeys = new Map<string, CryptoKey>()
 const publicKeysMax = 5_000
 
-/** WebCrypto reports impossible keys with this class of error. */
+/** WebCrypto reports invalid keys with this error class. */
 function isCryptoError(error: unknown): boolean {
   return error instanceof DOMException
 }

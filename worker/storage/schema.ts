@@ -48,9 +48,9 @@ const migrations: readonly string[] = [
    ) WITHOUT ROWID;`,
 ]
 
-/** Enough for a busy cluster's week, on which operators can try new alert rules. */
+/** Enough for a week of a busy cluster's events, against which operators can test new alert rules. */
 const eventsKept = 5_000
-/** Calls of `trimEvents` between two real runs. */
+/** Calls of `trimEvents` between two cleanups. */
 const trimmedEvery = 100
 
 export interface StoredEvent extends PlacedEvent {
@@ -74,7 +74,7 @@ export class Tables {
     return this.#exist
   }
 
-  /** Whether `migrate` has something to do. The object must have tables. */
+  /** Whether `migrate` has work to do. The object must have tables. */
   areOutdated(): boolean {
     return this.#version() < migrations.length
   }
@@ -217,7 +217,7 @@ export class Tables {
     return this.#rows("SELECT 1 FROM clusters WHERE name = ?", cluster).length > 0
   }
 
-  /** Stays when a cluster is deleted, because the epochs of its leases stay in its object. */
+  /** Kept when a cluster is deleted, because its lease epochs remain in its object. */
   place(cluster: string): KnownPlace | undefined {
     const [row] = this.#rows("SELECT text FROM places WHERE cluster = ?", cluster)
     return row && JSON.parse(String(row.text))
@@ -236,7 +236,7 @@ export class Tables {
   }
 }
 
-/** `place` is JSON too, whose fields follow the others. */
+/** The `place` column is JSON too. Its fields are appended to the others. */
 const eventAsJson = [
   ...["id", "kind", "subject", "severity", "detail"].map(
     (name, index) => `'${index === 0 ? "{" : ","}"${name}":' || json_quote(event.${name})`,

@@ -1,12 +1,11 @@
 /**
- * Notices receivers that do not get their notifications, whatever the reason, and reports them (SPEC A8). The
- * incident about it goes to the other receivers, and so does everything else that only the failing one would
- * get (`routes.ts`). Pure.
+ * Detects and reports receivers that cannot be notified for any reason (SPEC A8). That incident goes to the
+ * other receivers, as does everything that only the failing receiver would get (`routes.ts`). Pure.
  *
- * A receiver fails if it refused several attempts in a row (`rate-limit.ts`), or if a notification that was
- * tried has not arrived for `undeliveredMs`. The second follows from the stored notifications alone, because
- * a witness that sleeps between two attempts forgets the first. Only a delivery shows that a receiver works
- * again.
+ * A receiver is failing if it refused several attempts in a row (`rate-limit.ts`), or if an attempted
+ * notification is still undelivered after `undeliveredMs`. The second check uses only the stored
+ * notifications, because a witness that hibernates between attempts loses its failure count. Only a
+ * successful delivery shows that a receiver works again.
  */
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
@@ -16,7 +15,7 @@ import { conditionOf, freshLimit } from "../rate-limit.ts"
 import type { Receiver } from "../receivers/receiver.ts"
 import { type Changed, keeping, limitOf, type Outbox, withLimit } from "./state.ts"
 
-/** Longer than a restart of the service, or the pause that a busy one asks for. */
+/** Longer than a restart of the service, or the pause that a busy service requests. */
 export const undeliveredMs = 180_000
 
 /** Why a receiver is failing; `undefined` if it works. */
@@ -38,7 +37,7 @@ export function nextReport(outbox: Outbox): WallTime | undefined {
   return due.length === 0 ? undefined : wallTime(Math.min(...due))
 }
 
-/** Reports the receivers that have begun to fail. */
+/** Reports the receivers that have started failing. */
 export function reportFailures(before: Changed, now: WallTime): Changed {
   let { outbox } = before
   const events = [...before.events]
@@ -52,7 +51,7 @@ export function reportFailures(before: Changed, now: WallTime): Changed {
   return { ...before, outbox, events }
 }
 
-/** Reports that a receiver works again. Everything that waits for it is then due. */
+/** Reports that a receiver works again. All its queued notifications become due. */
 export function reportDelivery(before: Changed, receiver: string, now: WallTime): Changed {
   const limit = limitOf(before.outbox, receiver)
   if (!limit.isReported) return before
@@ -65,7 +64,7 @@ export function reportDelivery(before: Changed, receiver: string, now: WallTime)
   return { ...before, outbox: { ...outbox, pending: new Map(pending) }, events: [...before.events, event] }
 }
 
-/** After a successful test the receiver counts as working, whatever failed before. */
+/** After a successful test the receiver is treated as working, regardless of earlier failures. */
 export function tested(outbox: Outbox, receiver: string, now: WallTime): Changed {
   const { isReported } = limitOf(outbox, receiver)
   const limit = { ...freshLimit, deliveredAt: now, isReported }
@@ -73,8 +72,8 @@ export function tested(outbox: Outbox, receiver: string, now: WallTime): Changed
 }
 
 /**
- * Forgets what is known of receivers that were removed or got new settings. This ends the incidents about
- * them. A receiver that still fails is reported again.
+ * Resets the state of receivers that were removed or reconfigured, which resolves the incidents about them. A
+ * receiver that still fails is reported again.
  */
 export function replaceReceivers(
   outbox: Outbox,
@@ -98,7 +97,7 @@ interface Undelivered {
   readonly reason: string
 }
 
-/** By receiver: since when nothing was delivered, although it was tried. */
+/** By receiver: since when all delivery attempts have failed. */
 function undelivered(outbox: Outbox): ReadonlyMap<string, Undelivered> {
   const found = new Map<string, Undelivered>()
   for (const { attempts, postedAt, reason, notification } of outbox.pending.values()) {

@@ -1,13 +1,13 @@
 /**
- * Decides which notification is sent next, and what follows from the answer. Pure.
+ * Decides which notification is sent next, and what to do with the response. Pure.
  *
  *   pending -- delivered --------------------------------------------------> delivered
  *   pending -- all attempts failed, or the address is gone ----------------> dead
  *   pending -- a newer one replaces it, or its receiver was removed -------> dropped
  *   dead, delivered -- an operator sends it again -------------------------> pending
  *
- * Each receiver gets one notification at a time, and those about one group in order. So a receiver that hangs
- * delays no other (SPEC A8).
+ * Each receiver gets one notification at a time, and notifications about one group in order. A hanging
+ * receiver therefore does not delay the others (SPEC A8).
  */
 import { assert } from "../../../protocol/assert.ts"
 import type { WallTime } from "../../../protocol/units.ts"
@@ -31,13 +31,13 @@ import {
   withLimit,
 } from "./state.ts"
 
-/** Everything else that decides about the next attempt. */
+/** The other inputs that determine the next attempt. */
 export interface Surroundings {
   /** By name. Notifications for other receivers are dropped. */
   readonly receivers: ReadonlyMap<string, Traits>
   /** From `openConversations`. There are no reminders about other groups. */
   readonly open: ReadonlySet<string>
-  /** The number of attempts at the same time, and of those to receivers whose latest attempt failed. */
+  /** Limits on concurrent attempts: in total, and to receivers whose latest attempt failed. */
   readonly connections: number
   readonly connectionsForFailing: number
   readonly now: WallTime
@@ -59,10 +59,10 @@ export interface Made {
   readonly chance: number
 }
 
-/** Only the latest attempts are kept, because a pager may get some three hundred in a day. */
+/** Only the latest attempts are kept, because a pager may get about 300 a day. */
 const attemptsLogged = 20
 
-/** Adds a notification. It replaces waiting ones that say less (`supersession.ts`). */
+/** Adds a notification. It replaces queued ones that it makes redundant (`supersession.ts`). */
 export function post(outbox: Outbox, notification: Notification, now: WallTime): Changed {
   const conversation = conversationOf(notification)
   const waiting = [...outbox.pending.values()]
@@ -85,7 +85,7 @@ export function post(outbox: Outbox, notification: Notification, now: WallTime):
   return keeping(outbox, [...replaced, queued])
 }
 
-/** Sends a notification again that was delivered or given up before. */
+/** Resends a notification that was delivered or abandoned. */
 export function replay(outbox: Outbox, former: QueuedNotification, now: WallTime): Changed {
   assert(former.state !== "pending", "a notification that waits is not replayed")
   const again = { state: "pending", postedAt: now, nextAt: now, attempts: 0, rendering: "full" } as const
@@ -96,7 +96,7 @@ export function replay(outbox: Outbox, former: QueuedNotification, now: WallTime
 
 /**
  * The attempts to make now, at most `most`. Receivers whose latest attempt succeeded come first. Also reports
- * receivers that got nothing for too long.
+ * receivers that have received nothing for too long.
  */
 export function begin(
   before: Outbox,
@@ -122,7 +122,7 @@ export function begin(
   return { outbox, changed, events, attempts }
 }
 
-/** When `begin` has something to do. */
+/** When `begin` next has work to do. */
 export function nextBegin(outbox: Outbox, surroundings: Surroundings): WallTime | undefined {
   const waiting = [...heads(outbox), ...remindable(outbox, surroundings)]
   const allowed = waiting.flatMap(({ queued, at }) => {
@@ -137,7 +137,7 @@ export function nextBegin(outbox: Outbox, surroundings: Surroundings): WallTime 
   return all.length === 0 ? undefined : wallTime(Math.min(...all))
 }
 
-/** Takes the result of an attempt into account. */
+/** Applies the result of an attempt. */
 export function settle(before: Outbox, attempt: Attempt, traits: Traits, made: Made): Changed {
   const { outcome, now } = made
   const { receiver } = attempt.queued.notification
@@ -153,13 +153,13 @@ export function settle(before: Outbox, attempt: Attempt, traits: Traits, made: M
   return reportDelivery({ ...after, outbox: reminded }, receiver, now)
 }
 
-/** Ends an attempt at which nothing was sent, and gives up its notification. */
+/** Ends an attempt in which nothing was sent, and drops its notification. */
 export function drop(outbox: Outbox, { queued }: Attempt, reason: string): Changed {
   const next = released(outbox, queued.notification.receiver)
   return keeping(next, next.pending.has(queued.id) ? [dropping(next, queued.id, reason)] : [])
 }
 
-/** Ends an attempt without a result. It is made again. */
+/** Ends an attempt without a result. It will be retried. */
 export function released(outbox: Outbox, receiver: string): Outbox {
   const underWay = new Map(outbox.underWay)
   underWay.delete(receiver)
@@ -174,7 +174,7 @@ function settledBy(
   { outcome, status, startedAt, now, chance }: Made,
 ): QueuedNotification | undefined {
   if (isReminder ? outcome.kind === "delivered" : !pending.has(queued.id)) return undefined
-  // A reminder that fails waits like any other notification from now on.
+  // From here on, a failed reminder is retried like any other notification.
   const {
     attempts: former,
     postedAt,
@@ -215,7 +215,7 @@ function dropping({ pending }: Outbox, id: string, reason: string): QueuedNotifi
   return { ...queued, state: "dropped", reason }
 }
 
-/** Gives up what no attempt can deliver: its receiver was removed, or the service says that it is gone. */
+/** Abandons undeliverable notifications: the receiver was removed, or the service reports it as gone. */
 function withoutHopeless(outbox: Outbox, { receivers, now }: Surroundings): Changed {
   const given = [...outbox.pending.values()].flatMap((queued): readonly QueuedNotification[] => {
     const { receiver } = queued.notification
@@ -240,7 +240,7 @@ function due(outbox: Outbox, surroundings: Surroundings): readonly Attempt[] {
   return all.filter(({ at }) => at <= surroundings.now).toSorted((a, b) => rank(a) - rank(b))
 }
 
-/** The oldest notification of each conversation. Later ones wait, to arrive in order. */
+/** The oldest notification of each conversation. Later ones wait, which preserves their order. */
 function heads(outbox: Outbox): readonly Reminder[] {
   const seen = new Set<string>()
   return [...outbox.pending.values()].flatMap((queued) => {
@@ -261,7 +261,7 @@ function remindable({ pending, reminders }: Outbox, { open, receivers }: Surroun
   })
 }
 
-/** Sets the next reminder after a delivery, or removes it after the end. */
+/** Schedules the next reminder after a delivery, or cancels it after a `resolve`. */
 function reminding(outbox: Outbox, queued: QueuedNotification, traits: Traits, now: WallTime): Outbox {
   const { reminderEvery } = traits
   const reminders = new Map(outbox.reminders)
@@ -286,7 +286,7 @@ function isUnderWay({ underWay }: Outbox, { id, notification }: QueuedNotificati
   return underWay.get(notification.receiver)?.id === id
 }
 
-/** Failures of notifications about failures raise no further events, so that they cannot multiply. */
+/** A failed notification about a delivery failure raises no further event, which prevents a cascade. */
 function isAboutReceivers({ incidents }: Notification): boolean {
   return incidents.every(({ kind }) => kind === "delivery-failed" || kind === "receiver-failing")
 }

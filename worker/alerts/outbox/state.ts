@@ -1,6 +1,6 @@
 /**
- * The notifications that wait for their receivers, and what is known of those receivers. Pure data. The
- * witness stores what changes, and a node that pages directly keeps everything in memory.
+ * The queued notifications and the state of their receivers. Pure data. The witness stores what changes, and
+ * a node that pages directly keeps everything in memory.
  */
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Group } from "../groups.ts"
@@ -43,11 +43,11 @@ export interface QueuedNotification {
 export interface Outbox {
   /** By id, oldest first. */
   readonly pending: ReadonlyMap<string, QueuedNotification>
-  /** By receiver: the attempt under way. */
+  /** By receiver: the attempt in flight. */
   readonly underWay: ReadonlyMap<string, { readonly id: string; readonly from: WallTime }>
   /** By receiver. */
   readonly limits: ReadonlyMap<string, RateLimit>
-  /** By conversation. Repeated to services that would otherwise take an open group for resolved. */
+  /** By conversation. Repeated to services that would otherwise treat an open group as resolved. */
   readonly reminders: ReadonlyMap<string, Reminder>
 }
 
@@ -86,7 +86,7 @@ export function openConversations(groups: Iterable<Group>, cluster: string): Rea
   return open
 }
 
-/** Takes over changed notifications, and removes those that are finished. */
+/** Applies changed notifications, and removes those that are finished. */
 export function keeping(outbox: Outbox, changed: readonly QueuedNotification[]): Changed {
   const pending = new Map(outbox.pending)
   for (const queued of changed) {

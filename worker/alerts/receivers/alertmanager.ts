@@ -1,8 +1,8 @@
 /**
  * Prometheus Alertmanager, API v2. Each incident is one alert. Alertmanager identifies an alert by all of its
  * labels, so texts that can change are annotations. An alert ends at its `endsAt`, so an open one must be
- * sent again before. In a highly available setup every Alertmanager needs a receiver of its own, because
- * alerts must not go through a load balancer.
+ * resent before then. In a highly available setup every Alertmanager needs its own receiver, because alerts
+ * must not go through a load balancer.
  */
 
 import * as v from "valibot"

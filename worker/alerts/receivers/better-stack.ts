@@ -1,7 +1,7 @@
 /**
- * Better Stack (Uptime), incidents API v3. It has no deduplication key. The answer to a new incident contains
- * an id, which is the reference for acknowledging and resolving it. If that answer is lost, the incident is
- * created again and appears twice.
+ * Better Stack (Uptime), incidents API v3. It has no deduplication key. The response to a new incident
+ * contains an id, which is the reference for acknowledging and resolving it. If that response is lost, the
+ * incident is created again and appears twice.
  */
 
 import * as v from "valibot"
@@ -23,9 +23,9 @@ export const betterStackSchema = tableOf({
   name: nameSetting,
   kind: v.literal("better-stack"),
   token: secretSetting(8, 512),
-  /** The user of the team who appears as the reporter of incidents. */
+  /** The team member who appears as the reporter of incidents. */
   requester_email: v.pipe(textSetting, v.email("expected an email address"), v.maxLength(254)),
-  /** Escalation policy. Default: that of the team. */
+  /** Escalation policy. Default: the team's policy. */
   policy_id: v.optional(
     v.pipe(textSetting, v.regex(/^[0-9]{1,20}$/, "expected a policy id: 1 to 20 digits")),
   ),
@@ -61,7 +61,7 @@ export const betterStack: ReceiverKind<Settings> = {
       const path = `${encodeURIComponent(reference)}/${action}`
       return jsonPost(joined(incidentsUrl, path), JSON.stringify(body), headers)
     }
-    // A repeated trigger would create a second incident. Better Stack escalates open incidents by itself.
+    // A repeated trigger would create a second incident. Better Stack escalates open incidents automatically.
     if (notification.repeat > 0 && reference !== undefined) return undefined
     const head = headline(notification)
     const incident = {
@@ -85,7 +85,7 @@ export const betterStack: ReceiverKind<Settings> = {
   },
   outcome(answer) {
     if (answer.status === 201) return delivered(answer, bodyAs(answer, answerSchema)?.data.id)
-    // The incident was acknowledged or resolved at Better Stack before.
+    // The incident was already acknowledged or resolved in Better Stack.
     return answer.status === 409
       ? { kind: "delivered", reason: reasonOf(answer), reference: undefined }
       : undefined

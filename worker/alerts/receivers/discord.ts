@@ -1,6 +1,6 @@
 /**
- * Discord, webhook of a channel. A trigger is a new message, later notifications edit it. `wait=true` makes
- * Discord answer whether the message was stored, and with which id.
+ * Discord, channel webhook. A trigger is a new message, later notifications edit it. `wait=true` makes
+ * Discord report whether the message was stored, and with which id.
  */
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
@@ -39,7 +39,7 @@ const valueMax = 250
 const answerSchema = v.object({ id: v.optional(v.string()) })
 const rateSchema = v.object({ retry_after: v.number() })
 const faultSchema = v.object({ code: v.number() })
-/** Discord's code for "Unknown Message": a person deleted the message, but the webhook works. */
+/** Discord's code for "Unknown Message": a user deleted the message, but the webhook works. */
 const unknownMessage = 10_008
 /** Discord may block requests whose user agent does not have this form. */
 const headers = { "user-agent": "DiscordBot (quorumbeat, 1)" }
@@ -81,7 +81,7 @@ export const discord: ReceiverKind<Settings> = {
 function messageOf(notification: Notification, { now, rendering }: RequestContext): object {
   const { link, at } = notification
   const head = `${symbolOf(notification)} ${headline(notification)}`
-  // No text in the message may notify people or roles.
+  // No text in the message may mention users or roles.
   const message = { allowed_mentions: { parse: [] } }
   if (rendering === "minimal") {
     const lines = [

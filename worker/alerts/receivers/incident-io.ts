@@ -27,7 +27,7 @@ export const incidentIoSchema = tableOf({
 
 type Settings = v.InferOutput<typeof incidentIoSchema>
 
-/** Published limit, in bytes. A larger body is answered like too many requests and would be retried. */
+/** Published limit, in bytes. A larger body gets a "too many requests" response and would be retried. */
 export const incidentIoLimits = { body: 512_000 } as const
 const titleMax = 255
 const descriptionMax = 16_384

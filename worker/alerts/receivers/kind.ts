@@ -1,4 +1,4 @@
-/** What each kind of receiver defines: settings, requests, and the meaning of answers. Pure. */
+/** The interface of a receiver kind: settings, requests and response handling. Pure. */
 import * as v from "valibot"
 import type { Millis } from "../../../protocol/units.ts"
 import type {
@@ -12,27 +12,25 @@ import type {
 
 export type Answered = Extract<HttpAnswer, { kind: "answered" }>
 
-/** Selects the schedule of retries (`delivery.ts`). */
+/** Selects the retry schedule (`delivery.ts`). */
 export type Lane = "paging" | "chat" | "webhook"
 
 export interface Traits {
   readonly lane: Lane
-  /** Messages per minute that the service accepts, and how many of them at once. */
+  /** Messages per minute that the service accepts, and the burst size. */
   readonly perMinute: number
   readonly burst: number
   /** Actions that the service does not support, each with the reason for operators. */
   readonly mute: Readonly<Partial<Record<NotificationAction, string>>>
-  /**
-   * An open group must be sent again this often, because the service would otherwise take it for resolved.
-   */
+  /** How often to resend an open group, which the service would otherwise treat as resolved. */
   readonly reminderEvery: Millis | undefined
 }
 
 export interface ReceiverKind<Settings> {
   readonly traits: Traits
-  /** Settings of which at most the last characters are shown. */
+  /** Secret settings. At most their last characters are shown. */
   readonly secrets: readonly (keyof Settings & string)[]
-  /** The URL that requests go to, or its beginning. It is checked before the receiver is stored. */
+  /** The URL that requests go to, or its prefix. It is checked before the receiver is stored. */
   address(settings: Settings): string
   /** `undefined` if there is nothing to send, for example to a message without `reference`. */
   request(
@@ -40,7 +38,7 @@ export interface ReceiverKind<Settings> {
     notification: Notification,
     context: RequestContext,
   ): HttpRequest | undefined | Promise<HttpRequest>
-  /** `undefined` if the answer has its usual meaning (`outcome.ts`). */
+  /** `undefined` to use the default handling of the response (`outcome.ts`). */
   outcome?(answer: Answered, settings: Settings): Outcome | undefined
 }
 
@@ -78,7 +76,7 @@ export function joined(base: string, path: string): string {
   return `${base.replace(/\/+$/, "")}/${path}`
 }
 
-/** Sent with every request, because some services refuse programs that do not name themselves. */
+/** Sent with every request, because some services reject clients without a user agent. */
 export const userAgent = "Quorumbeat"
 
 export function jsonPost(

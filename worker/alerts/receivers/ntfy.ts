@@ -1,7 +1,7 @@
 /**
  * ntfy, published as JSON to the server's root. Every trigger is a new message, so that the phone rings.
- * Later notifications have the first message's id as their sequence id. Servers from version 2.16 on replace
- * the message without a sound, older ones show another message.
+ * Later notifications have the first message's id as their sequence id. Server versions 2.16 and later
+ * replace the message silently; older ones show a second message.
  */
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"

@@ -1,5 +1,5 @@
 /**
- * Opsgenie's Alert API, which Jira Service Management Operations offers too, at another address. The alias
+ * Opsgenie's Alert API, which Jira Service Management Operations also offers at a different URL. The alias
  * identifies an alert. Requests are answered with 202 before they are processed, so an unknown alias is not
  * reported as an error.
  */

@@ -1,5 +1,5 @@
 /**
- * The usual meaning of an HTTP answer, for services without special rules. Only 410 is final, because a 404
+ * Default handling of an HTTP response, for services without special rules. Only 410 is final, because a 404
  * may come from a proxy by accident. Redirects are not followed, because nothing has checked where they lead.
  */
 
@@ -37,7 +37,7 @@ export function delivered(answer: Answered, reference?: string): Outcome {
   return { kind: "delivered", reason: reasonOf(answer), reference }
 }
 
-/** The status, and for a failure the beginning of the body, in one line. */
+/** The status, and for a failure the start of the body, in one line. */
 export function reasonOf({ status, body }: Answered): string {
   const excerpt = status >= 200 && status < 300 ? "" : truncated(oneLine(body), excerptMax)
   return excerpt === "" ? `status ${status}` : `status ${status}: ${excerpt}`
@@ -52,7 +52,7 @@ export function bodyAs<Schema extends v.GenericSchema>(
   try {
     value = JSON.parse(body)
   } catch {
-    // Not JSON, for example the error page of a proxy, a text that was cut off, or an empty body.
+    // Not JSON, for example a proxy's error page, a truncated body, or an empty body.
     return undefined
   }
   const parsed = v.safeParse(schema, value)

@@ -1,6 +1,6 @@
 /**
- * One interface for all kinds of receivers: their settings, the request for a notification, and the meaning
- * of an answer. A new kind needs a file of its own and one line in each table here.
+ * One interface for all kinds of receivers: their settings, the request for a notification, and response
+ * handling. A new kind needs its own file and one line in each table here.
  */
 import * as v from "valibot"
 import { never } from "../../../protocol/assert.ts"
@@ -71,7 +71,7 @@ export function silenceOf(receiver: Receiver, action: NotificationAction): strin
   )
 }
 
-/** The meaning of an answer. The reason contains no secrets, even if the service's answer does. */
+/** Classifies a response. The reason contains no secrets, even if the response does. */
 export function classify(receiver: Receiver, answer: HttpAnswer, now: WallTime): Outcome {
   const cleaned = withoutSecrets(answer, secretTexts(receiver))
   return bound(receiver).outcome(cleaned) ?? usualOutcome(cleaned, now)
@@ -86,12 +86,12 @@ export function traitsOf(receiver: Receiver): Traits {
   return bound(receiver).traits
 }
 
-/** How often an open group must be sent again, because the service would otherwise take it for resolved. */
+/** How often an open group must be resent, because the service would otherwise treat it as resolved. */
 export function reminderEvery(receiver: Receiver): Millis | undefined {
   return bound(receiver).traits.reminderEvery
 }
 
-/** The receiver as shown in answers: only the last characters of secrets and the origin of secret URLs. */
+/** The receiver as the API shows it: only the last characters of secrets and the origin of secret URLs. */
 export function describeReceiver(receiver: Receiver): object {
   const { secrets } = bound(receiver)
   const settings = Object.entries(receiver).filter(([, value]) => value !== undefined)
@@ -145,10 +145,10 @@ function bind<Settings extends Receiver>(kind: ReceiverKind<Settings>, settings:
   }
 }
 
-/** Shorter texts are not secrets, and may be ordinary words in an answer. */
+/** Shorter strings are not secrets, and may be ordinary words in a response. */
 const secretCharactersMin = 8
 
-/** All texts that must not appear in a reason: the secrets, and the parts of secret URLs. */
+/** All strings that must not appear in a reason: the secrets, and the parts of secret URLs. */
 function secretTexts(receiver: Receiver): readonly string[] {
   const { secrets } = bound(receiver)
   const values = Object.entries(receiver).flatMap(([setting, value]) =>

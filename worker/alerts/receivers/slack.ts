@@ -99,7 +99,7 @@ function messageOf(notification: Notification, { now, rendering }: RequestContex
   return { text, mrkdwn: false, blocks }
 }
 
-/** Also keeps `:name:` from becoming a picture. */
+/** Also keeps `:name:` from becoming an emoji. */
 function plainText(text: string): object {
   return { type: "plain_text", text, emoji: false }
 }

@@ -20,7 +20,7 @@ export const teamsSchema = tableOf({
 
 type Settings = v.InferOutput<typeof teamsSchema>
 
-/** In bytes. Microsoft documents 28 kB, but 413 was seen from 21 kB on. */
+/** In bytes. Microsoft documents 28 kB, but 413 has been observed at 21 kB and above. */
 export const teamsLimits = { body: 20_000 } as const
 const titleMax = 500
 const detailMax = 4_000

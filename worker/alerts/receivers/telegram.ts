@@ -1,7 +1,7 @@
 /**
  * Telegram, Bot API. A trigger is a new message, later notifications edit it. The reference is
- * `chat/message`, because a group that becomes a supergroup gets a new chat id. Telegram's answer has the new
- * id, which is used from the next attempt on.
+ * `chat/message`, because a group that becomes a supergroup gets a new chat id. Telegram's response contains
+ * the new id, which is used from the next attempt on.
  */
 import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
@@ -104,12 +104,12 @@ export const telegram: ReceiverKind<Settings> = {
   },
 }
 
-/** Escapes and cuts every part before it adds tags. */
+/** Escapes and truncates every part before adding tags. */
 function textOf(notification: Notification, { now, rendering }: RequestContext): string {
   const { link } = notification
   const head = `<b>${truncated(`${symbolOf(notification)} ${headline(notification)}`, headMax, entityEscape)}</b>`
   const escaped = Array.from(link ?? "", entityEscape).join("")
-  // A link that was cut would not work.
+  // A truncated link would not work.
   const shown = escaped.length > linkMax ? "" : escaped
   if (rendering === "minimal") return [head, shown].filter((line) => line !== "").join("\n")
   const detail = truncated(detailOf(notification, 20), detailMax, entityEscape)

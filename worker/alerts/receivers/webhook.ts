@@ -1,6 +1,6 @@
 /**
  * Generic webhook, signed according to Standard Webhooks 1.0.0. `webhook-id` is the same for every attempt,
- * the timestamp is that of the attempt. `data` has the fields of the first incident, and `incidents` lists
+ * but each attempt has its own timestamp. `data` has the fields of the first incident, and `incidents` lists
  * the whole group.
  */
 import * as v from "valibot"
@@ -21,7 +21,7 @@ export const webhookSchema = tableOf({
   url: urlSetting,
   /** `whsec_`: a shared secret for `v1` signatures. `whsk_`: an Ed25519 key for `v1a` signatures. */
   secret: secretSchema,
-  /** The former secret. Notifications are signed with both while consumers change. */
+  /** The old secret. Notifications are signed with both while consumers switch to the new one. */
   previous_secret: v.optional(secretSchema),
 })
 

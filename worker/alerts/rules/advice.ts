@@ -1,7 +1,7 @@
 /**
- * Looks for alert rules that are allowed but do not do what their author meant: conditions that never hold,
- * times that never begin, and receivers that are known to refuse. Pure. These are warnings, so that a file
- * that was accepted once stays accepted.
+ * Finds alert rules that are valid but probably mistakes: conditions that never match, time ranges that never
+ * start, and receivers that are known to reject notifications. Pure. These are only warnings, so that a file
+ * that was once accepted stays valid.
  */
 import { type ConfigPath, nearest } from "../../../protocol/configuration/errors.ts"
 import { type CatalogueEntry, catalogue, knownEntry } from "../../../protocol/events/catalogue.ts"
@@ -15,16 +15,16 @@ export interface Advice {
   readonly message: string
 }
 
-/** Advice whose text is made only if it is shown, because the search for the nearest name takes time. */
+/** Advice whose text is built only if it is shown, because searching for the nearest name is slow. */
 interface Finding {
   readonly path: ConfigPath
   readonly text: () => string
 }
 
-/** More would not be read, and the check must fit into the processor time of a request. */
+/** More warnings would not be read, and the check must fit into the CPU time of a request. */
 const adviceMax = 10
 
-/** Of the words in one expression. A useful list is shorter. */
+/** Maximum number of words checked in one regular expression. A useful list is shorter. */
 const literalsMax = 20
 
 /** The names in the cluster's configuration. Without them, conditions on names are not checked. */
@@ -99,8 +99,8 @@ function findingsIn(matchers: readonly Matcher[], names: KnownNames | undefined)
 }
 
 /**
- * The values that a matcher names. Of expressions only lists of words are read. To try all values on an
- * expression could take very long.
+ * The literal values in a matcher. Regular expressions are checked only if they are lists of words, because
+ * testing every known value against an expression could take very long.
  */
 function literalsOf({ operator, value }: Matcher): readonly string[] {
   if (operator === "=" || operator === "!=") return [value]
@@ -126,7 +126,7 @@ function adviceOnValue(
 const nouns = [...new Set(Object.values(catalogue).map(({ noun }) => noun))]
 
 function hintFor(label: Label, value: string, known: readonly string[]): string {
-  // Lower case and hyphens are the form of all kinds and severities.
+  // All kinds and severities are written in lower case with hyphens.
   const near =
     known.find((each) => each.toLowerCase() === value.toLowerCase()) ??
     nearest(value.toLowerCase().replaceAll("_", "-"), known)
@@ -167,7 +167,7 @@ function withoutIncident(kind: string): string {
   return `${kind} ends an incident and opens none; did you mean ${entry.ends.join(" or ")}?`
 }
 
-/** Routes after one that takes every incident. */
+/** Routes that follow one that matches every incident. */
 function unreachableRoutes({ route }: AlertRules): readonly Finding[] {
   const last = route.findIndex((each) => each.match.length === 0 && !each.continue)
   if (last < 0 || last === route.length - 1) return []

@@ -1,7 +1,7 @@
 /**
  * Conditions on an incident's labels, written as in Alertmanager: `kind="node-down"`, `site!="north"`,
- * `kind=~"link-.*"`, `node!~"a[12]"`. All conditions of a list must hold. A missing label counts as the empty
- * text. Regular expressions must match the whole value.
+ * `kind=~"link-.*"`, `node!~"a[12]"`. All conditions of a list must hold. A missing label is treated as the
+ * empty string. Regular expressions must match the whole value.
  */
 import { describe } from "../../../protocol/configuration/errors.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
@@ -38,9 +38,7 @@ export function parseMatcher(text: string): Result<Matcher, string> {
   return ok({ label, operator: operator === "!=" ? "!=" : "=", value })
 }
 
-/**
- * Refuses what `pattern.ts` cannot evaluate in a time that is bounded by the lengths of pattern and label.
- */
+/** Rejects patterns that `pattern.ts` cannot evaluate in time bounded by the pattern and label lengths. */
 function refusePattern(value: string): string | undefined {
   if (/\)[*+?{]|\\[1-9]|\(\?/.test(value))
     return "repeated groups, look-arounds and back-references are not allowed"

@@ -1,12 +1,11 @@
 /**
- * Regular expressions of matchers, in a time that grows with the length of pattern times text. JavaScript's
- * own engine tries every way to divide the text: `a?a?a?aaa`, a few dozen letters long, would stop the object
- * that decides on leases.
+ * Matches regular expressions in time proportional to pattern length times text length. JavaScript's own
+ * engine backtracks: `a?a?a?aaa`, extended to a few dozen letters, would block the object that grants leases.
  *
  * The syntax and its meaning are JavaScript's (flag `u`), without repeated groups, look-arounds and
- * back-references, which `matchers.ts` refuses. A pattern matches the whole text. Instead of one way through
- * the text, this follows all of them at once: a step turns the set of positions at which it may begin into
- * the set at which it may end.
+ * back-references, which `matchers.ts` refuses. A pattern matches the whole text. Instead of trying one path
+ * through the text at a time, this follows all paths at once: each step maps the set of possible start
+ * positions to the set of possible end positions.
  */
 import { assert, never } from "../../../protocol/assert.ts"
 
@@ -49,7 +48,7 @@ function afterStep(step: Step, from: Positions, text: readonly string[]): Positi
   }
 }
 
-/** A position is reached if a beginning is `min` to `max` characters before it, and all between them fit. */
+/** A position is reached if a start lies `min` to `max` characters before it and all of them match. */
 function afterCharacters(
   { fits, times }: Step & { readonly kind: "character" },
   from: Positions,
@@ -79,7 +78,7 @@ function compiled(pattern: string): readonly Step[] {
   return [steps]
 }
 
-/** One character, class or escape. Two escapes of surrogates are one character. */
+/** One character, class or escape. An escaped surrogate pair is one character. */
 const atom =
   /\[(?:\\.|[^\]\\])*\]|\\(?:u[dD][89abAB]..\\u[dD][c-fC-F]..|u\{[^}]*\}|u....|x..|c.|[pP]\{[^}]*\}|.)|[^()|]/suy
 const repetition = /([*+?]|\{(\d+)(,?)(\d*)\})\??/uy
@@ -155,7 +154,7 @@ function isWordEdge(text: readonly string[], at: number): boolean {
   return isWord(at - 1) !== isWord(at)
 }
 
-/** What a character means alone is left to JavaScript. */
+/** Matching a single character is delegated to JavaScript. */
 function characterTest(source: string): (character: string) => boolean {
   if (/^[^\\[.]$/su.test(source)) return (character) => character === source
   const one = new RegExp(`^${source}$`, "u")

@@ -1,8 +1,8 @@
 /**
  * Shows which notifications a set of rules would have sent for recorded events. The real router runs in
- * virtual time. Pure. The command line tool runs this, because a busy cluster's week takes about a second,
- * longer than a Worker's request may run. Incidents are never acknowledged here, so all repeats and
- * escalations appear.
+ * virtual time. Pure. The command line tool runs this, because a week of events from a busy cluster takes
+ * about a second, longer than a Worker's request may run. Incidents are never acknowledged here, so all
+ * repeats and escalations appear.
  */
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"

@@ -13,7 +13,7 @@ export interface Target {
   /** Index of the route; -1 for the default route: warnings and worse go to all receivers. */
   readonly route: number
   readonly escalation: number
-  /** Nothing is sent before. */
+  /** Nothing is sent before this time. */
   readonly from: WallTime
 }
 
@@ -22,8 +22,8 @@ export type Routed =
   | { readonly kind: "no-receiver"; readonly reason: string }
 
 /**
- * If no receiver of the routes can get the notification, all others get it: a receiver that fails may be the
- * only one that is meant, and somebody must learn of the incident.
+ * If none of the routed receivers can be notified, all other receivers are. The failing receiver may be the
+ * only intended one, and the incident must still reach an operator.
  */
 export function targetsOf(
   incident: Incident,
@@ -54,7 +54,7 @@ export function targetsOf(
   return { kind: "targets", targets: unique(all) }
 }
 
-/** The receivers that do not get their notifications at the moment. */
+/** The receivers that are currently failing. */
 export function failingReceivers(incidents: Iterable<Incident>): ReadonlySet<string> {
   const failing = new Set<string>()
   for (const incident of incidents) {
@@ -85,7 +85,7 @@ export function groupLabels(
   return rules.route[route]?.group_by ?? rules.group_by ?? defaultTimings.group_by
 }
 
-/** Indices of the routes that an incident takes. */
+/** Indices of the routes that match an incident. */
 function matching(incident: Incident, rules: AlertRules): readonly number[] {
   if (rules.route.length === 0) return incident.severity === "info" ? [] : [-1]
   const indices: number[] = []

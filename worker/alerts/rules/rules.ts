@@ -1,15 +1,15 @@
 /**
  * Reads the alert rules of a cluster: one TOML document that defines which receivers get which notifications,
  * and when. Every error is reported with its line. The document contains the receivers with their secrets,
- * which are stored apart and encrypted.
+ * which are stored separately and encrypted.
  *
  *   [[receiver]]     name, kind and the settings of that kind
- *   [[route]]        matchers, receivers, grouping and times; the first match counts, or more with `continue`
- *   [[escalation]]   steps that add receivers until a person acknowledges
+ *   [[route]]        matchers, receivers, grouping and times; the first match wins, unless it has `continue`
+ *   [[escalation]]   steps that add receivers until an operator acknowledges
  *   [[inhibit]]      incidents that are not sent while another one is open
  *   [[time]]         named times of the week, for routes
  *   [kind.<name>]    severity, and the times before an incident of this kind opens and is resolved
- *   [heartbeat]      a URL that gets a sign of life from the witness as long as it works
+ *   [heartbeat]      a URL that receives heartbeats from the witness as long as it works
  *
  * A document with one receiver is enough. All incidents of severity warning and above then go to all
  * receivers.
@@ -30,11 +30,9 @@ import { adviceOn, type KnownNames } from "./advice.ts"
 import { parseMatcher } from "./matchers.ts"
 import { messageOf, tableOf } from "./schema-messages.ts"
 
-/** Enough, because 32 receivers and 64 routes with their matchers have about 20 KB. */
+/** 32 receivers and 64 routes with their matchers take only about 20 KB. */
 export const rulesBytesMax = 65_536
-/**
- * Reading twice as many takes longer than the 10 ms of processor time that the free plan has for a request.
- */
+/** Parsing twice as many would exceed the free plan's 10 ms of CPU time per request. */
 const rulesPartsMax = 5_000
 const listMax = 64
 const dayMs = 86_400_000
@@ -142,7 +140,7 @@ export interface AlertSecrets {
 export interface RulesDocument {
   readonly rules: AlertRules
   readonly secrets: AlertSecrets
-  /** What is allowed but probably not meant (`advice.ts`), in the order of the text. */
+  /** Settings that are valid but probably mistakes (`advice.ts`), in document order. */
   readonly warnings: readonly RulesError[]
 }
 
@@ -150,7 +148,7 @@ export type Route = AlertRules["route"][number]
 export type NamedTime = AlertRules["time"][number]
 
 export interface RulesError {
-  /** Both count from 1. */
+  /** Both start at 1. */
   readonly line: number
   readonly column: number
   /** For example `route[1].receivers[0]`; empty if the error is about the whole document. */
@@ -158,7 +156,7 @@ export interface RulesError {
   readonly message: string
 }
 
-/** For routes without their own. The wait lets an incident about a site replace those about its nodes. */
+/** Defaults for routes. The wait lets an incident about a site replace the incidents about its nodes. */
 export const defaultTimings = {
   group_by: ["kind", "site"],
   group_wait: millis(10_000),
@@ -170,8 +168,8 @@ export const noRules: AlertRules = v.parse(documentSchema, {})
 export const noSecrets: AlertSecrets = { receivers: [], heartbeat: undefined }
 
 /**
- * Returns all errors at once, in the order of the text. Never throws. With the cluster's names, there are
- * warnings about others.
+ * Returns all errors at once, in document order. Never throws. If `names` is given, unknown names cause
+ * warnings.
  */
 export function parseRules(
   text: string,
@@ -221,7 +219,7 @@ function problemOf(issue: v.BaseIssue<unknown>): Problem {
   return { path, message: issue.message }
 }
 
-/** Errors that no single value shows: unknown names, duplicate names, and addresses that are not allowed. */
+/** Errors beyond the schema: unknown names, duplicate names, and addresses that are not allowed. */
 function contradictions(rules: Document, policy: TargetPolicy): readonly Problem[] {
   const receivers = rules.receiver.map(({ name }) => name)
   const times = rules.time.map(({ name }) => name)

@@ -1,9 +1,7 @@
-/**
- * Says in the words of TOML what a schema expected. No message contains a value, because it may be a secret.
- */
+/** Describes schema errors in TOML terms. No message contains a value, because it may be a secret. */
 import * as v from "valibot"
 
-/** A table that has no other keys than these. */
+/** A table that allows only these keys. */
 export function tableOf<const Entries extends v.ObjectEntries>(entries: Entries) {
   return v.strictObject(entries, ({ expected }) => {
     if (expected === "Object") return "expected a table"
@@ -12,7 +10,7 @@ export function tableOf<const Entries extends v.ObjectEntries>(entries: Entries)
   })
 }
 
-/** For every check that has no message of its own. */
+/** The default message for checks that do not define one. */
 export function messageOf({ type, expected, requirement, input }: v.BaseIssue<unknown>): string {
   switch (type) {
     case "string":

@@ -1,6 +1,6 @@
 /**
- * Reports credentials that are about to expire (SPEC A16), so that nobody finds out from a program that
- * fails. Pure. Nodes' keys do not expire, and the witness cannot see the certificates of others.
+ * Reports credentials that are about to expire (SPEC A16), before a client starts failing. Pure. Node keys do
+ * not expire, and the witness cannot see other systems' certificates.
  *
  *   created   -- last third of its life begins, at most two weeks -> expiring   (credential-expiring)
  *   expiring  -- revoked or expired ------------------------------> ended      (credential-ended)
@@ -21,7 +21,7 @@ export interface Credential {
   readonly hash: string
   readonly createdAt: WallTime
   readonly expiresAt: WallTime | undefined
-  /** The last event that was reported about the credential's end. Missing in records of earlier versions. */
+  /** The last event that was reported about the credential's expiry. Missing in older records. */
   readonly told?: "expiring" | "ended" | undefined
 }
 
@@ -32,10 +32,10 @@ export interface ExpiryReport {
 }
 
 const warnedBeforeMs = 14 * 86_400_000
-/** One part in this many of a credential's life. */
+/** The warning period is at most the credential's lifetime divided by this. */
 const warnedShare = 3
 
-/** What has to be reported at `now`. */
+/** The reports that are due at `now`. */
 export function expiryReports(credentials: readonly Credential[], now: WallTime): readonly ExpiryReport[] {
   return credentials.flatMap((credential) => {
     const next = nextReport(credential)

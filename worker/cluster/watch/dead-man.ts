@@ -1,12 +1,12 @@
 /**
- * The alarm that rings when no site posts any more (SPEC A2). An object sleeps between two signs of life
- * and forgets what it did not store, and each stored row costs money. So signs of life store nothing.
- * Instead, a post sets the alarm to a later time if it would ring less than `dead_man_ms` after that post.
- * An alarm of this kind that rings therefore proves that no site has posted for `dead_man_ms`, whatever the
- * object forgot.
+ * The dead man's alarm, which fires when all sites have stopped posting (SPEC A2). An object hibernates
+ * between keepalives and loses all unstored state, and each stored row costs money, so keepalives store
+ * nothing. Instead, a post postpones the alarm if it would fire less than `dead_man_ms` after that post. When
+ * this alarm fires, it therefore proves that no site has posted for `dead_man_ms`, whatever state the object
+ * has lost.
  *
  * Such an alarm is set to a whole second. Alarms for other work never are, so the object can tell them apart
- * when it wakes without any memory. Pure.
+ * after waking up with no state in memory. Pure.
  */
 
 import type { WallTime } from "../../../protocol/units.ts"
@@ -22,8 +22,8 @@ export const isDeadMan = (alarm: number): boolean => alarm % second === 0
 export const forOtherWork = (at: WallTime): WallTime => (isDeadMan(at) ? wallTime(at + 1) : at)
 
 /**
- * When the alarm has to ring for silent sites; `undefined` if all known sites are silent already. `armed` is
- * the time to which the alarm is set now, and is returned if it can stay.
+ * When the alarm must fire for silent sites; `undefined` if all known sites are silent already. `armed` is
+ * the time to which the alarm is currently set, and is returned if it need not change.
  */
 export function deadManAt(
   { sites }: Watch,
@@ -44,7 +44,7 @@ export function deadManAt(
   return canStay ? present : wholeSecond(last + 2 * deadMan)
 }
 
-/** The watch when the dead man's alarm fires at `alarm`: all sites were heard, and no later than this. */
+/** The watch when the dead man's alarm fires at `alarm`: no site has posted later than the times in it. */
 export function heardBefore(watch: Watch, alarm: number, configuration: WitnessConfiguration): Watch {
   if (!isDeadMan(alarm)) return watch
   const { sites } = withTimes(watch, alarm, configuration)
@@ -55,8 +55,8 @@ export function heardBefore(watch: Watch, alarm: number, configuration: WitnessC
 }
 
 /**
- * The watch of an object that woke without a memory while its alarm is set to `alarm`: sites were heard at
- * these times or later.
+ * The watch of an object that woke up with no state in memory while its alarm is set to `alarm`: sites were
+ * heard at these times or later.
  */
 export function withTimes(
   watch: Watch,

@@ -1,10 +1,11 @@
 /**
- * What the latest reports of the sites say about incidents (`alerts/evidence.ts`). Pure. Only conditions that
- * a post describes are judged by it. All others are judged by events, and by the starts of the nodes that
- * reported them.
+ * Derives evidence about incidents from the sites' latest reports (`alerts/evidence.ts`). Pure. This covers
+ * only conditions that a post describes. All others are evaluated from events, and from restarts of the nodes
+ * that reported them.
  *
- * A site may take over a service or a ticket from another one. So any site's report can end an incident about
- * them, but only one that came with the event or later: a site that was lost may have held them before.
+ * A site may take over a service or a ticket from another one. Any site's report can therefore resolve an
+ * incident about them, but only if it arrived with the event or later, because an older report may come from
+ * the site that was lost.
  */
 
 import { knownKind } from "../../../protocol/events/catalogue.ts"
@@ -17,10 +18,10 @@ import type { Watch } from "./sites.ts"
 
 /** The part of a site's latest report that is kept for incidents only. */
 export interface SiteReport {
-  /** The node that sent it, and when it came. */
+  /** The node that sent it, and when it arrived. */
   readonly node: NodeId
   readonly at: WallTime
-  /** Missing if the node is older. */
+  /** Missing if the node runs an older version. */
   readonly hears?: readonly SiteId[] | undefined
   /** The tickets that the site holds, and the services that it runs. */
   readonly tickets: readonly string[]
@@ -53,7 +54,7 @@ export function standingOf(
   const later = Object.values(reports).filter(({ at }) => at >= (beginnings.at(-1) ?? 0))
   const isKnownSite = (name: string): boolean => configuration.sites.some((site) => site === name)
   const node = configuration.nodes.find((each) => nameOfNode(configuration, each.node) === labels.node)
-  // A site or node that was removed has no troubles.
+  // A site or node that was removed has no incidents.
   if (labels.node !== "" && node === undefined) return "ended"
   if (labels.site !== "" && !isKnownSite(labels.site)) return "ended"
   const state = node && watch.nodes[node.node]?.state
@@ -92,7 +93,7 @@ export function standingOf(
       break
     }
   }
-  // What a node reports about itself, its links or its witness, it reports again after a start if it lasts.
+  // After a restart, a node reports ongoing conditions of itself, its links or its witness again.
   const isAboutItself = reported?.node === node?.node || kind === "witness-quarantined"
   if (reported === undefined || !isAboutItself) return "unknown"
   return (watch.nodes[reported.node]?.incarnation ?? 0) > reported.incarnation ? "restarted" : "unknown"

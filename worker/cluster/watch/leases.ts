@@ -32,8 +32,8 @@ export function leaseEvents(
 }
 
 /**
- * Events about tags that a node saw and that are higher than the stored ones. The witness was restored from a
- * backup or created again then (W6). The nodes protect themselves; these events notify people.
+ * Events for tags that a node has seen and that exceed the stored ones, which means that the witness was
+ * restored from a backup or recreated (W6). The nodes protect themselves; these events notify operators.
  */
 export function rollbackEvents(state: ArbiterState, summary: Summary, now: WallTime): readonly PlacedEvent[] {
   return summary.highest.flatMap((seen) => {
@@ -50,7 +50,7 @@ export function rollbackEvents(state: ArbiterState, summary: Summary, now: WallT
   })
 }
 
-/** A ticket that another site got although the former one had not released it. */
+/** Reports a ticket that moved to another site without being released by the previous holder. */
 function ticketMoved(
   name: string,
   from: LeaseHolder | undefined,
@@ -65,7 +65,7 @@ function ticketMoved(
       at: now,
       detail: `from site ${from.site} to site ${to.site}, epoch ${epoch}`,
       cause: `e${epoch}`,
-      // The former site, because an incident there can explain the move.
+      // The previous site, because an incident there can explain the move.
       site: from.site,
     }),
   ]

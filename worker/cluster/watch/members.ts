@@ -1,6 +1,6 @@
 /**
- * Members that do not reach the witness, where every node posts for itself (SPEC QD9). Their cluster runs on,
- * and would miss them only when it needs the witness. Pure.
+ * Detects members that cannot reach the witness, in clusters where every node posts individually (SPEC QD9).
+ * Such a cluster keeps running, and would notice only when it needs the witness. Pure.
  */
 
 import type { NodeId, WallTime } from "../../../protocol/units.ts"

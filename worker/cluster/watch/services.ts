@@ -1,6 +1,6 @@
 /**
- * What the sites report about services, and the events that follow: a service started, it moved to another
- * node, or it runs at two sites at once (SPEC S22). Pure.
+ * Tracks the services that the sites report, and raises events when a service started, moved to another node,
+ * or is running at two sites at once (SPEC S22). Pure.
  */
 
 import type { Epoch, NodeId, WallTime } from "../../../protocol/units.ts"
@@ -13,13 +13,13 @@ export interface ServiceWatch {
   readonly owner: NodeId | undefined
   /** The last node that ran the service, and its site. */
   readonly ranOn: { readonly node: NodeId; readonly site: string } | undefined
-  /** The ticket's epoch; missing while the service does not run, and in records of earlier versions. */
+  /** The ticket's epoch; missing while the service does not run, and in records from older versions. */
   readonly epoch?: Epoch | undefined
   /** Another site that reports the service as running, at a lower epoch, and the number of those reports. */
   readonly rival?: { readonly site: string; readonly reports: number } | undefined
 }
 
-/** One report is not enough, because the former site may have sent it while the service moved. */
+/** One report is not enough, because the previous site may have sent it while the service was moving. */
 const rivalReportsMin = 2
 
 export type ServiceWatches = Readonly<Record<string, ServiceWatch>>
@@ -47,7 +47,7 @@ export function noteServices(
       if (before.rival.reports >= rivalReportsMin)
         events.push(dualEvent("dual-active-ended", report.name, "one of the two stopped", context))
     }
-    // A site that does not own the service, or only still stops it, says nothing about the site that runs it.
+    // Ignore a site that does not own the service or is still stopping it, if it last ran elsewhere.
     const elsewhere = before?.ranOn !== undefined && before.ranOn.site !== summary.site
     if (elsewhere && (report.owner === undefined || report.epoch < (before.epoch ?? 0))) continue
     if (before?.state === report.state && before.owner === report.owner) continue
@@ -125,7 +125,7 @@ function startEvents(
   { summary, name, now }: Context,
 ): readonly PlacedEvent[] {
   if (owner === undefined) return []
-  // With the time, because a service can start again at the same epoch, on the same node, in the same ring.
+  // Includes the time, because a service can restart with the same epoch, node and ring.
   const id = `${service}:${epoch}-${owner}-${now}`
   const event = { subject: service, at: now, site: summary.site }
   const started = newEvent("service-started", id, {
@@ -138,7 +138,7 @@ function startEvents(
     ...event,
     detail: `from ${name(ranOn.node)} to ${name(owner)}`,
     cause: `e${epoch}`,
-    // The former node, because an incident there can explain the takeover.
+    // The previous node, because an incident there can explain the takeover.
     site: ranOn.site,
     node: name(ranOn.node),
   })

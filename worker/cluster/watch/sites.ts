@@ -5,7 +5,7 @@
  *
  * A site that is silent for `dead_man_ms` raises `site-silent` once, and `site-back` when it is heard again.
  * An object that restarts does not know what it missed, so a site read from storage gets one more period
- * before it counts as silent. That it got one is stored (`assumed`), because an object that wakes only for
+ * before it is treated as silent. This extension is stored (`assumed`), because an object that wakes only for
  * its alarm would otherwise grant it again each time.
  *
  *   heard, recalled, assumed, silent  -- post --------------------> heard      (from silent: site-back)
@@ -34,14 +34,14 @@ export interface SiteWatch {
   readonly kind: "heard" | "recalled" | "assumed" | "silent"
   /** When the site was last heard. For `assumed`: when the additional period began. */
   readonly at: WallTime
-  /** Ring sequence of the view that reports for the site. If the site is split, one half does. */
+  /** Ring sequence of the membership that reports for the site. In a split site, only one half does. */
   readonly speaker: number
   readonly speakerAt: WallTime
   /** The ring itself, because two halves may have the same sequence. Missing in older records. */
   readonly speakerRing?: string | undefined
   /**
-   * Whether the site has quorum. `heldAt` is when a view last reported it, `missedAt` from when
-   * on it has been missing. `lost` was reported as an event.
+   * Whether the site has quorum. `heldAt` is when a membership last reported it, and `missedAt` is when it
+   * went missing. `lost` means that an event was raised.
    */
   readonly voice?:
     | {
@@ -64,9 +64,9 @@ export interface NodeWatch {
 export interface Watch {
   readonly sites: Readonly<Record<string, SiteWatch>>
   readonly nodes: Readonly<Record<string, NodeWatch>>
-  /** Missing in records of earlier versions. */
+  /** Missing in records from older versions. */
   readonly services?: ServiceWatches | undefined
-  /** By site. Missing in records of earlier versions. */
+  /** By site. Missing in records from older versions. */
   readonly reports?: Readonly<Record<string, SiteReport>> | undefined
 }
 
@@ -77,7 +77,7 @@ export interface Watched {
 
 export const emptyWatch: Watch = { sites: {}, nodes: {} }
 
-/** The watch of an object that restarted. Sites may have posted while the object was away. */
+/** The watch of an object that restarted. Sites may have posted while the object was down. */
 export function recalled(watch: Watch): Watch {
   const sites = Object.entries(watch.sites).map(([site, each]) => {
     return [site, each.kind === "heard" ? { ...each, kind: "recalled" as const } : each] as const
@@ -85,7 +85,7 @@ export function recalled(watch: Watch): Watch {
   return { ...watch, sites: Object.fromEntries(sites) }
 }
 
-/** Takes a verified summary into account, which must be the latest of its node. */
+/** Applies a verified summary, which must be its node's latest. */
 export function noteSummary(
   watch: Watch,
   configuration: WitnessConfiguration,
@@ -135,9 +135,7 @@ export function noteSummary(
   }
 }
 
-/**
- * A site that the posting site hears counts as heard too. Of sites that hear each other only one has to post.
- */
+/** Marks the sites that the posting site hears as heard too, so that only one of them has to post. */
 function noteHeard(
   { sites }: Watch,
   { site, state }: Summary,
@@ -171,9 +169,9 @@ export function checkSilence(watch: Watch, configuration: WitnessConfiguration, 
 }
 
 /**
- * What people may read from the watch, apart from times. A post that changes none of this is a sign of life,
- * and is not stored. Where nodes post in turn, the reporting node changes with each post, so that the object
- * remembers when it heard each of them.
+ * The operator-visible part of the watch, without timestamps. A post that changes none of it is a keepalive
+ * and is not stored. Where nodes take turns posting, the reporting node changes with each post, so the object
+ * does store when it last heard from each node.
  */
 export function pictureOf({ sites, nodes, services, reports }: Watch): string {
   return JSON.stringify([
@@ -189,8 +187,8 @@ export function pictureOf({ sites, nodes, services, reports }: Watch): string {
 }
 
 /**
- * Whether this view reports for its site: the one with the highest ring sequence, while it is heard. Of two
- * with the same sequence, the one that has quorum.
+ * Whether this membership reports for its site. The highest ring sequence wins as long as it keeps posting.
+ * If two have the same sequence, the one with quorum wins.
  */
 function isSpeaker(
   known: SiteWatch | undefined,
@@ -237,7 +235,7 @@ function nodeEvents(
   ]
 }
 
-/** A view without quorum is not reported if another view of the site reports quorum within this time. */
+/** Loss of quorum is not reported if another membership of the site reports quorum within this time. */
 const quorumGraceMs = 10_000
 
 function noteQuorum(
@@ -259,7 +257,7 @@ function noteQuorum(
     return { voice: { kind: "held", heldAt: now }, events }
   }
   if (known?.kind !== "held") return { voice: known, events: [] }
-  // A healthy site posts rarely, so its last report with quorum may be older than the time that is allowed.
+  // A healthy site posts rarely, so its last report with quorum may be older than the grace period.
   const { missedAt = now - known.heldAt < quorumGraceMs ? known.heldAt : now } = known
   if (now - missedAt < quorumGraceMs) return { voice: { ...known, missedAt }, events: [] }
   return { voice: { kind: "lost", heldAt: known.heldAt }, events: [event("voice-lost")] }

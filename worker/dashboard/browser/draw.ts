@@ -1,4 +1,4 @@
-/** Draws the elements of a page with Preact, which changes only what differs from what is shown. */
+/** Renders a page's elements with Preact, which updates only what has changed. */
 import { type ComponentChild, createElement, render } from "preact"
 import type { Child } from "../element.ts"
 

@@ -1,6 +1,6 @@
 /**
- * Keeps a page up to date and carries out what its buttons ask for. The server has drawn the page already.
- * Buttons and forms say in `data-` attributes which request they make.
+ * Keeps a page up to date and handles its buttons. The server has already rendered the page. Buttons and
+ * forms describe their requests in `data-` attributes.
  */
 import { printable } from "../../../protocol/printable.ts"
 import { type Choices, draw } from "../pages/index.ts"
@@ -62,7 +62,7 @@ function fieldsOf(form: HTMLFormElement): Readonly<Record<string, string>> {
   )
 }
 
-/** Says how old the values are once they are older than usual. */
+/** Shows the age of the values once they are stale. */
 function showAge(age: number, staleAfter: number | undefined): void {
   const isStale = staleAfter !== undefined && age > staleAfter
   document.documentElement.classList.toggle("stale", isStale)
@@ -71,18 +71,18 @@ function showAge(age: number, staleAfter: number | undefined): void {
   if (line !== null && line.textContent !== text) line.textContent = text
 }
 
-/** Returns a function that looks for news at once. */
+/** Returns a function that polls for updates immediately. */
 function follow(live: View["live"], update: (view: View) => void): () => void {
   if (live.kind === "stream") {
     const stream = new EventSource(live.path)
     stream.addEventListener("message", ({ data }) => update(JSON.parse(data)))
-    // The server refused the stream, so the browser does not try again by itself.
+    // The server refused the stream, so the browser does not reconnect automatically.
     stream.addEventListener("error", () => {
       if (stream.readyState === EventSource.CLOSED) setTimeout(() => location.reload(), 5_000)
     })
   } else if (live.kind === "poll") {
     const look = async (): Promise<void> => {
-      // Nobody looks at a hidden page, and each look costs the witness a request.
+      // Skip hidden pages, because each poll costs the witness a request.
       if (document.visibilityState === "hidden") return
       const response = await fetch(live.path).catch(() => undefined)
       if (response?.ok === true) update(await response.json())
@@ -127,7 +127,7 @@ function say(text: string): void {
   if (line !== null) line.textContent = printable(text)
 }
 
-/** Asks in a dialog. Resolves with `false` if it is closed in another way. */
+/** Asks for confirmation in a dialog. Resolves with `false` if the dialog is dismissed. */
 function isConfirmed(question: string): Promise<boolean> {
   const dialog = document.querySelector<HTMLDialogElement>("#question")
   if (dialog === null) return Promise.resolve(false)
@@ -156,7 +156,7 @@ function answerButton(label: string, value: string): HTMLButtonElement {
 
 let simulator: Worker | undefined
 
-/** Only this loads the simulator. A new question ends the run of the one before. */
+/** Loads the simulator on demand. A new request cancels the previous run. */
 function simulate({ page }: View, form: HTMLFormElement, choose: (chosen: Choices) => void): void {
   if (page.kind !== "what-if") return
   const down = new FormData(form).getAll("down").map(String)

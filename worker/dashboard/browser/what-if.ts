@@ -1,4 +1,4 @@
-/** The simulator in the browser, apart from the page, so that the page stays usable. */
+/** Runs the simulator in a web worker, so that the page stays responsive. */
 import { NeverActive, whatIf } from "../../../node-agent/simulation/what-if.ts"
 import { outcomeWords, readPart } from "../../../node-agent/simulation/what-if-words.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -9,7 +9,7 @@ interface Question {
   readonly down: readonly string[]
 }
 
-/** As `quorumbeat simulate` has them. */
+/** The same defaults as `quorumbeat simulate`. */
 const options = { tries: undefined, seed: 1, wanDelay: 10, witnessDelay: 15 }
 
 self.addEventListener("message", ({ data }: MessageEvent<Question>) => self.postMessage(answerTo(data)))

@@ -4,7 +4,7 @@ import type { Tone } from "../picture.ts"
 import { timeText } from "../words.ts"
 import { badge, button, section, table } from "./parts.ts"
 
-/** As the API of the witness has them. */
+/** In the format of the witness API. */
 export interface DeliveryRow {
   readonly id: string
   readonly state: string

@@ -1,4 +1,4 @@
-/** Each direction of each link as a row of its own, with what it takes to add and remove links. */
+/** One row for each direction of each link, and the controls for adding and removing links. */
 import { type Element, h } from "../element.ts"
 import type { Picture } from "../picture.ts"
 import { milliseconds, percent } from "../words.ts"

@@ -1,10 +1,10 @@
-/** What needs somebody, who works on it, and who was told. */
+/** Incidents, with who acknowledged them and who was notified. */
 import { type Element, h } from "../element.ts"
 import type { Tone } from "../picture.ts"
 import { agoText, timeText } from "../words.ts"
 import { badge, button, facts, section } from "./parts.ts"
 
-/** As the API of the witness has them. */
+/** In the format of the witness API. */
 export interface IncidentRow {
   readonly id: string
   readonly state: string

@@ -1,4 +1,4 @@
-/** All pages by their names. Server and browser draw them from the same data. */
+/** All pages by name. The server and the browser render them from the same data. */
 import type { Element } from "../element.ts"
 import type { Picture } from "../picture.ts"
 import { type ChangeRow, changes } from "./changes.ts"
@@ -27,14 +27,14 @@ export type Page =
       readonly configuration: object
     }
 
-/** What the person in front of the page has chosen. */
+/** The user's selections on the page. */
 export interface Choices {
   /** An instant on the timeline. */
   readonly cursor?: number | undefined
   readonly whatIf?: WhatIfAnswer | undefined
 }
 
-/** `now` is an instant by the clock of the server. */
+/** `now` is a time on the server's clock. */
 export function draw(page: Page, now: number, { cursor, whatIf }: Choices = {}): Element {
   switch (page.kind) {
     case "overview":

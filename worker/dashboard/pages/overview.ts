@@ -1,4 +1,4 @@
-/** The first page: does everything run, what is wrong, and would the next failure be survived? */
+/** The first page: is everything running, what is wrong, and would the cluster survive the next failure? */
 import { type Element, h } from "../element.ts"
 import type { NodeRow, Picture, ServiceRow, SiteRow, TicketRow, Verdict } from "../picture.ts"
 import { agoText } from "../words.ts"
@@ -61,7 +61,7 @@ function verdictBox({ kind, problems, next }: Verdict): Element {
   )
 }
 
-/** Commands of the local API, which the agent's pages pass on. */
+/** Commands of the local API, which the agent's pages forward. */
 const command = (body: object): Action["request"] => ({ method: "POST", path: "commands", body })
 
 function serviceCard(service: ServiceRow, { canOperate }: OverviewOptions): Element {

@@ -5,7 +5,7 @@ import type { Tone } from "../picture.ts"
 /** Sent when the button is pressed, after the question in `confirm` if there is one. */
 export interface Action {
   readonly label: string
-  /** What it is about, for people who do not see where the button is. */
+  /** The button's subject, for screen readers. */
   readonly about: string
   /** Method and path, relative to the page, and the body. */
   readonly request: { readonly method: string; readonly path: string; readonly body?: object }
@@ -26,7 +26,7 @@ export function button({ label, about, request, confirm }: Action): Element {
   )
 }
 
-/** A state as a word with a sign, so that nobody has to see colours. */
+/** A state as a word with a symbol, so that it does not rely on colour. */
 export function badge(text: string, tone: Tone): Element {
   const signs: Readonly<Record<Tone, string>> = { good: "\u2713", between: "\u25d0", bad: "\u2715" }
   return h("span", { class: `badge ${tone}` }, h("span", { "aria-hidden": "true" }, `${signs[tone]} `), text)
@@ -47,7 +47,7 @@ export function section(title: string, ...children: readonly Child[]): Element {
   return h("section", { "aria-labelledby": id }, h("h2", { id }, title), ...children)
 }
 
-/** A table that scrolls by itself on narrow screens. */
+/** A table that scrolls horizontally on narrow screens. */
 export function table(
   label: string,
   header: readonly string[],
@@ -77,7 +77,7 @@ export function table(
   )
 }
 
-/** Pairs of a word and what belongs to it. Pairs without content are left out. */
+/** A list of labels and values. Pairs without a value are omitted. */
 export function facts(pairs: readonly (readonly [string, Child])[]): Element {
   const shown = pairs.filter(([, content]) => content !== undefined && content !== "")
   return h(

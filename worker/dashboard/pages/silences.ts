@@ -1,9 +1,9 @@
-/** What nobody is told of for now, and the rules that say who is told of the rest. */
+/** The pages for silences and alert rules. */
 import { type Element, h } from "../element.ts"
 import { timeText } from "../words.ts"
 import { button, facts, section } from "./parts.ts"
 
-/** As the API of the witness has them. */
+/** In the format of the witness API. */
 export interface SilenceRow {
   readonly id: string
   readonly kind: string
@@ -77,7 +77,7 @@ function form(): Element {
   )
 }
 
-/** Without secrets. */
+/** Shows the rules without their secrets. */
 export function rules(text: string): Element {
   return section(
     "Alert rules",

@@ -1,4 +1,4 @@
-/** What was in which state when, and what happened. A cursor shows the state at one instant. */
+/** The history of states and events. A cursor shows the state at one instant. */
 import { type Element, h } from "../element.ts"
 import { type Lane, lanesOf, stateAt } from "../lanes.ts"
 import type { Happening } from "../picture.ts"
@@ -9,18 +9,18 @@ export interface TimelineData {
   readonly from: number
   readonly until: number
   readonly happenings: readonly Happening[]
-  /** Who could not be asked, in words. */
+  /** Descriptions of the sources that could not be queried. */
   readonly gaps: readonly string[]
 }
 
-/** Words of the address and their labels. */
+/** Values of the `since` parameter, and their labels. */
 const ranges = [
   ["1h", "1 hour"],
   ["24h", "1 day"],
   ["7d", "7 days"],
 ] as const
 
-/** The newest ones, so that the page stays quick on a phone. */
+/** Only the newest entries are listed, so that the page stays fast on a phone. */
 const listedMax = 300
 
 /** `cursor` is an instant between `from` and `until`; undefined: the end. */
@@ -102,7 +102,7 @@ function laneRow(lane: Lane, from: number, until: number, at: number): Element {
           class: span.tone,
           x: place(span.from),
           y: 0,
-          // A state of a moment must be seen too.
+          // Even a very short state must be visible.
           width: Math.max(place(span.to) - place(span.from), 2),
           height: laneHeight,
         }),

@@ -1,4 +1,4 @@
-/** Lets parts of the cluster fail in the simulator, in the browser. */
+/** Simulates component failures in the browser. */
 import { type Element, h } from "../element.ts"
 import { section, table } from "./parts.ts"
 
@@ -15,9 +15,9 @@ export type WhatIfAnswer =
 
 export interface WhatIfRow {
   readonly service: string
-  /** What becomes of it, for example `a1 -> a2`. */
+  /** What happens to the service, for example `a1 -> a2`. */
   readonly outcome: string
-  /** The longest time without it. */
+  /** The longest downtime. */
   readonly without: string
 }
 
@@ -62,7 +62,7 @@ function answerOf(answer: WhatIfAnswer): Element {
   }
 }
 
-/** The witness gets the whole configuration with the first change while agents run. */
+/** The witness receives the full configuration with the first live change. */
 export function unknownConfiguration(): Element {
   return section(
     "What if",

@@ -1,4 +1,4 @@
-/** Serves the files of the pages where the platform does not do so by itself. */
+/** Serves the dashboard's static files where the platform does not serve them. */
 import { securityHeaders } from "../../dashboard/document.ts"
 import { refusal } from "../answers.ts"
 

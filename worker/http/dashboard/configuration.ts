@@ -1,5 +1,5 @@
 /**
- * Reads the whole configuration of a cluster, which its nodes have registered for nodes that missed a change
+ * Reads a cluster's full configuration, which is registered for nodes that missed a change
  * (`node-agent/host/files/configuration-document.ts` writes it). The witness itself does not use it.
  */
 import { kinds } from "../../../node-agent/resources/kinds.ts"
@@ -12,7 +12,7 @@ export async function readRegistered(document: string): Promise<ClusterConfig | 
     const bytes = Uint8Array.from(atob(document), (character) => character.charCodeAt(0))
     const inflated = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("deflate-raw"))
     const { plain }: { readonly plain: unknown } = JSON.parse(await new Response(inflated).text())
-    // The checksum tells configurations apart, and here is only one.
+    // No checksum is needed, because there is no other configuration to compare with.
     const config = parseConfig(plain, kinds, () => "")
     return config.kind === "ok" ? config.value : undefined
   } catch {

@@ -1,10 +1,10 @@
-/** What people can do on the pages of the witness: nothing that concerns machines on premises. */
+/** The operations on the witness's dashboard. None of them affects the cluster's machines. */
 import * as v from "valibot"
 import { silenceSchema } from "../../alert-service/commands.ts"
 import { readClock } from "../../common/clock.ts"
 import type { ApiCommand } from "../api.ts"
 
-/** The command for a request of a page. A text says what is wrong with the request. */
+/** Returns the command for a dashboard request, or an error message if the request is invalid. */
 export function commandFor(
   route: string,
   fields: Readonly<Record<string, unknown>>,

@@ -1,7 +1,7 @@
-/** What the witness knows of a cluster as the pages show it. */
+/** Converts the witness's description of a cluster to the data that the pages show. */
 import type { NodeRow, Picture } from "../../dashboard/picture.ts"
 
-/** `GET /v1/clusters/:cluster`, as far as the pages use it. */
+/** The fields of `GET /v1/clusters/:cluster` that the pages use. */
 export interface Described {
   readonly cluster: string
   readonly configuration: {
@@ -85,7 +85,7 @@ export function pictureOf(described: Described): Picture {
       state,
       heardAt: last_heard_at_ms,
     })),
-    // With one site, there is nobody to hold a ticket against.
+    // Tickets are not shown for a single site, because no other site competes for them.
     tickets: leases.flatMap(({ name, epoch, holder }) =>
       sites.length > 1 && name.startsWith("mandate:")
         ? [{ name: name.slice("mandate:".length), epoch, holder: holder?.site, targets: [] }]

@@ -1,6 +1,6 @@
 /**
- * The dashboard of the witness. People see the clusters that their credential opens. Requests that change
- * something must come from a page of this Worker, which browsers prove by their `Origin` header.
+ * The dashboard of the witness. Users see the clusters that their credential is valid for. Requests that
+ * change something must come from a page of this Worker, which browsers prove by their `Origin` header.
  */
 import { type Context, Hono } from "hono"
 import * as v from "valibot"
@@ -16,7 +16,7 @@ import { commandFor } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, sessionOf } from "./session.ts"
 import { type PageName, pages, viewOf } from "./views.ts"
 
-/** Says what a credential allows in a cluster. `name` is that of the credential. */
+/** Returns a credential's scope in a cluster, and its name. */
 export type Authorize = (
   environment: Environment<ClusterWitness>,
   cluster: string,
@@ -45,10 +45,10 @@ const signInSchema = v.object({
   credential: signInField,
 })
 
-/** A body that is not a form has no fields, and the operation says which one it misses. */
+/** A body that is not a form has no fields, and the operation reports which one is missing. */
 const fieldsSchema = v.fallback(v.record(v.string(), v.union([v.string(), v.number()])), {})
 
-/** Addresses of pages end with a slash, to which the links on them are relative. */
+/** Page URLs end with a slash, because the links on them are relative. */
 export function createDashboard(authorize: Authorize) {
   const app = new Hono<Variables>({ strict: false }).basePath("/dashboard")
 
@@ -146,7 +146,7 @@ function viewerOf(context: Request, user: User) {
   return { environment: context.env, cluster, canOperate: reaches(user.scope, "operate") }
 }
 
-/** Who asks, and what they may do in the cluster of the request. */
+/** The user who sent the request, and their scope in its cluster. */
 async function userOf(context: Request, authorize: Authorize): Promise<User | undefined> {
   const access = await accessUserOf(context.env, context.req.header("cf-access-jwt-assertion"))
   if (access !== undefined) return { name: access.user, scope: access.scope }

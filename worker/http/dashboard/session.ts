@@ -1,6 +1,6 @@
 /**
- * Who uses the pages. People sign in with a credential, which their browser keeps as an encrypted cookie that
- * no script can read, or come through Cloudflare Access, whose token says who they are.
+ * Dashboard authentication. Users either sign in with a credential, which the browser stores in an encrypted
+ * cookie that scripts cannot read, or come through Cloudflare Access, whose token identifies them.
  */
 import * as jose from "jose"
 import * as v from "valibot"
@@ -10,15 +10,15 @@ import type { Environment } from "../../common/environment.ts"
 import { type Scope, scopes } from "../../common/scopes.ts"
 
 const cookieName = "quorumbeat-session"
-/** A night shift. */
+/** Long enough for a night shift. */
 const sessionMs = 12 * 3_600_000
 const context = "session of the dashboard"
 
-/** What the cookie holds. */
+/** The contents of the cookie. */
 export interface Session {
   readonly user: string
   readonly credential: string
-  /** The cluster that the person signed in to. With the deployment's own credential: the first one. */
+  /** The cluster that the user signed in to. With the deployment's own credential: the first one. */
   readonly cluster: string
 }
 
@@ -71,10 +71,10 @@ export interface AccessUser {
   readonly scope: Scope
 }
 
-/** Kept between requests, because Cloudflare changes its keys every six weeks. */
+/** Cached between requests, because Cloudflare rotates its keys only every six weeks. */
 const keySets = new Map<string, ReturnType<typeof jose.createRemoteJWKSet>>()
 
-/** `undefined` if Access is not set up, or did not let this request pass. */
+/** `undefined` if Access is not set up, or did not authorize this request. */
 export async function accessUserOf(
   { ACCESS_TEAM, ACCESS_AUDIENCE, ACCESS_SCOPE }: Environment,
   token: string | undefined,
@@ -91,7 +91,7 @@ export async function accessUserOf(
     if (typeof user !== "string" || user === "") return undefined
     return { user, scope: scopes.find((scope) => scope === ACCESS_SCOPE) ?? "read" }
   } catch {
-    // Not signed by Access, for another application, or too old.
+    // Not signed by Access, for another application, or expired.
     return undefined
   }
 }

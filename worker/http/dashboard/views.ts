@@ -1,4 +1,4 @@
-/** Makes the pages' data from what the witness knows of a cluster. */
+/** Builds the pages' data from the witness's state of a cluster. */
 
 import { eventSentence, incidentLanes, subjectLane } from "../../../protocol/events/display.ts"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
@@ -26,9 +26,9 @@ export const pages = [
 ] as const
 export type PageName = (typeof pages)[number]["name"]
 
-/** Each look costs two requests of the day's quota. */
+/** Each poll costs two requests of the day's quota. */
 const lookEvery = 15_000
-/** Four looks without an answer. */
+/** Four unanswered polls. */
 const staleAfter = 60_000
 const shownMax = 100
 
@@ -50,7 +50,7 @@ export async function viewOf(
   if (name === "overview") {
     const described = await describe(viewer)
     if (described === undefined) return undefined
-    // What the witness knows is as old as the last word from the cluster.
+    // The witness's data is only as fresh as the cluster's last post.
     const heard = heardAt(described)
     return {
       page: { kind: "overview", picture: pictureOf(described), canOperate: false },
