@@ -38,7 +38,7 @@ import { json, refusal } from "./http/answers.ts"
 import { apiRoutes, pageOf } from "./http/api.ts"
 import { limitBody, readJsonBody, readTextBody } from "./http/body.ts"
 import { askCluster, clusterNamePattern, objectAt, placeOf, registryOf, remember } from "./http/clusters.ts"
-import { carryOut } from "./http/commands.ts"
+import { runCommand } from "./http/commands.ts"
 import { bearerOf, isClusterCredential, isOperator } from "./http/credential.ts"
 import { assetOf } from "./http/dashboard/assets.ts"
 import { createDashboard } from "./http/dashboard/routes.ts"
@@ -134,7 +134,7 @@ for (const { method, path, scope, body: expected, command } of apiRoutes) {
       if (body.kind === "error") return refusal(body.error.reason, body.error.detail)
       const request = { path: context.req.param(), query: context.req.query(), body: body.value }
       const { cluster = "" } = request.path
-      const answer = await carryOut(context.env, cluster, command(request), context.get("name"))
+      const answer = await runCommand(context.env, cluster, command(request), context.get("name"))
       if (answer === undefined) return refusal("unknown-cluster")
       return answer.kind === "refused" ? refusal(answer.reason, answer.detail) : json(answer.body)
     },

@@ -7,7 +7,7 @@ import { type AlertRules, formatRulesError, parseRules } from "../../worker/aler
 import { webhookTarget } from "../../worker/alerts/target.ts"
 
 export type { HttpAnswer, HttpRequest, Notification } from "../../worker/alerts/notification.ts"
-export { classify, requestFor, silenceOf } from "../../worker/alerts/receivers/receiver.ts"
+export { classify, requestFor, skipReasonOf } from "../../worker/alerts/receivers/receiver.ts"
 export type { AlertRules, Receiver }
 
 /** Alert rules as the witness accepts them, in a file on this node. */

@@ -21,12 +21,12 @@ import type { Notification, Outcome } from "../../worker/alerts/notification.ts"
 import { replaceReceivers } from "../../worker/alerts/outbox/failures.ts"
 import {
   type Attempt,
+  type AttemptResult,
   begin,
   drop,
-  type Made,
   nextBegin,
   post,
-  type Surroundings,
+  type SendContext,
   settle,
 } from "../../worker/alerts/outbox/outbox.ts"
 import {
@@ -111,7 +111,7 @@ export function observe(
   const leaves = mode === "reachable" && before.mode !== "reachable"
   const pager: Pager = {
     ...(leaves ? handedOver(before, cluster) : before),
-    ...{ mode, awaySince, isNew: false, seen: notice(before, observation.events, now) },
+    ...{ mode, awaySince, isNew: false, seen: withSeen(before, observation.events, now) },
   }
   // Do nothing during the grace period, because the witness may be back in a moment.
   if (mode === "waiting") return pager
@@ -137,13 +137,13 @@ export function observe(
       silent,
     )
     const ends = notifications.filter((each) => isOwnEnd(pager, each))
-    return moved({ ...pager, seen: taken(pager.seen, old) }, state, ends, now)
+    return withAlerts({ ...pager, seen: taken(pager.seen, old) }, state, ends, now)
   }
   // Skipped without old events, because pending incidents would open here without a notification.
   const followed = old.length === 0 ? pager.alerts : follow(pager.alerts, old, silent).state
   const news = [...fresh, ...recoveries(followed, observation)]
   const { state, notifications } = follow(followed, news, circumstances)
-  return moved({ ...pager, seen: taken(pager.seen, [...old, ...fresh]) }, state, notifications, now)
+  return withAlerts({ ...pager, seen: taken(pager.seen, [...old, ...fresh]) }, state, notifications, now)
 }
 
 /** Switches to new receivers after the rules file has changed. */
@@ -164,7 +164,7 @@ export function nextDue(
   now: WallTime,
 ): WallTime | undefined {
   const due = [
-    nextBegin(pager.outbox, surroundings(pager, receivers, cluster, now)),
+    nextBegin(pager.outbox, sendContext(pager, receivers, cluster, now)),
     nextAdvance(pager.alerts),
   ]
   const all = due.filter((at) => at !== undefined)
@@ -181,8 +181,8 @@ export function takeDue(
   readonly pager: Pager
   readonly due: readonly (Attempt & { readonly receiver: Receiver })[]
 } {
-  const around = surroundings(pager, receivers, setting.cluster, now)
-  const begun = begin(pager.outbox, around, Number.POSITIVE_INFINITY)
+  const context = sendContext(pager, receivers, setting.cluster, now)
+  const begun = begin(pager.outbox, context, Number.POSITIVE_INFINITY)
   const due = begun.attempts.flatMap((attempt) => {
     const receiver = receivers.find(({ name }) => name === attempt.queued.notification.receiver)
     return receiver === undefined ? [] : [{ ...attempt, receiver }]
@@ -191,7 +191,7 @@ export function takeDue(
 }
 
 /** `outcome` is undefined if the service has no request for this notification. */
-export type Result = Omit<Made, "outcome"> & { readonly outcome: Outcome | undefined }
+export type Result = Omit<AttemptResult, "outcome"> & { readonly outcome: Outcome | undefined }
 
 /** Records the result of an attempt. After `given-up` it is not tried again. */
 export function settled(
@@ -220,12 +220,12 @@ export function referenceOf(pager: Pager, notification: Notification): string | 
   return pager.references.get(conversationOf(notification))
 }
 
-function surroundings(
+function sendContext(
   { mode, alerts }: Pager,
   receivers: readonly Receiver[],
   cluster: string,
   now: WallTime,
-): Surroundings {
+): SendContext {
   return {
     receivers: new Map(receivers.map((receiver) => [receiver.name, traitsOf(receiver)])),
     // The witness sends reminders itself.
@@ -245,10 +245,10 @@ function changed(pager: Pager, { outbox, events }: Changed, setting: Setting, no
   const signals = events.map((event) => ({ event, cluster }))
   const circumstances: Circumstances = { cluster, rules, silences: [], publicUrl: undefined }
   const { state, notifications } = advance(next.alerts, signals, circumstances, now)
-  return moved(next, state, notifications, now)
+  return withAlerts(next, state, notifications, now)
 }
 
-function moved(
+function withAlerts(
   pager: Pager,
   alerts: AlertState,
   notifications: readonly Notification[],
@@ -285,7 +285,7 @@ function modeAfter(
   return { mode: now - since < grace ? "waiting" : "paging", awaySince: since }
 }
 
-function notice({ seen, isNew }: Pager, events: readonly PlacedEvent[], now: WallTime): Pager["seen"] {
+function withSeen({ seen, isNew }: Pager, events: readonly PlacedEvent[], now: WallTime): Pager["seen"] {
   const fresh = events.filter(({ id }) => !seen.has(id))
   if (fresh.length === 0) return seen
   // A control process that has just started also sees old events, which the previous one has handled.

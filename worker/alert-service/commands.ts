@@ -4,17 +4,17 @@ import { matchersSchema } from "../alerts/rules/rules.ts"
 import type { RequestReason } from "../common/errors.ts"
 import type { PageQuery } from "../common/page.ts"
 
-const personSchema = v.pipe(v.string(), v.trim(), v.minLength(1, "a name is required"), v.maxLength(64))
+const userSchema = v.pipe(v.string(), v.trim(), v.minLength(1, "a name is required"), v.maxLength(64))
 const reasonSchema = v.pipe(v.string(), v.trim(), v.minLength(1, "a reason is required"), v.maxLength(256))
 const timeSchema = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 
 /** The user who acknowledges or resolves an incident. */
-export const actionSchema = v.strictObject({ by: personSchema })
+export const actionSchema = v.strictObject({ by: userSchema })
 
 export const silenceSchema = v.strictObject({
   kind: v.optional(v.picklist(["silence", "maintenance"]), "silence"),
   match: v.pipe(matchersSchema, v.minLength(1, "a silence without matchers would mute every incident")),
-  author: personSchema,
+  author: userSchema,
   reason: reasonSchema,
   starts_at_ms: v.optional(timeSchema),
   ends_at_ms: timeSchema,

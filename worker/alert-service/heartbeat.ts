@@ -55,7 +55,7 @@ export class Heartbeat {
     if (next === undefined || next > now) return 0
     this.#lastAt = now
     if (!this.#dependencies.isHeard()) {
-      complain(this.#dependencies.cluster(), "not sent, because all receivers are failing")
+      logFailure(this.#dependencies.cluster(), "not sent, because all receivers are failing")
       return 0
     }
     const beat = this.#beat().finally(() => {
@@ -74,15 +74,15 @@ export class Heartbeat {
       const request = { method: "POST", url: to.url, headers: { "user-agent": userAgent }, body: "" } as const
       const answer = await attempt(request, { policy: policy(), timeoutMs })
       if (answer.kind === "answered" && answer.status < 300) return
-      complain(cluster(), answer.kind === "failed" ? answer.reason : `status ${answer.status}`)
+      logFailure(cluster(), answer.kind === "failed" ? answer.reason : `status ${answer.status}`)
     } catch (error) {
       // The address is encrypted, and the key for it is missing or wrong.
-      complain(cluster(), String(error))
+      logFailure(cluster(), String(error))
     }
   }
 }
 
 /** Logging is enough, because the monitoring service pages when the heartbeats stop. */
-function complain(cluster: string, reason: string): void {
+function logFailure(cluster: string, reason: string): void {
   console.warn({ message: "the heartbeat failed", cluster, reason })
 }

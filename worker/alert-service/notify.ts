@@ -23,7 +23,7 @@ export async function attempt(
       kind: "answered",
       status: response.status,
       headers: Object.fromEntries(response.headers),
-      body: await beginning(response),
+      body: await readBodyStart(response),
     }
   } catch (error) {
     // DNS, routing and TLS errors and timeouts are all handled alike: the request is retried later.
@@ -34,7 +34,7 @@ export async function attempt(
 }
 
 /** The start of the body, up to `answerBytesMax`. */
-async function beginning(response: Response): Promise<string> {
+async function readBodyStart(response: Response): Promise<string> {
   if (response.body === null) return ""
   const reader = response.body.getReader()
   const decoder = new TextDecoder()

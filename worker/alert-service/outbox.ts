@@ -26,7 +26,7 @@ import {
   post,
   released,
   replay,
-  type Surroundings,
+  type SendContext,
   settle,
 } from "../alerts/outbox/outbox.ts"
 import {
@@ -38,7 +38,7 @@ import {
 } from "../alerts/outbox/state.ts"
 import { restoredLimit } from "../alerts/rate-limit.ts"
 import type { Traits } from "../alerts/receivers/kind.ts"
-import { classify, type Receiver, requestFor, silenceOf, traitsOf } from "../alerts/receivers/receiver.ts"
+import { classify, type Receiver, requestFor, skipReasonOf, traitsOf } from "../alerts/receivers/receiver.ts"
 import type { TargetPolicy } from "../alerts/target.ts"
 import { readClock } from "../common/clock.ts"
 import { attempt } from "./notify.ts"
@@ -139,7 +139,7 @@ export class StoredOutbox {
   nextAt(): WallTime | undefined {
     const now = readClock()
     const lost = [...this.#outbox.underWay.values()].map(({ from }) => from + attemptLostMs)
-    const next = nextBegin(this.#outbox, this.#surroundings(now))
+    const next = nextBegin(this.#outbox, this.#sendContext(now))
     const all = [...lost.filter((at) => at > now), ...(next === undefined ? [] : [next])]
     return all.length === 0 ? undefined : wallTime(Math.min(...all))
   }
@@ -151,7 +151,7 @@ export class StoredOutbox {
   /** Starts at most `most` attempts that are due, and returns how many it started. */
   start(most: number): number {
     const now = readClock()
-    const { attempts, ...begun } = begin(this.#outbox, this.#surroundings(now), most)
+    const { attempts, ...begun } = begin(this.#outbox, this.#sendContext(now), most)
     this.#commit(begun, now)
     for (const each of attempts) this.#track(each.queued.notification.receiver, this.#send(each))
     return attempts.length
@@ -177,14 +177,14 @@ export class StoredOutbox {
         action: notification.action,
         outcome: made.outcome?.kind ?? "not-sent",
         status: made.status,
-        reason: made.outcome?.reason ?? silenceOf(receiver, notification.action),
+        reason: made.outcome?.reason ?? skipReasonOf(receiver, notification.action),
         ms: made.ms,
       })
     }
     return results
   }
 
-  #surroundings(now: WallTime): Surroundings {
+  #sendContext(now: WallTime): SendContext {
     const { groups, cluster } = this.#dependencies
     const open = openConversations(groups(), cluster())
     return { receivers: this.#receivers, open, connections, connectionsForFailing, now }
@@ -215,7 +215,7 @@ export class StoredOutbox {
       ? undefined
       : this.#tables.reference(receiver.name, notification.dedupKey)
     const { outcome, ...made } = await this.#attempt(notification, receiver, { reference, rendering })
-    if (outcome === undefined) return this.#drop(due, silenceOf(receiver, notification.action))
+    if (outcome === undefined) return this.#drop(due, skipReasonOf(receiver, notification.action))
     const now = readClock()
     const result = { ...made, outcome, now, chance: chance() }
     this.#commit(settle(this.#outbox, due, traitsOf(receiver), result), now)

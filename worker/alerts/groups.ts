@@ -230,7 +230,7 @@ function notify(
   )
   const left = action === "resolve" ? remainder(group, members) : { ...group, members, toldAt: now, repeat }
   const again =
-    left === undefined || left.toldAt === undefined ? left : { ...left, lookAt: lookAgain(left, view) }
+    left === undefined || left.toldAt === undefined ? left : { ...left, lookAt: nextCheck(left, view) }
   return { group: again, notification, remarks: [...remarks, ...sent] }
 }
 
@@ -243,7 +243,7 @@ function remainder(group: Group, members: Group["members"]): Group | undefined {
 }
 
 /** The next check: after `group_interval` if incidents wait, otherwise when the repeat is due. */
-function lookAgain(group: Group, { circumstances, now }: View): WallTime {
+function nextCheck(group: Group, { circumstances, now }: View): WallTime {
   const timings = timingsOf(group.route, circumstances.rules)
   const waiting = Object.values(group.members).includes("nothing")
   return wallTime(
@@ -300,10 +300,10 @@ function unchanged(group: Group): CheckedGroup {
 
 function notifiedIncident(incident: Incident): NotifiedIncident {
   const { id, kind, severity, subject, title, detail, labels, acknowledged, count } = incident
-  const isOver = !isFiring(incident)
+  const hasEnded = !isFiring(incident)
   return {
     id,
-    phase: isOver ? "resolved" : acknowledged === undefined ? "open" : "acknowledged",
+    phase: hasEnded ? "resolved" : acknowledged === undefined ? "open" : "acknowledged",
     kind,
     severity,
     subject,
@@ -312,7 +312,7 @@ function notifiedIncident(incident: Incident): NotifiedIncident {
     site: labels.site === "" ? undefined : labels.site,
     node: labels.node === "" ? undefined : labels.node,
     openedAt: incident.openedAt ?? incident.since,
-    resolvedAt: isOver ? incident.resolvedAt : undefined,
+    resolvedAt: hasEnded ? incident.resolvedAt : undefined,
     acknowledgedBy: acknowledged?.by,
   }
 }

@@ -124,12 +124,16 @@ export function takeSignal(
     case "ends":
       return entry.ends.reduce((all, kind) => end(all, kind, signal, judgement, now), incidents)
     case "opens":
-      return unlessOver(incidents, begin(incidents, entry, signal, judgement.rules[event.kind] ?? {}, now), {
-        entry,
-        signal,
-        evidence: judgement.evidence,
-        now,
-      })
+      return resolveIfEnded(
+        incidents,
+        begin(incidents, entry, signal, judgement.rules[event.kind] ?? {}, now),
+        {
+          entry,
+          signal,
+          evidence: judgement.evidence,
+          now,
+        },
+      )
     case "happens":
       return begin(incidents, entry, signal, judgement.rules[event.kind] ?? {}, now)
   }
@@ -266,7 +270,7 @@ function begin(
 }
 
 /** Resolves an incident that has just opened if its condition has already ended (a late report). */
-function unlessOver(
+function resolveIfEnded(
   before: Incidents,
   after: Incidents,
   {

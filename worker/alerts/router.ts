@@ -106,9 +106,9 @@ function eventOf({ id, kind, severity, subject, detail, labels }: Incident, now:
 
 /** When `advance` next has work to do without a new event. */
 export function nextAdvance(state: AlertState): WallTime | undefined {
-  const looks = [...state.groups.values()].flatMap(({ lookAt: at }) => (at === undefined ? [] : [at]))
+  const checks = [...state.groups.values()].flatMap(({ lookAt: at }) => (at === undefined ? [] : [at]))
   const expiry = nextExpiry(state.incidents)
-  const all = expiry === undefined ? looks : [...looks, expiry]
+  const all = expiry === undefined ? checks : [...checks, expiry]
   return all.length === 0 ? undefined : wallTime(Math.min(...all))
 }
 

@@ -46,7 +46,7 @@ export function mutedByTime(
   now: WallTime,
 ): Suppression | undefined {
   const within = (name: string): boolean => times.some((time) => time.name === name && isWithin(time, now))
-  const until = wallTime(now + lookAgainMs)
+  const until = wallTime(now + recheckMs)
   const muted = route.muted?.find(within)
   if (muted !== undefined) return { reason: `muted by time ${muted}`, until }
   if (route.active === undefined || route.active.some(within)) return undefined
@@ -54,7 +54,7 @@ export function mutedByTime(
 }
 
 /** Maximum extra delay of a notification that waited for its time range. */
-const lookAgainMs = 300_000
+const recheckMs = 300_000
 
 function bySilence(labels: Labels, silences: readonly Silence[], now: WallTime): Suppression | undefined {
   const silence = silences.find(

@@ -8,7 +8,7 @@ import { readClock } from "../common/clock.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { pageById } from "../common/page.ts"
 import type { Changes } from "./changes.ts"
-import { type Credentials, credentialsMax, describeCredential, endOf } from "./credentials.ts"
+import { type Credentials, credentialsMax, describeCredential, expiryOf } from "./credentials.ts"
 
 export type AdminAnswer =
   | { readonly kind: "ok"; readonly body: object }
@@ -38,7 +38,7 @@ export async function administer(command: AdminCommand, cluster: Administered): 
         return { kind: "refused", reason: "limit-reached", detail: `${credentialsMax} credentials` }
       const { name, scope, expires_in_days: days } = command.credential
       const now = readClock()
-      const made = await credentials.create({ name, scope, expiresAt: endOf(days, now) }, now)
+      const made = await credentials.create({ name, scope, expiresAt: expiryOf(days, now) }, now)
       return { kind: "ok", body: { ...describeCredential(made.credential), credential: made.text } }
     }
     case "revoke-credential":

@@ -49,7 +49,7 @@ export class Alarm {
       await work()
     } catch (error) {
       this.#notBefore = wallTime(readClock() + soonestAfterFailureMs)
-      this.#complain("the alarm failed", error)
+      this.#logFailure("the alarm failed", error)
     } finally {
       this.#runningSince = undefined
     }
@@ -63,7 +63,7 @@ export class Alarm {
     try {
       await this.#arm(await this.#storage.getAlarm())
     } catch (error) {
-      this.#complain("the alarm could not be set", error)
+      this.#logFailure("the alarm could not be set", error)
     }
   }
 
@@ -97,7 +97,7 @@ export class Alarm {
     return this.#runningSince !== undefined && readClock() - this.#runningSince < runLongestMs
   }
 
-  #complain(message: string, error: unknown): void {
+  #logFailure(message: string, error: unknown): void {
     console.error({ message, cluster: this.#dependencies.cluster(), error: String(error) })
   }
 }

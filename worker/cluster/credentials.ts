@@ -87,7 +87,7 @@ export function describeCredential({ hash: _, told: __, createdAt, expiresAt, ..
   return { ...rest, created_at_ms: createdAt, expires_at_ms: expiresAt }
 }
 
-export function endOf(days: number | undefined, now: WallTime): WallTime | undefined {
+export function expiryOf(days: number | undefined, now: WallTime): WallTime | undefined {
   return days === undefined ? undefined : wallTime(now + days * 86_400_000)
 }
 

@@ -58,7 +58,7 @@ export function metered(meter: Meter, now: WallTime, counts: Partial<Omit<Meter,
  * The counts of an object that has just woken up. Keepalives are not stored, so the ones since `storedAt` are
  * estimated from the elapsed time and the number of sites that were reporting.
  */
-export function withSignsOfLife(
+export function withKeepalives(
   meter: Meter,
   { dead_man_ms: deadMan }: WitnessConfiguration,
   { storedAt, now, heard }: { readonly storedAt: WallTime; readonly now: WallTime; readonly heard: number },
@@ -86,7 +86,7 @@ function usedShare({ rowsWritten, posts, calls = 0 }: Meter): number {
 export function quotaNear(configuration: WitnessConfiguration, meter: Meter, now: WallTime): boolean {
   return (
     quotaPercent(meter) >= alertFromPercent &&
-    lastingInterval(configuration, meter, now) > configuration.interval_ms
+    sustainableInterval(configuration, meter, now) > configuration.interval_ms
   )
 }
 
@@ -96,12 +96,12 @@ export function quotaNear(configuration: WitnessConfiguration, meter: Meter, now
  */
 export function postingInterval(configuration: WitnessConfiguration, meter: Meter, now: WallTime): Millis {
   const longest = shortestTtl(configuration) / 3
-  const needed = quotaPercent(meter) < spreadFromPercent ? 0 : lastingInterval(configuration, meter, now)
+  const needed = quotaPercent(meter) < spreadFromPercent ? 0 : sustainableInterval(configuration, meter, now)
   return millis(Math.floor(Math.min(longest, Math.max(configuration.interval_ms, needed))))
 }
 
 /** The interval at which one reporter per site uses up the remaining quota exactly at midnight. */
-function lastingInterval({ sites }: WitnessConfiguration, meter: Meter, now: WallTime): number {
+function sustainableInterval({ sites }: WitnessConfiguration, meter: Meter, now: WallTime): number {
   const left = (shareOfPosts - usedShare(meter)) * freePlan.requests
   return left <= 0 ? Number.POSITIVE_INFINITY : (sites.length * (dayMs - (now % dayMs))) / left
 }

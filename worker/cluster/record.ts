@@ -39,7 +39,7 @@ import {
 } from "./meter.ts"
 import { copyEvents } from "./watch/copies.ts"
 import { leaseEvents, rollbackEvents } from "./watch/leases.ts"
-import { checkSilence, emptyWatch, noteSummary, pictureOf, type Watch } from "./watch/sites.ts"
+import { checkSilence, emptyWatch, fingerprintOf, noteSummary, type Watch } from "./watch/sites.ts"
 
 export interface WitnessRecord {
   /** Incarnation of the witness: random, generated when the cluster is created (W6). */
@@ -255,7 +255,7 @@ function mustStore(
   if (arbitration.answers.flat().some(({ kind }) => kind !== "refused")) return true
   if (next.leases !== record.leases) return true
   if (current.length === 0) return false
-  if (pictureOf(next.watch) !== pictureOf(record.watch)) return true
+  if (fingerprintOf(next.watch) !== fingerprintOf(record.watch)) return true
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs
 }
 

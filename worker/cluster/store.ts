@@ -19,7 +19,7 @@ import { readClock } from "../common/clock.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import { clearHandover, type Handover, readHandover, storeHandover } from "./handover.ts"
-import { type Meter, metered, withSignsOfLife } from "./meter.ts"
+import { type Meter, metered, withKeepalives } from "./meter.ts"
 import { newRecord, type Receipt, type WitnessRecord } from "./record.ts"
 import { standingOf } from "./watch/evidence.ts"
 import { recalled } from "./watch/sites.ts"
@@ -240,7 +240,7 @@ export class ClusterStore {
     const record: WitnessRecord = JSON.parse(stored.text)
     const heard = Object.values(record.watch.sites).filter(({ kind }) => kind !== "silent").length
     const since = { storedAt: record.storedAt, now: readClock(), heard }
-    const meter = withSignsOfLife(record.meter, parsed.value, since)
+    const meter = withKeepalives(record.meter, parsed.value, since)
     return {
       cluster: configuration.cluster,
       configuration: parsed.value,

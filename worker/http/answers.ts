@@ -3,7 +3,7 @@ import { errorAnswer, type RequestReason } from "../common/errors.ts"
 
 export function json(text: string, status = 200): Response {
   const body = text.length > partUnits ? inParts(text) : text
-  return new Response(body, { status, headers: { "content-type": "application/json", ...unstored } })
+  return new Response(body, { status, headers: { "content-type": "application/json", ...noStore } })
 }
 
 /** Longer responses are sent in chunks of this length, in UTF-16 units. */
@@ -42,11 +42,11 @@ export function refusal(
   const text = detail === undefined ? message : `${message}: ${detail}`
   return Response.json(
     { error: { reason, message: text } },
-    { status, headers: { ...unstored, ...headersOf[status], ...headers } },
+    { status, headers: { ...noStore, ...headersOf[status], ...headers } },
   )
 }
 
-const unstored = { "cache-control": "no-store" }
+const noStore = { "cache-control": "no-store" }
 
 /** The headers that HTTP specifies for each status (RFC 9110 and 6585). */
 const headersOf: Readonly<Record<number, Readonly<Record<string, string>>>> = {

@@ -5,7 +5,7 @@ import type { ApiCommand } from "./api.ts"
 import { askCluster } from "./clusters.ts"
 
 /** `by` is recorded in the audit log. Returns `undefined` if there is no such cluster. */
-export function carryOut(
+export function runCommand(
   environment: Environment<ClusterWitness>,
   cluster: string,
   { to, command }: ApiCommand,

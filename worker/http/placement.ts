@@ -20,7 +20,7 @@ export interface Refusal {
 }
 
 /** The placement that an operator requested. */
-interface Wish {
+interface PlacementRequest {
   readonly location?: string | undefined
   readonly jurisdiction?: string | undefined
 }
@@ -32,17 +32,17 @@ interface Wish {
 export async function placeForRegistration(
   deployment: Environment<ClusterWitness>,
   cluster: string,
-  wish: Wish,
+  requested: PlacementRequest,
   near: string | undefined,
 ): Promise<Result<KnownPlace, Refusal>> {
-  const wanted = placeWanted(deployment, wish)
+  const wanted = placeWanted(deployment, requested)
   if (wanted.kind === "error") return wanted
   const place: KnownPlace = await registryOf(deployment).assignPlace(cluster, {
     object: cluster,
     ...wanted.value,
     near,
   })
-  if (wish.jurisdiction === undefined || wish.jurisdiction === place.jurisdiction) return ok(place)
+  if (requested.jurisdiction === undefined || requested.jurisdiction === place.jurisdiction) return ok(place)
   const detail = `it is ${describePlace(place) ?? "in none"}; move it with \`quorumbeat witness move\``
   return err({ reason: "jurisdiction-differs", detail })
 }
@@ -55,10 +55,10 @@ export async function placeForRegistration(
 export async function moveCluster(
   deployment: Environment<ClusterWitness>,
   cluster: string,
-  wish: Wish,
+  requested: PlacementRequest,
   near: string | undefined,
 ): Promise<Result<Place, Refusal>> {
-  const wanted = placeWanted(deployment, wish)
+  const wanted = placeWanted(deployment, requested)
   if (wanted.kind === "error") return wanted
   const registry = registryOf(deployment)
   const move: Move | undefined = await registry.beginMove(cluster, { ...wanted.value, near })
@@ -88,7 +88,7 @@ export async function moveCluster(
 
 function placeWanted(
   { JURISDICTION: set = "" }: Environment<ClusterWitness>,
-  { location, jurisdiction }: Wish,
+  { location, jurisdiction }: PlacementRequest,
 ): Result<{ readonly location?: Location; readonly jurisdiction?: Jurisdiction }, Refusal> {
   if (set !== "" && !isJurisdiction(set)) return err({ reason: "jurisdiction-invalid", detail: set })
   if (location !== undefined && !isLocation(location))

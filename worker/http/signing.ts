@@ -82,11 +82,11 @@ function sign(
 
 /** An unusable next key is ignored, because the witness must keep working with the current one. */
 export async function readWitnessKeys(environment: Environment): Promise<Result<WitnessKeys, RequestReason>> {
-  const present = await importWitnessKey(environment.WITNESS_KEY)
-  if (present.kind === "error") return present
+  const current = await importWitnessKey(environment.WITNESS_KEY)
+  if (current.kind === "error") return current
   const next = await importWitnessKey(environment.WITNESS_KEY_NEXT)
-  const isOther = next.kind === "ok" && next.value.publicKey !== present.value.publicKey
-  return ok(isOther ? [present.value, next.value] : [present.value])
+  const isOther = next.kind === "ok" && next.value.publicKey !== current.value.publicKey
+  return ok(isOther ? [current.value, next.value] : [current.value])
 }
 
 /** The key for replies to a sender that trusts `publicKey`. Older agents do not send this field. */

@@ -23,7 +23,7 @@ import {
   refusedAddress,
   refusedTarget,
   requestFor,
-  silenceOf,
+  skipReasonOf,
   timeoutOf,
 } from "../../paging/page.ts"
 import {
@@ -136,7 +136,7 @@ export class DirectPages {
     const result: Result = { outcome, status, startedAt, now, chance: randomInt(2 ** 32) / 2 ** 32 }
     const { pager, ending } = settled(this.#pager, due, result, setting)
     this.#pager = pager
-    this.#logOutcome(notification, ending, outcome?.reason ?? silenceOf(receiver, notification.action))
+    this.#logOutcome(notification, ending, outcome?.reason ?? skipReasonOf(receiver, notification.action))
     this.#update()
   }
 

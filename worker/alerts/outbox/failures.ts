@@ -13,7 +13,7 @@ import type { PlacedEvent } from "../incidents.ts"
 import { newEvent } from "../new-event.ts"
 import { conditionOf, freshLimit } from "../rate-limit.ts"
 import type { Receiver } from "../receivers/receiver.ts"
-import { type Changed, keeping, limitOf, type Outbox, withLimit } from "./state.ts"
+import { type Changed, limitOf, type Outbox, withChanges, withLimit } from "./state.ts"
 
 /** Longer than a restart of the service, or the pause that a busy service requests. */
 export const undeliveredMs = 180_000
@@ -68,7 +68,7 @@ export function reportDelivery(before: Changed, receiver: string, now: WallTime)
 export function tested(outbox: Outbox, receiver: string, now: WallTime): Changed {
   const { isReported } = limitOf(outbox, receiver)
   const limit = { ...freshLimit, deliveredAt: now, isReported }
-  return reportDelivery(keeping(withLimit(outbox, receiver, limit), []), receiver, now)
+  return reportDelivery(withChanges(withLimit(outbox, receiver, limit), []), receiver, now)
 }
 
 /**

@@ -23,16 +23,16 @@ import { nextReport, reportDelivery, reportFailures } from "./failures.ts"
 import {
   type Changed,
   conversationOf,
-  keeping,
   limitOf,
   type Outbox,
   type QueuedNotification,
   type Reminder,
+  withChanges,
   withLimit,
 } from "./state.ts"
 
 /** The other inputs that determine the next attempt. */
-export interface Surroundings {
+export interface SendContext {
   /** By name. Notifications for other receivers are dropped. */
   readonly receivers: ReadonlyMap<string, Traits>
   /** From `openConversations`. There are no reminders about other groups. */
@@ -50,7 +50,7 @@ export interface Attempt {
 }
 
 /** The result of an attempt. */
-export interface Made {
+export interface AttemptResult {
   readonly outcome: Outcome
   readonly status: number | undefined
   readonly startedAt: WallTime
@@ -82,7 +82,7 @@ export function post(outbox: Outbox, notification: Notification, now: WallTime):
     reference: undefined,
   }
   const replaced = dropped.map((id) => dropping(outbox, id, `superseded by ${notification.action}`))
-  return keeping(outbox, [...replaced, queued])
+  return withChanges(outbox, [...replaced, queued])
 }
 
 /** Resends a notification that was delivered or abandoned. */
@@ -91,7 +91,7 @@ export function replay(outbox: Outbox, former: QueuedNotification, now: WallTime
   const again = { state: "pending", postedAt: now, nextAt: now, attempts: 0, rendering: "full" } as const
   const { receiver } = former.notification
   const trying = withLimit(outbox, receiver, { ...limitOf(outbox, receiver), gone: false })
-  return keeping(trying, [{ ...former, ...again, reason: "replayed" }])
+  return withChanges(trying, [{ ...former, ...again, reason: "replayed" }])
 }
 
 /**
@@ -100,18 +100,18 @@ export function replay(outbox: Outbox, former: QueuedNotification, now: WallTime
  */
 export function begin(
   before: Outbox,
-  surroundings: Surroundings,
+  context: SendContext,
   most: number,
 ): Changed & { readonly attempts: readonly Attempt[] } {
-  const { receivers, now } = surroundings
-  const { changed, events, ...known } = reportFailures(withoutHopeless(before, surroundings), now)
+  const { receivers, now } = context
+  const { changed, events, ...known } = reportFailures(withoutUndeliverable(before, context), now)
   let { outbox } = known
   const attempts: Attempt[] = []
-  for (const attempt of due(outbox, surroundings)) {
+  for (const attempt of due(outbox, context)) {
     if (attempts.length >= most) break
     const { receiver } = attempt.queued.notification
     const traits = receivers.get(receiver)
-    if (traits === undefined || !hasRoomFor(outbox, receiver, surroundings)) continue
+    if (traits === undefined || !hasRoomFor(outbox, receiver, context)) continue
     const may = mayAttempt(limitOf(outbox, receiver), traits, now)
     if (may.kind === "later") continue
     const underWay = new Map(outbox.underWay).set(receiver, { id: attempt.queued.id, from: now })
@@ -123,14 +123,14 @@ export function begin(
 }
 
 /** When `begin` next has work to do. */
-export function nextBegin(outbox: Outbox, surroundings: Surroundings): WallTime | undefined {
-  const waiting = [...heads(outbox), ...remindable(outbox, surroundings)]
+export function nextBegin(outbox: Outbox, context: SendContext): WallTime | undefined {
+  const waiting = [...heads(outbox), ...remindable(outbox, context)]
   const allowed = waiting.flatMap(({ queued, at }) => {
     const { receiver } = queued.notification
-    const traits = surroundings.receivers.get(receiver)
+    const traits = context.receivers.get(receiver)
     if (traits === undefined) return [at]
-    if (!hasRoomFor(outbox, receiver, surroundings)) return []
-    const may = mayAttempt(limitOf(outbox, receiver), traits, wallTime(Math.max(at, surroundings.now)))
+    if (!hasRoomFor(outbox, receiver, context)) return []
+    const may = mayAttempt(limitOf(outbox, receiver), traits, wallTime(Math.max(at, context.now)))
     return [may.kind === "later" ? may.at : at]
   })
   const all = [...allowed, nextReport(outbox)].filter((at) => at !== undefined)
@@ -138,14 +138,14 @@ export function nextBegin(outbox: Outbox, surroundings: Surroundings): WallTime 
 }
 
 /** Applies the result of an attempt. */
-export function settle(before: Outbox, attempt: Attempt, traits: Traits, made: Made): Changed {
+export function settle(before: Outbox, attempt: Attempt, traits: Traits, made: AttemptResult): Changed {
   const { outcome, now } = made
   const { receiver } = attempt.queued.notification
   const limit = noteAttempt(limitOf(before, receiver), outcome, made)
   const outbox = withLimit(released(before, receiver), receiver, limit)
   const settled = settledBy(outbox, attempt, traits, made)
   const { state, notification } = settled ?? attempt.queued
-  const kept = keeping(outbox, settled === undefined ? [] : [settled])
+  const kept = withChanges(outbox, settled === undefined ? [] : [settled])
   const isLost = settled !== undefined && state === "dead" && !isAboutReceivers(notification)
   const after = { ...kept, events: isLost ? [deliveryFailed(settled, now)] : [] }
   if (outcome.kind !== "delivered") return reportFailures(after, now)
@@ -156,7 +156,7 @@ export function settle(before: Outbox, attempt: Attempt, traits: Traits, made: M
 /** Ends an attempt in which nothing was sent, and drops its notification. */
 export function drop(outbox: Outbox, { queued }: Attempt, reason: string): Changed {
   const next = released(outbox, queued.notification.receiver)
-  return keeping(next, next.pending.has(queued.id) ? [dropping(next, queued.id, reason)] : [])
+  return withChanges(next, next.pending.has(queued.id) ? [dropping(next, queued.id, reason)] : [])
 }
 
 /** Ends an attempt without a result. It will be retried. */
@@ -171,7 +171,7 @@ function settledBy(
   { pending }: Outbox,
   { queued, isReminder }: Attempt,
   { lane }: Traits,
-  { outcome, status, startedAt, now, chance }: Made,
+  { outcome, status, startedAt, now, chance }: AttemptResult,
 ): QueuedNotification | undefined {
   if (isReminder ? outcome.kind === "delivered" : !pending.has(queued.id)) return undefined
   // From here on, a failed reminder is retried like any other notification.
@@ -216,7 +216,7 @@ function dropping({ pending }: Outbox, id: string, reason: string): QueuedNotifi
 }
 
 /** Abandons undeliverable notifications: the receiver was removed, or the service reports it as gone. */
-function withoutHopeless(outbox: Outbox, { receivers, now }: Surroundings): Changed {
+function withoutUndeliverable(outbox: Outbox, { receivers, now }: SendContext): Changed {
   const given = [...outbox.pending.values()].flatMap((queued): readonly QueuedNotification[] => {
     const { receiver } = queued.notification
     if (isUnderWay(outbox, queued)) return []
@@ -228,16 +228,16 @@ function withoutHopeless(outbox: Outbox, { receivers, now }: Surroundings): Chan
   })
   if (given.length === 0) return { outbox, changed: [], events: [] }
   const lost = given.filter(({ state, notification }) => state === "dead" && !isAboutReceivers(notification))
-  return { ...keeping(outbox, given), events: lost.map((queued) => deliveryFailed(queued, now)) }
+  return { ...withChanges(outbox, given), events: lost.map((queued) => deliveryFailed(queued, now)) }
 }
 
-function due(outbox: Outbox, surroundings: Surroundings): readonly Attempt[] {
+function due(outbox: Outbox, context: SendContext): readonly Attempt[] {
   const all = [
     ...heads(outbox).map((each) => ({ ...each, isReminder: false })),
-    ...remindable(outbox, surroundings).map((each) => ({ ...each, isReminder: true })),
+    ...remindable(outbox, context).map((each) => ({ ...each, isReminder: true })),
   ]
   const rank = ({ queued }: Attempt): number => Number(hasFailedLast(outbox, queued.notification.receiver))
-  return all.filter(({ at }) => at <= surroundings.now).toSorted((a, b) => rank(a) - rank(b))
+  return all.filter(({ at }) => at <= context.now).toSorted((a, b) => rank(a) - rank(b))
 }
 
 /** The oldest notification of each conversation. Later ones wait, which preserves their order. */
@@ -252,7 +252,7 @@ function heads(outbox: Outbox): readonly Reminder[] {
 }
 
 /** Reminders about open groups for which nothing newer is waiting. */
-function remindable({ pending, reminders }: Outbox, { open, receivers }: Surroundings): readonly Reminder[] {
+function remindable({ pending, reminders }: Outbox, { open, receivers }: SendContext): readonly Reminder[] {
   if (reminders.size === 0) return []
   const waiting = new Set([...pending.values()].map(({ notification }) => conversationOf(notification)))
   return [...reminders].flatMap(([conversation, reminder]) => {
@@ -271,8 +271,8 @@ function reminding(outbox: Outbox, queued: QueuedNotification, traits: Traits, n
   return { ...outbox, reminders }
 }
 
-function hasRoomFor(outbox: Outbox, receiver: string, surroundings: Surroundings): boolean {
-  const { connections, connectionsForFailing } = surroundings
+function hasRoomFor(outbox: Outbox, receiver: string, context: SendContext): boolean {
+  const { connections, connectionsForFailing } = context
   if (outbox.underWay.has(receiver) || outbox.underWay.size >= connections) return false
   const failing = [...outbox.underWay.keys()].filter((each) => hasFailedLast(outbox, each))
   return !hasFailedLast(outbox, receiver) || failing.length < connectionsForFailing

@@ -87,7 +87,7 @@ export function openConversations(groups: Iterable<Group>, cluster: string): Rea
 }
 
 /** Applies changed notifications, and removes those that are finished. */
-export function keeping(outbox: Outbox, changed: readonly QueuedNotification[]): Changed {
+export function withChanges(outbox: Outbox, changed: readonly QueuedNotification[]): Changed {
   const pending = new Map(outbox.pending)
   for (const queued of changed) {
     if (queued.state === "pending") pending.set(queued.id, queued)

@@ -94,12 +94,12 @@ function alertOf(notification: Notification, incident: NotifiedIncident, context
   const { now, rendering } = context
   const labels = { alertname: pascalCase(kind), cluster, severity, subject, site, node, incident: id }
   const annotations = { summary: title, description: rendering === "minimal" ? undefined : detail }
-  const isOver = action === "resolve" || incident.phase === "resolved"
+  const hasEnded = action === "resolve" || incident.phase === "resolved"
   return {
     labels: textsOf(labels, labelMax),
     annotations: textsOf({ ...annotations, headline: headline(notification) }, annotationMax),
     startsAt: isoTime(openedAt),
-    endsAt: isoTime(isOver ? overAt(incident, now) : wallTime(now + alertmanagerAliveMs)),
+    endsAt: isoTime(hasEnded ? overAt(incident, now) : wallTime(now + alertmanagerAliveMs)),
     ...(link === undefined ? {} : { generatorURL: link }),
   }
 }

@@ -11,11 +11,11 @@ import { retryAfterMs } from "../retry-after.ts"
 import { truncated } from "../text.ts"
 import type { Answered } from "./kind.ts"
 
-const statusesOfTheMessage = [400, 413, 415, 422]
-const statusesOfTheMoment = [408, 425]
+const messageRejectedStatuses = [400, 413, 415, 422]
+const transientStatuses = [408, 425]
 const excerptMax = 160
 
-export function usualOutcome(answer: HttpAnswer, now: WallTime): Outcome {
+export function defaultOutcome(answer: HttpAnswer, now: WallTime): Outcome {
   if (answer.kind === "failed") {
     return { kind: "transient", reason: truncated(oneLine(answer.reason), excerptMax) }
   }
@@ -27,9 +27,9 @@ export function usualOutcome(answer: HttpAnswer, now: WallTime): Outcome {
   const asked = retryAfterMs(headers["retry-after"], now)
   if (status === 429 || (status === 503 && asked !== undefined))
     return { kind: "throttled", reason, retryAfterMs: asked }
-  if (status >= 500 || status < 200 || statusesOfTheMoment.includes(status))
+  if (status >= 500 || status < 200 || transientStatuses.includes(status))
     return { kind: "transient", reason }
-  if (statusesOfTheMessage.includes(status)) return { kind: "message-rejected", reason }
+  if (messageRejectedStatuses.includes(status)) return { kind: "message-rejected", reason }
   return { kind: "endpoint-rejected", reason, gone: status === 410 }
 }
 

@@ -20,7 +20,7 @@ import { incidentIo, incidentIoSchema } from "./incident-io.ts"
 import type { ReceiverKind, Traits } from "./kind.ts"
 import { ntfy, ntfySchema } from "./ntfy.ts"
 import { opsgenie, opsgenieSchema } from "./opsgenie.ts"
-import { usualOutcome } from "./outcome.ts"
+import { defaultOutcome } from "./outcome.ts"
 import { pagerduty, pagerdutySchema } from "./pagerduty.ts"
 import { slack, slackSchema } from "./slack.ts"
 import { teams, teamsSchema } from "./teams.ts"
@@ -64,7 +64,7 @@ export async function requestFor(
 }
 
 /** Why a notification is not sent to a service. */
-export function silenceOf(receiver: Receiver, action: NotificationAction): string {
+export function skipReasonOf(receiver: Receiver, action: NotificationAction): string {
   return (
     bound(receiver).traits.mute[action] ??
     "the service already has it, never received the first notification, or its response was lost"
@@ -74,7 +74,7 @@ export function silenceOf(receiver: Receiver, action: NotificationAction): strin
 /** Classifies a response. The reason contains no secrets, even if the response does. */
 export function classify(receiver: Receiver, answer: HttpAnswer, now: WallTime): Outcome {
   const cleaned = withoutSecrets(answer, secretTexts(receiver))
-  return bound(receiver).outcome(cleaned) ?? usualOutcome(cleaned, now)
+  return bound(receiver).outcome(cleaned) ?? defaultOutcome(cleaned, now)
 }
 
 /** The URLs of requests, for `webhookTarget` to check. */
@@ -96,12 +96,12 @@ export function describeReceiver(receiver: Receiver): object {
   const { secrets } = bound(receiver)
   const settings = Object.entries(receiver).filter(([, value]) => value !== undefined)
   return Object.fromEntries(
-    settings.map(([setting, value]) => [setting, secrets.includes(setting) ? hidden(String(value)) : value]),
+    settings.map(([setting, value]) => [setting, secrets.includes(setting) ? masked(String(value)) : value]),
   )
 }
 
 /** Enough to recognise a secret. Short secrets are hidden completely. */
-function hidden(secret: string): string {
+function masked(secret: string): string {
   if (URL.canParse(secret) && secret.includes("://")) return `${new URL(secret).origin}/...`
   return secret.length < 16 ? "..." : `...${secret.slice(-4)}`
 }

@@ -186,7 +186,7 @@ export function parseRules(
   const parsed = v.safeParse(documentSchema, structuredClone(toml.value.plain), { message: messageOf })
   const problems = parsed.success ? contradictions(parsed.output, policy) : parsed.issues.map(problemOf)
   if (!parsed.success || problems.length > 0) return err(located(problems, places))
-  const { rules, secrets } = apart(parsed.output)
+  const { rules, secrets } = splitSecrets(parsed.output)
   const advice = adviceOn(rules, secrets.receivers, { policy, names })
   return ok({ rules, secrets, warnings: located(advice, places) })
 }
@@ -204,7 +204,7 @@ export function formatRulesError({ line, column, key, message }: RulesError): st
 
 type Document = v.InferOutput<typeof documentSchema>
 
-function apart({ receiver, heartbeat, ...rest }: Document): Pick<RulesDocument, "rules" | "secrets"> {
+function splitSecrets({ receiver, heartbeat, ...rest }: Document): Pick<RulesDocument, "rules" | "secrets"> {
   const rules = { ...rest, receiver: receiver.map(({ name }) => ({ name })) }
   return { rules, secrets: { receivers: receiver, heartbeat } }
 }

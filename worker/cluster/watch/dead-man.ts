@@ -35,13 +35,13 @@ export function deadManAt(
   if (watched.length === 0) return undefined
   const assumed = watched.flatMap(({ kind, at }) => (kind === "assumed" ? [at] : []))
   if (assumed.length > 0) return forOtherWork(wallTime(Math.min(...assumed) + deadMan))
-  const present = armed !== undefined && isDeadMan(armed) ? armed : undefined
+  const current = armed !== undefined && isDeadMan(armed) ? armed : undefined
   const times = watched.flatMap(({ kind, at }) => (kind === "recalled" ? [] : [at]))
   // The object has just woken, and does not know what it missed.
-  if (times.length === 0) return present ?? wholeSecond(now + deadMan)
+  if (times.length === 0) return current ?? wholeSecond(now + deadMan)
   const last = Math.max(...times)
-  const canStay = present !== undefined && present >= last + deadMan && present <= last + 2 * deadMan + second
-  return canStay ? present : wholeSecond(last + 2 * deadMan)
+  const canStay = current !== undefined && current >= last + deadMan && current <= last + 2 * deadMan + second
+  return canStay ? current : wholeSecond(last + 2 * deadMan)
 }
 
 /** The watch when the dead man's alarm fires at `alarm`: no site has posted later than the times in it. */

@@ -4,7 +4,7 @@ import type { LeaseHolder } from "../../../protocol/witness/lease.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
 import { newEvent } from "../../alerts/new-event.ts"
-import { type ArbiterState, entryOf, isSetBack } from "../../arbiter/arbiter.ts"
+import { type ArbiterState, entryOf, isRolledBack } from "../../arbiter/arbiter.ts"
 
 /** One event for each lease that was granted to a new holder or released. */
 export function leaseEvents(
@@ -37,7 +37,7 @@ export function leaseEvents(
  */
 export function rollbackEvents(state: ArbiterState, summary: Summary, now: WallTime): readonly PlacedEvent[] {
   return summary.highest.flatMap((seen) => {
-    if (!isSetBack(state, seen)) return []
+    if (!isRolledBack(state, seen)) return []
     const { name } = seen
     const stored = entryOf(state, name)
     return [

@@ -95,22 +95,22 @@ export function noteSummary(
   const known = watch.sites[summary.site]
   const { sites: others, events } = noteHeard(watch, summary, now)
   if (known?.kind === "silent") events.push(siteBack(summary.site, known.at, now))
-  const speaks = isSpeaker(known, configuration, summary, now)
+  const isReporting = isReporter(known, configuration, summary, now)
   const { voice, events: quorumEvents } = noteQuorum(known?.voice, summary, now)
   events.push(...quorumEvents, ...memberEvents(watch.nodes, configuration, summary, now))
   const site: SiteWatch = {
     kind: "heard",
     at: now,
-    speaker: speaks ? (summary.view?.ring.sequence ?? 0) : (known?.speaker ?? 0),
-    speakerAt: speaks || known === undefined ? now : known.speakerAt,
-    speakerRing: speaks && summary.view !== undefined ? ringKey(summary.view.ring) : known?.speakerRing,
+    speaker: isReporting ? (summary.view?.ring.sequence ?? 0) : (known?.speaker ?? 0),
+    speakerAt: isReporting || known === undefined ? now : known.speakerAt,
+    speakerRing: isReporting && summary.view !== undefined ? ringKey(summary.view.ring) : known?.speakerRing,
     voice,
   }
   let nodes: Watch["nodes"] = {
     ...watch.nodes,
     [summary.node]: { ...watch.nodes[summary.node], state: watch.nodes[summary.node]?.state, heardAt: now },
   }
-  for (const { node, state, incarnation } of speaks ? summary.state.nodes : []) {
+  for (const { node, state, incarnation } of isReporting ? summary.state.nodes : []) {
     if (siteOf(configuration, node) !== summary.site) continue
     const before = nodes[node]
     const change = { node, before, after: state, name: nameOfNode(configuration, node) }
@@ -123,12 +123,12 @@ export function noteSummary(
   }
   const noted = noteServices(
     watch.services ?? {},
-    speaks ? summary : { ...summary, state: { ...summary.state, services: [] } },
+    isReporting ? summary : { ...summary, state: { ...summary.state, services: [] } },
     (node) => nameOfNode(configuration, node),
     now,
   )
   events.push(...noted.events)
-  const reports = speaks ? { ...watch.reports, [summary.site]: siteReport(summary, now) } : watch.reports
+  const reports = isReporting ? { ...watch.reports, [summary.site]: siteReport(summary, now) } : watch.reports
   return {
     watch: { sites: { ...others, [summary.site]: site }, nodes, services: noted.services, reports },
     events,
@@ -173,7 +173,7 @@ export function checkSilence(watch: Watch, configuration: WitnessConfiguration, 
  * and is not stored. Where nodes take turns posting, the reporting node changes with each post, so the object
  * does store when it last heard from each node.
  */
-export function pictureOf({ sites, nodes, services, reports }: Watch): string {
+export function fingerprintOf({ sites, nodes, services, reports }: Watch): string {
   return JSON.stringify([
     Object.entries(sites).map(([site, { kind, speaker, voice }]) => {
       return [site, kind === "recalled" ? "heard" : kind, speaker, voice?.kind]
@@ -190,7 +190,7 @@ export function pictureOf({ sites, nodes, services, reports }: Watch): string {
  * Whether this membership reports for its site. The highest ring sequence wins as long as it keeps posting.
  * If two have the same sequence, the one with quorum wins.
  */
-function isSpeaker(
+function isReporter(
   known: SiteWatch | undefined,
   configuration: WitnessConfiguration,
   { view, state }: Summary,

@@ -37,14 +37,14 @@ function start(first: View, main: HTMLElement): void {
   const refresh = follow(view.live, update)
   document.addEventListener("click", (event) => {
     const button = closest(event.target, "button[data-request]")
-    if (button !== undefined) void ask(button.dataset.request ?? "", button.dataset.confirm).then(refresh)
+    if (button !== undefined) void send(button.dataset.request ?? "", button.dataset.confirm).then(refresh)
   })
   document.addEventListener("submit", (event) => {
     const form = event.target
     if (!(form instanceof HTMLFormElement) || form.dataset.plain !== undefined) return
     event.preventDefault()
     if (form.dataset.whatIf !== undefined) simulate(view, form, choose)
-    else void ask(form.dataset.request ?? "", form.dataset.confirm, fieldsOf(form)).then(refresh)
+    else void send(form.dataset.request ?? "", form.dataset.confirm, fieldsOf(form)).then(refresh)
   })
   document.addEventListener("input", ({ target }) => {
     if (target instanceof HTMLInputElement && target.dataset.cursor !== undefined)
@@ -81,16 +81,16 @@ function follow(live: View["live"], update: (view: View) => void): () => void {
       if (stream.readyState === EventSource.CLOSED) setTimeout(() => location.reload(), 5_000)
     })
   } else if (live.kind === "poll") {
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       // Skip hidden pages, because each poll costs the witness a request.
       if (document.visibilityState === "hidden") return
       const response = await fetch(live.path).catch(() => undefined)
       if (response?.ok === true) update(await response.json())
       else if (response?.status === 401) location.reload()
     }
-    setInterval(() => void look(), live.every)
-    document.addEventListener("visibilitychange", () => void look())
-    return () => void look()
+    setInterval(() => void poll(), live.every)
+    document.addEventListener("visibilitychange", () => void poll())
+    return () => void poll()
   }
   return () => undefined
 }
@@ -101,14 +101,14 @@ interface WantedRequest {
   readonly body?: object
 }
 
-async function ask(
+async function send(
   text: string,
   question: string | undefined,
   fields: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const { method, path, body }: WantedRequest = JSON.parse(text)
   if (question !== undefined && !(await isConfirmed(question))) return
-  say("\u2026")
+  showMessage("\u2026")
   try {
     const response = await fetch(path, {
       method,
@@ -116,13 +116,13 @@ async function ask(
       ...(method === "DELETE" ? {} : { body: JSON.stringify({ ...body, ...fields }) }),
     })
     const { message, isDone }: Answered = await response.json()
-    say(isDone ? `Done. ${message}` : `Not done: ${message}`)
+    showMessage(isDone ? `Done. ${message}` : `Not done: ${message}`)
   } catch {
-    say("Not confirmed: no response. It may still take effect.")
+    showMessage("Not confirmed: no response. It may still take effect.")
   }
 }
 
-function say(text: string): void {
+function showMessage(text: string): void {
   const line = document.querySelector("#answer")
   if (line !== null) line.textContent = printable(text)
 }

@@ -11,7 +11,7 @@ import { plainDocument, securityHeaders, viewDocument } from "../../dashboard/do
 import { type Element, h } from "../../dashboard/element.ts"
 import { answered, html, isOwnPage } from "../../dashboard/responses.ts"
 import { clusterNamePattern, registryOf } from "../clusters.ts"
-import { carryOut } from "../commands.ts"
+import { runCommand } from "../commands.ts"
 import { commandFor } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, sessionOf } from "./session.ts"
 import { type PageName, pages, viewOf } from "./views.ts"
@@ -126,7 +126,7 @@ export function createDashboard(authorize: Authorize) {
     const fields = v.parse(fieldsSchema, await context.req.json().catch(() => undefined))
     const command = commandFor(`${context.req.method} ${path}`, fields, user.name)
     if (typeof command === "string") return answered(400, command)
-    const answer = await carryOut(context.env, context.req.param("cluster"), command, user.name)
+    const answer = await runCommand(context.env, context.req.param("cluster"), command, user.name)
     if (answer === undefined) return answered(404, "there is no such cluster")
     return answer.kind === "ok" ? answered(200, "", true) : answered(409, answer.detail || answer.reason)
   })

@@ -10,7 +10,7 @@ import type { View } from "../../dashboard/view.ts"
 import { whatIfOf } from "../../dashboard/what-if.ts"
 import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
-import { carryOut } from "../commands.ts"
+import { runCommand } from "../commands.ts"
 import { readRegistered } from "./configuration.ts"
 import { type Described, heardAt, pictureOf } from "./picture.ts"
 
@@ -27,7 +27,7 @@ export const pages = [
 export type PageName = (typeof pages)[number]["name"]
 
 /** Each poll costs two requests of the day's quota. */
-const lookEvery = 15_000
+const pollEvery = 15_000
 /** Four unanswered polls. */
 const staleAfter = 60_000
 const shownMax = 100
@@ -46,7 +46,7 @@ export async function viewOf(
 ): Promise<View | undefined> {
   const now = readClock()
   const search = new URLSearchParams({ ...query, page: name })
-  const live = { kind: "poll", path: `data?${search}`, every: lookEvery } as const
+  const live = { kind: "poll", path: `data?${search}`, every: pollEvery } as const
   if (name === "overview") {
     const described = await describe(viewer)
     if (described === undefined) return undefined
@@ -151,6 +151,6 @@ async function describe({ environment, cluster }: Viewer): Promise<Described | u
 
 /** The object's answer has the form that the API documents. */
 async function ask({ environment, cluster }: Viewer, command: ApiCommand) {
-  const answer = await carryOut(environment, cluster, command, "")
+  const answer = await runCommand(environment, cluster, command, "")
   return answer?.kind === "ok" ? JSON.parse(answer.body) : undefined
 }

@@ -14,7 +14,7 @@ import {
   nextBegin,
   post,
   replay,
-  type Surroundings,
+  type SendContext,
   settle,
 } from "../../../../worker/alerts/outbox/outbox.ts"
 import {
@@ -39,7 +39,7 @@ class Desk {
   #storedLimits: Outbox["limits"] = new Map()
   readonly events: string[] = []
   readonly tried: string[] = []
-  surroundings: Omit<Surroundings, "now"> = {
+  surroundings: Omit<SendContext, "now"> = {
     receivers: new Map([["ops", traits]]),
     open: new Set(),
     connections: 5,

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
 import type { HttpRequest, Notification, RequestContext } from "../../../../worker/alerts/notification.ts"
-import { type Receiver, requestFor, silenceOf } from "../../../../worker/alerts/receivers/receiver.ts"
+import { type Receiver, requestFor, skipReasonOf } from "../../../../worker/alerts/receivers/receiver.ts"
 import { acknowledged, incident, notification, now, receivers, resolved } from "./notification-builder.ts"
 
 const updated = notification({ action: "update" })
@@ -135,7 +135,7 @@ describe("incident.io", () => {
 
   it("an acknowledgement is not sent, with the reason", async () => {
     expect(await silent(receiver, acknowledged())).toBeUndefined()
-    expect(silenceOf(receiver, "acknowledge")).toContain("does not accept acknowledgements")
+    expect(skipReasonOf(receiver, "acknowledge")).toContain("does not accept acknowledgements")
   })
 })
 
@@ -157,7 +157,7 @@ describe("Better Stack", () => {
 
   it("an incident without an id is not resolved there, and updates are not sent", async () => {
     expect(await silent(receiver, resolved())).toBeUndefined()
-    expect(silenceOf(receiver, "resolve")).toContain("never received the first notification")
+    expect(skipReasonOf(receiver, "resolve")).toContain("never received the first notification")
     expect(await silent(receiver, updated, "42")).toBeUndefined()
   })
 

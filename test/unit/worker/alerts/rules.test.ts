@@ -151,7 +151,7 @@ describe("rules that do not do what was meant are accepted with a warning", () =
     ['[kind.node-up]\nfor = "1m"\n', "did you mean node-down?"],
     [
       `[[route]]\nreceivers = ["one"]\n${route("node=a1")}`,
-      "route[1]: is never used, because route[0] takes every",
+      "route[1]: is never used, because route[0] matches every",
     ],
     ['[[receiver]]\nname = "nt"\nkind = "ntfy"\ntopic = "t"\n', "use your own server"],
     ['[[receiver]]\nname = "og"\nkind = "opsgenie"\napi_key = "12345678"\n', "shuts down on 5 April 2027"],

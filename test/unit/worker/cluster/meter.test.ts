@@ -10,7 +10,7 @@ import {
   metered,
   postingInterval,
   quotaNear,
-  withSignsOfLife,
+  withKeepalives,
 } from "../../../../worker/cluster/meter.ts"
 import { configOf } from "../../../support/layouts.ts"
 
@@ -65,11 +65,11 @@ describe("a cluster in a split", () => {
 test("signs of life that were not stored are counted by the time that has passed", () => {
   const configuration = registered(2_000)
   const since = { storedAt: wallTime(midnight), now: wallTime(midnight + day / 2), heard: 2 }
-  const { posts } = withSignsOfLife(emptyMeter(since.storedAt), configuration, since)
+  const { posts } = withKeepalives(emptyMeter(since.storedAt), configuration, since)
   expect(posts).toBe(3_168 / 2)
   const later = { ...since, now: wallTime(midnight + day + 1) }
   expect(
-    withSignsOfLife(metered(emptyMeter(since.storedAt), since.storedAt, { posts: 9 }), configuration, later)
+    withKeepalives(metered(emptyMeter(since.storedAt), since.storedAt, { posts: 9 }), configuration, later)
       .posts,
   ).toBe(0)
 })

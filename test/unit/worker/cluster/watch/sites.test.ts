@@ -7,8 +7,8 @@ import { parseConfiguration, type WitnessConfiguration } from "../../../../../wo
 import {
   checkSilence,
   emptyWatch,
+  fingerprintOf,
   noteSummary,
-  pictureOf,
   type Watched,
 } from "../../../../../worker/cluster/watch/sites.ts"
 import { configOf } from "../../../../support/layouts.ts"
@@ -89,7 +89,7 @@ test("[A2] a sign of life changes nothing that is stored", () => {
   const sign = { ...summary("north", 1), view: { ring, members: [nodeId(1)] } }
   const first = noteSummary(emptyWatch, configuration, sign, wallTime(0)).watch
   const second = noteSummary(first, configuration, sign, wallTime(30_000)).watch
-  expect(pictureOf(second)).toBe(pictureOf(first))
+  expect(fingerprintOf(second)).toBe(fingerprintOf(first))
 })
 
 test("[QD9] where every node posts, people hear of a member that does not", () => {
