@@ -132,7 +132,7 @@ describe("the dashboard of the witness", () => {
     const cookie = cookieOf(await signIn(cluster.name, operatorCredential))
     const page = async () =>
       (await browse(`/dashboard/${cluster.name}/what-if`, { headers: { cookie } })).text()
-    expect(await page()).toContain("does not have this cluster&#39;s whole configuration yet")
+    expect(await page()).toContain("does not have this cluster&#39;s full configuration yet")
     const { configuration } = await cluster.ask<{ configuration: { version: number } }>("GET", "")
     const nodes = [...cluster.nodes.values()].map(({ id, key }) => ({
       ...{ id, name: `a${id}`, site: "north", links: [`10.0.0.${id}`], public_key: key.publicKey },

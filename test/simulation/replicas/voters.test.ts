@@ -26,7 +26,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS26] a witness that was set back empties its memos",
     "witness-set-back",
-    [patch("worker/arbiter/arbiter.ts", "current = withoutWords(current)", "current = { ...current }")],
+    [patch("worker/arbiter/arbiter.ts", "current = withoutInSyncSets(current)", "current = { ...current }")],
   ],
   [
     "[RS26] the word of a site without a set does not count",
