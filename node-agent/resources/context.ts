@@ -28,7 +28,7 @@ export interface ServiceContext {
   readonly environment: Readonly<Record<string, string>>
   /** The current nodes of the cluster. They change while agents run. */
   readonly nodes: () => readonly NodeConfig[]
-  /** They change with the ring keys. */
+  /** The current passwords. They change with the ring keys. */
   readonly replicationPasswords: () => readonly string[]
   /** Set if the service is a clone. */
   readonly clone?: CloneInstance
@@ -36,7 +36,7 @@ export interface ServiceContext {
   readonly isolation?: (on: NetworkInterface) => Obstacle | undefined
 }
 
-/** This node's place among the `count` nodes of a clone, from 0. */
+/** This node's zero-based index among the `count` nodes of a clone. */
 export interface CloneInstance {
   readonly index: number
   readonly count: number
@@ -44,15 +44,15 @@ export interface CloneInstance {
 
 export interface DriverContext extends ServiceContext {
   /**
-   * Runs a program that changes something, as a recorded operation. Returns its exit status. Rejects if it
-   * has none, with `NotBegun` if it never ran. The output goes to the log.
+   * Runs a command that changes state, as a recorded operation, and logs its output. Returns its exit status.
+   * Rejects if there is none, with `NotBegun` if the command never ran.
    */
   run(change: Change): Promise<number>
-  /** Runs a program that changes nothing. Rejects if it has no exit status. */
+  /** Runs a read-only command. Rejects if it has no exit status. */
   ask(question: Question): Promise<Answer>
-  /** When the right ends, counting renewals so far. Do not `await` between this check and the act. */
+  /** When the right expires, given the renewals so far. Do not `await` between this check and the action. */
   rightUntil(right: Right): AdjustedInstant
-  /** Writes a line to the log, in the name of the resource. */
+  /** Writes a line to the log under the resource's name. */
   log(text: string): void
   /** Called by the agent after the last verb. */
   close(): void
@@ -65,15 +65,15 @@ export interface Right {
 }
 
 interface Invocation extends Limits {
-  /** The program finds it in QUORUMBEAT_ACTION. */
+  /** Passed to the command in QUORUMBEAT_ACTION. */
   readonly verb: string
   readonly program: readonly string[]
   readonly environment?: Readonly<Record<string, string>>
-  /** Gets the lines that would go to the log while the program runs. */
+  /** While the command runs, receives the lines that would otherwise be logged. */
   readonly onLine?: (text: string) => void
 }
 
-/** A program that makes the service active needs the right, and does not begin after its end. */
+/** A command that activates the service needs the right, and is not started once the right has expired. */
 export type Change = Invocation &
   (
     | { readonly action: "start"; readonly right: Right }
@@ -112,7 +112,7 @@ export function createContext(
       if (listener === onLine) listener = undefined
     })
   }
-  /** The variables of the agent override those that the configuration sets. */
+  /** The agent's variables override those from the configuration. */
   const environmentOf = ({ environment, verb }: Invocation): Readonly<Record<string, string>> => {
     return { ...environment, ...shared.environment, QUORUMBEAT_RESOURCE: resource, QUORUMBEAT_ACTION: verb }
   }

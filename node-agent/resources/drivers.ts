@@ -1,4 +1,4 @@
-/** The driver of each kind of resource. The compiler demands the same names as in `kinds.ts`. */
+/** The driver for each kind of resource. The compiler enforces the same names as in `kinds.ts`. */
 import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { commandDriver } from "./command/driver.ts"
 import { ipDriver } from "./ip/driver.ts"
@@ -16,7 +16,7 @@ export const drivers: { readonly [Name in KindName]: Driver<Extract<KnownResourc
   systemd: systemdDriver,
 }
 
-/** The result must be given this `config` only. */
+/** The returned driver must only be used with this `config`. */
 export function driverOf(config: ResourceConfig): Driver<ResourceConfig> {
   return drivers[(config as KnownResource).kind]
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the interpreter of a script. If it is missing, the kernel answers as if the script itself were
- * missing.
+ * Finds the interpreter of a script. If it is missing, the kernel returns the same error as for a missing
+ * script.
  */
 import { accessSync, closeSync, constants, openSync, readSync } from "node:fs"
 import { delimiter, join } from "node:path"
@@ -34,7 +34,7 @@ function isOnPath(name: string): boolean {
 /** execve(2): the kernel reads 255 bytes of the line. */
 const lineMax = 255
 
-/** The words after `#!`. Empty for other programs, and for those that cannot be read. */
+/** The words after `#!`. Empty for binaries and unreadable files. */
 function interpreterLine(program: string): readonly string[] {
   const start = Buffer.alloc(lineMax)
   try {
@@ -45,7 +45,7 @@ function interpreterLine(program: string): readonly string[] {
       closeSync(file)
     }
   } catch {
-    // A program may be executable but not readable. It is then no script.
+    // A file that is executable but not readable cannot be a script.
     return []
   }
   const [, line = ""] = /^#!([^\n\0]*)/.exec(start.toString("latin1")) ?? []

@@ -3,9 +3,9 @@
  * operations. `monitor` changes nothing, so it is simply run. The output goes to the log. Each kind of
  * resource defines its programs and the meaning of their exit status.
  *
- * A *probe* is a `monitor` where nothing can run, because nothing was started or the last stop succeeded. A
- * program that is missing there means "not running". Otherwise one node without the program would keep the
- * service down on all nodes.
+ * A *probe* is a `monitor` at a time when nothing can be running, because nothing was started or the last
+ * stop succeeded. In a probe, a missing program means "not running". Otherwise one node without the program
+ * would keep the service down on all nodes.
  */
 import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { codeOf } from "../../protocol/result.ts"
@@ -22,12 +22,12 @@ export interface Programs {
   readonly line: (action: ProgramAction) => readonly string[]
   /** `interval` is the time between two checks of a running resource, and 0 for probes, starts and stops. */
   readonly environment: (action: ProgramAction, interval: Millis) => Readonly<Record<string, string>>
-  /** Reason why a start or stop failed. `undefined` if it succeeded. */
+  /** Returns why a start or stop failed, or `undefined` if it succeeded. */
   readonly failure: (action: ProgramAction, status: number) => string | undefined
   readonly finding: (status: number) => Finding
-  /** Exit statuses that mean: what the resource needs is not installed or not configured on this node. */
+  /** Exit statuses that mean that a dependency is not installed or not configured on this node. */
   readonly unavailable: readonly number[]
-  /** The reason of a failure, if this line of output states one. */
+  /** Extracts the failure reason from a line of output, if it has one. */
   readonly reasonIn?: (line: string) => string | undefined
 }
 
@@ -53,7 +53,7 @@ export class ProgramResource implements Resource {
   }
 
   async start(right: Right, signal: AbortSignal): Promise<void> {
-    // Without its other programs, the resource could not be stopped, or would be taken for a failed one.
+    // Without its other programs, the resource could not be stopped, or would be reported as failed.
     const missing = this.#missingProgram()
     if (missing !== undefined) throw new Error(missing.detail)
     const stateBefore = this.#state
@@ -93,7 +93,7 @@ export class ProgramResource implements Resource {
     return finding
   }
 
-  /** If nothing runs, the program itself is asked as well, because it may say that something is missing. */
+  /** If the resource is stopped, this also runs a probe, which may report that something is missing. */
   async obstacle(): Promise<Obstacle | undefined> {
     const { unavailable } = this.#programs
     const missing = this.#missingProgram()

@@ -2,70 +2,70 @@
  * A resource with replicas: one instance on each node of the service, at most one of them the primary (SPEC
  * RS). Every instance starts as a replica. Only `promote` makes a primary.
  *
- * The control process calls one verb at a time for each resource. Exceptions are `monitor`, `position` and
- * `progress`, and `waitFor` while `promote` waits for a node that has failed. Each verb may be called again
- * after a failure or after the control process was killed, and then has to find out by itself what is
- * already done. Verbs fail and are cancelled like those of `resource.ts`.
+ * The control process calls one verb at a time for each resource. The exceptions are `monitor`, `position`
+ * and `progress`, and `waitFor` while `promote` waits for a failed node. A verb may be called again after a
+ * failure or after the control process was killed, and must then work out what is already done. Verbs fail
+ * and are cancelled like those in `resource.ts`.
  */
 import type { Obstacle } from "../core/step/obstacle.ts"
 import type { InstanceDetails, Position } from "../core/step/replica.ts"
 import type { Right } from "./context.ts"
 
 export interface ReplicaResource {
-  /** The other resources of the service use its data directly, so they end before it does (SPEC DR2). */
+  /** The service's other resources use this one's data directly, so they stop before it (SPEC DR2). */
   readonly isDisk?: true
-  /** Starts the instance as a replica that follows no node, whatever it was before. Succeeds if it runs. */
+  /** Starts the instance as a replica that follows no node, whatever its last role. Succeeds if it runs. */
   start(signal: AbortSignal): Promise<void>
-  /** Ends the instance at once, whatever its role is. Succeeds if it does not run. */
+  /** Stops the instance immediately, whatever its role. Succeeds if it is not running. */
   stop(signal: AbortSignal): Promise<void>
   /** Checks the instance without changing it. */
   monitor(signal?: AbortSignal): Promise<RoleFinding>
-  /** Receives from this primary only; without one from no node. `diverged`: it has what the primary lacks. */
+  /** Replicates from this primary only, or from no node. `diverged`: it has writes that the primary lacks. */
   follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged">
-  /** After `diverged`: keeps what only this instance has, then rewinds the data or copies all of them. */
+  /** After `diverged`: saves the diverged writes, then rewinds the data or makes a full copy. */
   rejoin(primary: Peer, signal: AbortSignal): Promise<void>
-  /** How far the data are. A replica answers once everything that it received counts. */
+  /** The replication position. A replica answers once it has applied everything that it received. */
   position(): Promise<Position>
   /**
-   * The primary waits for exactly these nodes before it acknowledges a write. Succeeds once this is in force
-   * and each of them has everything that the primary had acknowledged before (SPEC RS4, RS6).
+   * Makes the primary wait for exactly these nodes before it acknowledges a write. Succeeds once this has
+   * taken effect and each of them has every write acknowledged so far (SPEC RS4, RS6).
    *
-   * A replica notes the nodes, and waits for them from the moment on at which it is promoted (SPEC RS8).
+   * A replica stores the list, and waits for these nodes from the moment it is promoted (SPEC RS8).
    *
    * With `missing` above 0, too few replicas are in sync, and the primary acknowledges no write at all until
    * the next call (SPEC RS11). Only PostgreSQL gets this.
    */
   waitFor(nodes: readonly Peer[], missing: number, signal: AbortSignal): Promise<void>
   /**
-   * Makes this replica the primary. Must not begin after the end of its right, which may be renewed at any
-   * time. Writes the epoch into the data and succeeds once all nodes of the last `waitFor` have that write.
-   * Until then it acknowledges nothing (RS9).
+   * Makes this replica the primary. Must not begin after its right has expired; the right may be renewed at
+   * any time. Writes the epoch into the data and succeeds once all nodes of the last `waitFor` have that
+   * write. Until then it acknowledges nothing (RS9).
    */
   promote(right: Right, signal: AbortSignal): Promise<void>
   /**
-   * Of the primary: how far the data on the disk of each replica are that receives from it now. Asked several
-   * times a second, because a node that falls behind has to leave the in-sync set (SPEC RS10). Offsets are
-   * those within `epoch`, the one of the activation. They are 0 until the data have it.
+   * On the primary: the offset that each connected replica has flushed to disk. Polled several times a
+   * second, because a node that falls behind must leave the in-sync set (SPEC RS10). Offsets are relative to
+   * `epoch`, the epoch of the activation. They are 0 until the data has that epoch.
    */
   progress(epoch: string | undefined): Promise<Progress>
-  /** Time in ms between two such questions, if they cost more than others. */
+  /** Time in ms between calls of `progress`, for drivers where it is expensive. */
   readonly progressInterval?: number
-  /** What people want to know of the instance. Asked at each check. */
+  /** Details of the instance for the status. Called with each check. */
   details?(): Promise<InstanceDetails>
-  /** The primary is about to end. Does what would make `demote` last longer (SPEC RS14). */
+  /** Called before the primary stops. Does work in advance that would prolong `demote` (SPEC RS14). */
   prepare?(): Promise<void>
-  /** Ends the primary in order (SPEC RS14): clients first, then the rest is sent to the replicas. */
+  /** Shuts the primary down cleanly (SPEC RS14): disconnects clients, then sends the rest to the replicas. */
   demote(signal: AbortSignal): Promise<void>
-  /** What keeps this node from running an instance now, and is no fault of the instance. */
+  /** Returns what prevents this node from running an instance, apart from faults of the instance itself. */
   obstacle(): Promise<Obstacle | undefined>
   /** Releases what this process holds for the resource. The instance keeps running. */
   close?(): void
 }
 
-/** A node of the service, and where its instance is reached: never a floating address (SPEC RS15). */
+/** A node of the service and the address of its instance, which is never a virtual IP (SPEC RS15). */
 export interface Peer {
   readonly name: string
-  /** The address of the node's first link. Between sites, the one for the other sites. */
+  /** The address of the node's first link, or its WAN address if it is at another site. */
   readonly address: string
   /** The epoch of the activation in which this node receives or sends. */
   readonly epoch: string

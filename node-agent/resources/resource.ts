@@ -3,8 +3,8 @@
  * reverse order (`service.ts`). They run in the control process, which may be slow or killed, so no right
  * depends on them.
  *
- * A verb is an async function that rejects with the reason for logs and operators. When its signal is
- * aborted, it ends as soon as possible. `test/e2e/driver-contract.test.ts` checks these rules on each kind.
+ * A verb is an async function that rejects with a reason for logs and operators. It finishes as soon as
+ * possible when its signal is aborted. `test/e2e/driver-contract.test.ts` checks these rules for each kind.
  */
 import type { CloneConfig, ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../protocol/result.ts"
@@ -16,7 +16,7 @@ import type { ReplicaResource } from "./replica.ts"
 /** The code that runs one kind of resource. */
 export interface Driver<Config> {
   create(config: Config, context: DriverContext): Resource
-  /** Takes the place of `create` for the first resource of a service with replicas (SPEC C16). */
+  /** Used instead of `create` for the first resource of a service with replicas (SPEC C16). */
   replica?(config: Config, context: DriverContext): ReplicaResource
   /** For `config check --resources`. Changes nothing. `config` is one of the resources of `service`. */
   checkMachine(config: Config, service: CloneConfig): Promise<MachineCheck>
@@ -24,7 +24,7 @@ export interface Driver<Config> {
 
 export interface Resource {
   readonly config: ResourceConfig
-  /** Must not begin after the right has ended. Succeeds if the resource already runs. */
+  /** Must not begin after the right has expired. Succeeds if the resource is already running. */
   start(right: Right, signal: AbortSignal): Promise<void>
   /**
    * Succeeds if the resource does not run. Must continue after other failures, because a full disk must not
@@ -34,13 +34,13 @@ export interface Resource {
   /** Checks the resource without changing it. `epoch` is `neverStarted` if no start is recorded. */
   monitor(epoch: string, signal?: AbortSignal): Promise<Finding>
   /**
-   * What keeps this node from running the resource now, and is no fault of the resource. Asked when a start
-   * or a check has failed, and again until nothing is in the way. Changes nothing.
+   * Returns what prevents this node from running the resource, apart from faults of the resource itself.
+   * Called after a failed start or check, and then repeatedly until it is resolved. Changes nothing.
    */
   obstacle(): Promise<Obstacle | undefined>
   /**
-   * An obstacle that people must hear of before a start fails. Asked with each check of a stopped resource,
-   * so it starts no program and sends nothing.
+   * An obstacle that operators should know about before a start fails. Called with each check of a stopped
+   * resource, so it spawns no process and sends nothing.
    */
   standingObstacle?(): Promise<Obstacle | undefined>
   /** Called with each status of the node. */
@@ -55,15 +55,15 @@ export const neverStarted = "0"
 export type Finding =
   | { readonly kind: "running" }
   | { readonly kind: "stopped" }
-  /** Between two states, for example while systemd starts a unit again. */
+  /** In transition, for example while systemd restarts a unit. */
   | { readonly kind: "changing"; readonly reason: string }
   | { readonly kind: "failed"; readonly reason: string }
 
-/** What a check of this machine finds before the cluster uses it, in words for the operator. */
+/** The result of checking this machine before the cluster uses it, as messages for the operator. */
 export interface MachineCheck {
   /** Reasons why this machine cannot run the resource. */
   readonly problems: readonly string[]
-  /** What may go wrong later. */
+  /** Problems that may occur later. */
   readonly warnings: readonly string[]
 }
 
@@ -77,7 +77,7 @@ export function failedCheck(cause: unknown): Finding & { readonly kind: "failed"
   return { kind: "failed", reason: reasonOf(cause) }
 }
 
-/** For `catch`: puts the name of a step before the reason of its failure. */
+/** For `catch`: prefixes the failure reason with the name of a step. */
 export function failedIn(step: string): (cause: unknown) => never {
   return (cause) => {
     throw new Error(`${step}: ${reasonOf(cause)}`)

@@ -1,9 +1,9 @@
 /**
- * The configuration in use, in each of the agent's two processes, and the parts that are built from it (SPEC
- * H21).
+ * The active configuration in each of the agent's two processes, and the components that are built from it
+ * (SPEC H21).
  *
- * A part gets the configuration only from `derive`, which also takes the way in which the part follows a live
- * change. So no part can keep what it was given at the start.
+ * A component gets the configuration only through `derive`, which also requires a handler for live changes.
+ * So no component can keep a stale configuration.
  */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 
@@ -22,19 +22,19 @@ export class ActiveConfiguration {
     this.#current = { config, document }
   }
 
-  /** For immediate use. Whatever is kept has to come from `derive`. */
+  /** For immediate use. Anything that is stored must come from `derive`. */
   get current(): Configured {
     return this.#current
   }
 
-  /** After `follow`, the part must be as if `create` had been given that configuration. */
+  /** After `follow`, the component must be in the same state as if `create` had got that configuration. */
   derive<Part>(create: (first: Configured) => Part, follow: (part: Part, next: Configured) => void): Part {
     const part = create(this.#current)
     this.#followers.push((next) => follow(part, next))
     return part
   }
 
-  /** The parts follow in the order of their creation. */
+  /** Updates the components in the order of their creation. */
   change({ config, document }: Configured): void {
     this.#current = { config, document }
     for (const follow of this.#followers) follow(this.#current)

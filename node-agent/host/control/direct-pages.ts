@@ -72,8 +72,8 @@ export class DirectPages {
   #observation: Observation | undefined
   #timer: NodeJS.Timeout | undefined
   /**
-   * Wall time at a reading of the monotonic clock. Steps of the wall clock therefore neither hasten nor delay
-   * a page.
+   * The wall time at one reading of the monotonic clock, so that a step of the wall clock neither advances
+   * nor delays a page.
    */
   #anchor = { wall: wallNow(), at: monotonicNow() }
   #closed = false
@@ -84,7 +84,7 @@ export class DirectPages {
     this.#readFile()
   }
 
-  /** The rules are read again, because they name nodes and sites. */
+  /** Reloads the rules, because they refer to nodes and sites. */
   configure(config: ClusterConfig): void {
     this.#config = config
     this.#fileSeen = ""
@@ -207,7 +207,7 @@ export const checkedLookup: Lookup = (hostname, options, callback) => {
     if (error !== null) return callback(error, [])
     const allowed = addresses.filter(({ address }) => refusedAddress(address) === undefined)
     const [first] = allowed
-    if (first === undefined) return callback(new Error(`${hostname} has no address that may be reached`), [])
+    if (first === undefined) return callback(new Error(`${hostname} resolves to no allowed address`), [])
     if (options.all === true) callback(null, allowed)
     else callback(null, first.address, first.family)
   })

@@ -1,6 +1,6 @@
 /**
- * Measures load, memory pressure and clock quality of the machine every two seconds. The result is for people
- * and for the choice of nodes; no right depends on it.
+ * Samples the machine's load, memory pressure and clock quality every two seconds. The result is for
+ * operators and for placement; no right depends on it.
  */
 import { readFileSync } from "node:fs"
 import { type AdjustedInstant, after, millis } from "../../../protocol/units.ts"
@@ -10,7 +10,7 @@ import { readClockHealth } from "./time-sync.ts"
 
 /** In ms: slightly less than two pings of the real-time process. */
 const sampleInterval = millis(1_900)
-/** In ms. Time daemons measure about once a minute, so asking more often only costs processes. */
+/** In ms. Time daemons measure about once a minute, so polling more often would only waste processes. */
 const clockInterval = millis(30_000)
 
 type ClockSample = Pick<HealthSample, "clockSource" | "clockDeviationMicros" | "clockAsked">

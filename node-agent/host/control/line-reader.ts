@@ -19,7 +19,7 @@ export class LineReader<T> {
 
   push(chunk: Buffer): void {
     const [first = "", ...others] = this.#decoder.write(chunk).split("\n")
-    // The text before is joined once, when its line is complete.
+    // The pending text is joined only once, when its line is complete.
     this.#rest += first
     for (const next of others) {
       const complete = this.#rest

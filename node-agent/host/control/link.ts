@@ -2,12 +2,12 @@
  * The real-time side of the control process: starts it, sends to it, and runs without it. The control process
  * may be slow, stopped or killed. Nothing here waits for it, and no failure of it extends a right.
  *
- * - The data that waits to be sent is limited. Above `backlogSoft`, log lines, status and trace are dropped
- *   and counted. Above `backlogHard`, or if a ping stays unanswered for `pingPatience`, the process is
- *   killed. It has `startPatience` for its first answer.
- * - When the process ends, it is started again. The delay doubles while it keeps ending soon after its start.
- * - Requests without an answer fail when the process ends, so the core gets exactly one outcome for each post
- *   and each operation.
+ * - The send backlog is limited. Above `backlogSoft`, log lines, status and trace are dropped and counted.
+ *   Above `backlogHard`, or if a ping stays unanswered for `pingPatience`, the process is killed. It has
+ *   `startPatience` for its first answer.
+ * - When the process exits, it is restarted. The delay doubles while it keeps exiting soon after its start.
+ * - Unanswered requests fail when the process exits, so the core gets exactly one outcome for each post and
+ *   each operation.
  */
 import type { Instant, Millis } from "../../../protocol/units.ts"
 import { after, elapsed, instant, millis } from "../../../protocol/units.ts"
@@ -29,11 +29,11 @@ export interface ControlProcess {
   /** Bytes that the other side has not read yet. */
   readonly backlog: number
   write(line: string): void
-  /** Closes the connection. A working control process then stops its services and ends. */
+  /** Closes the connection. A working control process then stops its services and exits. */
   end(): void
   kill(): void
   received: (chunk: Buffer) => void
-  /** Called once, when the process has ended. */
+  /** Called once, when the process has exited. */
   ended: (reason: string) => void
 }
 
@@ -46,7 +46,7 @@ export interface ControlLinkOptions {
   readonly keepRecord: (request: number) => void
   readonly statusWanted: () => void
   readonly health: (sample: HealthSample) => void
-  /** Writes a log line directly, if there is no control process when the agent ends. */
+  /** Writes a log line directly, if there is no control process when the agent exits. */
   readonly stderr: (line: LogLine) => void
   readonly log: (level: LogLine["level"], event: string, fields: LogLine["fields"]) => void
 }
@@ -54,16 +54,16 @@ export interface ControlLinkOptions {
 export const backlogSoft = 256 * 1024
 export const backlogHard = 2 * 1024 * 1024
 export const pingPatience = millis(10_000)
-/** For the first answer. On a very slow or busy machine, a process takes longer than the above to start. */
+/** Timeout for the first answer. On a very slow or busy machine, startup takes longer than a ping may. */
 export const startPatience = millis(60_000)
 const pingInterval = millis(1_000)
 /**
- * Number of log lines kept while no control process runs, so that operators see what happened around its end.
+ * Number of log lines buffered while no control process runs, so that operators see why it exited.
  */
 const linesKeptMax = 200
 const restartDelayMin = millis(100)
 const restartDelayMax = millis(5_000)
-/** A process that ran this long counts as healthy, so the delay starts from its minimum again. */
+/** A process that ran this long is considered healthy, so the backoff is reset. */
 const soundAfter = millis(10_000)
 
 export class ControlLink {
@@ -71,13 +71,13 @@ export class ControlLink {
   #setup: ControlSetup
   #process: ControlProcess | undefined
   #connected = false
-  /** Whether the present control process has answered a ping. */
+  /** Whether the current control process has answered a ping. */
   #hasAnswered = false
   #ending: (() => void) | undefined
   #startedAt = instant(0)
   #delay: Millis = restartDelayMin
   #restart: NodeJS.Timeout | undefined
-  /** Requests without an answer, and the event that tells the core of the failure if no answer can come. */
+  /** Unanswered requests, each with the failure event for the core in case no answer can come. */
   readonly #unanswered = new Map<string, NodeEvent>()
   readonly #kept: LogLine[] = []
   #pinged: { readonly id: number; readonly at: Instant } | undefined
@@ -91,7 +91,7 @@ export class ControlLink {
     this.#setup = options.setup
   }
 
-  /** Whether the present control process has reported what runs. */
+  /** Whether the current control process has reported the state of the services. */
   get connected(): boolean {
     return this.#connected
   }
@@ -118,27 +118,27 @@ export class ControlLink {
     for (const line of this.#kept.splice(0)) this.#write({ kind: "log", line })
   }
 
-  /** The configuration for the present control process and all later ones. */
+  /** Sets the configuration for the current control process and all later ones. */
   reconfigure(config: ControlSetup["config"], document: string): void {
     this.#setup = { ...this.#setup, config, document }
     if (this.#process !== undefined) this.#write({ kind: "reconfigure", config, document })
   }
 
-  /** The passwords of replicas for the present control process and all later ones. */
+  /** Sets the replication passwords for the current control process and all later ones. */
   changePasswords(replicationPasswords: ControlSetup["replicationPasswords"]): void {
     this.#setup = { ...this.#setup, replicationPasswords }
     if (this.#process !== undefined) this.#write({ kind: "passwords-changed", replicationPasswords })
   }
 
-  /** Hands an effect over. If no control process can carry it out, the failure is reported as an event. */
+  /** Forwards an effect. If no control process can execute it, the failure is reported as an event. */
   effect(effect: ControlEffect): void {
     if (effect.kind === "replicate" || effect.kind === "keep-clone") {
-      // The core gives all its orders again when a control process connects.
+      // The core repeats all its orders when a control process connects.
       if (this.#connected) this.#write({ kind: "effect", effect })
       return
     }
     if (effect.kind === "answer-question") {
-      // The asking node gives up by itself.
+      // The asking node has its own timeout.
       this.#write({ kind: "effect", effect })
       return
     }
@@ -183,7 +183,7 @@ export class ControlLink {
   }
 
   /**
-   * Lets the process end in order, and kills it after `patience`. Log lines that it never received are
+   * Lets the process shut down cleanly, and kills it after the timeout. Log lines that it never received are
    * written here.
    */
   async finish(patience: Millis): Promise<void> {
@@ -287,13 +287,13 @@ function failureOf(
         operation: effect.operation,
         service: effect.service,
         reason,
-        obstacle: { cause: "no-control", detail: "the control process ended" },
+        obstacle: { cause: "no-control", detail: "the control process exited" },
       }
     case "look-at-service":
       return {
         kind: "service-looked-at",
         service: effect.service,
-        obstacle: { cause: "no-control", detail: "the control process ended" },
+        obstacle: { cause: "no-control", detail: "the control process exited" },
       }
     case "stop-service":
       return { kind: "service-stop-failed", operation: effect.operation, service: effect.service, reason }

@@ -1,7 +1,7 @@
 /**
- * Runs some checks of `quorumbeat doctor` all the time, those of what wears out or fills up: optics, cables,
- * memory, cooling, disks and load. A person learns of a fault that two checks in a row have found, and when
- * none is left.
+ * Periodically runs the checks of `quorumbeat doctor` for things that wear out or fill up: optics, cables,
+ * memory, cooling, disks and load. Reports a fault once two checks in a row have found it, and reports when
+ * all faults have cleared.
  */
 import type { ControlEvent } from "./messages.ts"
 
@@ -10,11 +10,11 @@ export const watchedChecks = [
   ...["cpu-pressure", "memory-pressure", "io-pressure", "disk-space"],
 ]
 
-/** In ms. Each run takes about half a second of a processor. */
+/** In ms. Each run takes about half a second of CPU time. */
 const interval = 300_000
 
 export interface MachineWatchOptions {
-  /** Runs the checks and returns what they print as JSON; nothing if they failed. */
+  /** Runs the checks and returns their JSON output, which is empty if they failed. */
   readonly check: () => Promise<string>
   readonly emit: (event: ControlEvent) => void
   readonly interval?: number

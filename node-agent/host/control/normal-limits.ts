@@ -1,6 +1,6 @@
 /**
- * The control process is a child of the real-time process. It gives up what only the ring needs, because
- * every service, hook and fence agent that it starts inherits its priority and limits.
+ * The control process is a child of the real-time process. It drops the settings that only the ring needs,
+ * because every service, hook and fence agent that it starts inherits its priority and limits.
  */
 import { execFileSync } from "node:child_process"
 import { getPriority, setPriority } from "node:os"
@@ -12,8 +12,8 @@ export function takeNormalPriority(): void {
 }
 
 /**
- * Lifts the limit of real-time computing (RLIMIT_RTTIME), which would end a service under SCHED_FIFO after
- * 2 s without a pause. Returns the reason if that failed.
+ * Lifts the real-time CPU limit (RLIMIT_RTTIME), which would kill a SCHED_FIFO service that runs for 2 s
+ * without blocking. Returns the reason if that fails.
  */
 export function liftRealtimeLimit(): string | undefined {
   try {

@@ -1,8 +1,8 @@
 /**
- * Compares `cluster.toml` with the configuration that the agent uses (SPEC LC11), so that no person takes an
- * edited file for the configuration of the cluster.
+ * Compares `cluster.toml` with the active configuration (SPEC LC11), so that no operator mistakes an edited
+ * file for the cluster's configuration.
  *
- * The file is read only after a change, and parsed only if its text is another one.
+ * The file is read only after a change, and parsed only if its text differs.
  */
 import { readFileSync, statSync } from "node:fs"
 import { fileDifferences } from "../../../protocol/configuration/change/texts.ts"
@@ -21,7 +21,7 @@ export class OwnFile {
   readonly #path: string
   readonly #changed: (differences: readonly string[]) => void
   #running: RunningConfiguration
-  /** What was compared last. */
+  /** The state at the last comparison. */
   #compared = ""
   #seen = ""
   #told = ""
@@ -42,8 +42,8 @@ export class OwnFile {
   }
 
   /**
-   * Called every second. A change counts at the second look, because the agent or an editor may be about to
-   * replace the file.
+   * Called every second. A change is evaluated only when a second check sees it, because the agent or an
+   * editor may be about to replace the file.
    */
   check(): void {
     const state = `${this.#running.config.checksum} ${this.#stamp()}`
@@ -72,7 +72,7 @@ export class OwnFile {
     try {
       if (readFileSync(this.#path, "utf8") === text) return []
     } catch {
-      // The reader below names the reason.
+      // The loader below reports the reason.
     }
     const own = loadConfigFile(this.#path)
     return own.kind === "ok"

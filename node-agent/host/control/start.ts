@@ -54,7 +54,7 @@ export function spawnControl(program: readonly string[], lockDescriptor: number)
   })
   if (socket instanceof Duplex) {
     socket.on("data", (chunk: Buffer) => control.received(chunk))
-    // The process has closed its socket without ending, so it can no longer be used.
+    // The process has closed its socket without exiting, so it can no longer be used.
     socket.on("close", () => child.kill("SIGKILL"))
     socket.on("error", () => child.kill("SIGKILL"))
   }

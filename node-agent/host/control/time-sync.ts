@@ -1,9 +1,9 @@
 /**
- * What the program that keeps the system clock says about it: chrony, ntpd (also of NTPsec), ptp4l with
- * phc2sys, or systemd-timesyncd. The result is for people; no right depends on it (SPEC Q4).
+ * Reads the clock state from the time daemon: chrony, ntpd (including NTPsec), ptp4l with phc2sys, or
+ * systemd-timesyncd. The result is for operators; no right depends on it (SPEC Q4).
  *
- * These programs go on to answer after they lost their source, so the age of the last measurement decides
- * whether the clock counts as synchronised.
+ * These daemons keep answering after they have lost their source, so the age of the last measurement decides
+ * whether the clock is considered synchronised.
  */
 import { execFile } from "node:child_process"
 import { existsSync, statSync } from "node:fs"
@@ -19,7 +19,7 @@ export type ClockHealth = Pick<HealthSample, "clockDeviationMicros" | "clockSour
 const answerTimeout = 2_000
 
 /**
- * In seconds. chrony and ntpd ask their sources at least every 1024 s, timesyncd every 2048 s. Three answers
+ * In seconds. chrony and ntpd poll their sources at least every 1024 s, timesyncd every 2048 s. Three replies
  * in a row may be lost.
  */
 const staleAfter = { chrony: 4 * 1024, ntpd: 4 * 1024, timesyncd: 4 * 2048 } as const
@@ -27,12 +27,12 @@ const staleAfter = { chrony: 4 * 1024, ntpd: 4 * 1024, timesyncd: 4 * 2048 } as 
 const unsynchronised: ClockHealth = { clockSource: "unsynchronised", clockDeviationMicros: 0 }
 
 interface TimeKeeper {
-  /** Files of which one exists while the program runs. */
+  /** One of these files exists while the daemon runs. */
   readonly signs: readonly string[]
   readonly read: () => Promise<ClockHealth | undefined>
 }
 
-/** In order of precedence: where several run, the first one keeps the system clock. */
+/** In order of precedence: if several run, the first one controls the system clock. */
 const timeKeepers: readonly TimeKeeper[] = [
   {
     signs: ["/run/chrony/chronyd.pid", "/run/chronyd.pid"],
@@ -60,11 +60,11 @@ const timeKeepers: readonly TimeKeeper[] = [
   },
 ]
 
-/** `none`: no known program keeps the clock. */
+/** Reports `none` if no known time daemon is running. */
 export async function readClockHealth(): Promise<ClockHealth> {
   const running = timeKeepers.find(({ signs }) => signs.some((path) => existsSync(path)))
   if (running === undefined) return { clockSource: "none", clockDeviationMicros: 0 }
-  // A program that runs and cannot be asked is not known to keep the clock right.
+  // A daemon that runs but cannot be queried is not known to keep the clock synchronised.
   return (await running.read()) ?? unsynchronised
 }
 
@@ -81,7 +81,7 @@ export function parseChronyTracking(line: string, now: number): ClockHealth | un
   return { clockSource: isPtp ? "ptp" : "ntp", clockDeviationMicros: microsAhead(offset) }
 }
 
-/** Seconds between 1900, where NTP begins to count, and 1970. */
+/** Seconds between the NTP epoch (1900) and the Unix epoch (1970). */
 const ntpEpoch = 2_208_988_800
 
 /**
@@ -101,9 +101,9 @@ export function parseNtpVariables(text: string, now: number): ClockHealth | unde
  * Reads the answers of `pmc`. The state of the port decides, because ptp4l reports its grandmaster as present
  * for several seconds after it is gone. `master_offset` is in ns, positive if the clock is ahead.
  *
- * With timestamps of the network card, its default, ptp4l keeps the clock of the card, and `master_offset` is
- * that of the card. phc2sys then keeps the system clock by the card. With software and legacy timestamps,
- * ptp4l keeps the system clock itself.
+ * With hardware timestamps, its default, ptp4l disciplines the NIC's clock, and `master_offset` refers to
+ * that clock. phc2sys then synchronises the system clock to it. With software or legacy timestamps, ptp4l
+ * disciplines the system clock itself.
  */
 export function parsePtp(text: string, isRunning: (program: string) => boolean): ClockHealth | undefined {
   const states = [...text.matchAll(/\bportState\s+(\w+)/g)].map(([, state]) => state)
@@ -150,7 +150,7 @@ function modifiedAt(path: string): number | undefined {
   return milliseconds === undefined ? undefined : milliseconds / 1000
 }
 
-/** The empty text if the program is missing or does not answer in time. */
+/** Returns an empty string if the command is missing or times out. */
 async function ask(program: string, ...parameters: readonly string[]): Promise<string> {
   const environment = { PATH: process.env.PATH ?? "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C" }
   try {

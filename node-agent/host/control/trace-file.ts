@@ -1,6 +1,6 @@
 /**
- * Appends trace lines to a file. The amount that waits for a slow disk is limited; further lines are dropped
- * and counted. After an error, for example on a full disk, the file is opened again from time to time.
+ * Appends trace lines to a file. The buffer for a slow disk is limited; further lines are dropped and
+ * counted. After an error, for example on a full disk, the file is reopened periodically.
  */
 import { createWriteStream, type WriteStream } from "node:fs"
 import type { AdjustedInstant } from "../../../protocol/units.ts"

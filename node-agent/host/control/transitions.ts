@@ -1,7 +1,7 @@
 /**
  * The changes between two statuses of a node: peers, membership ("view"), quorum ("voice"), tickets
- * ("mandate"), services and links. Hooks get them (SPEC H18), except for those of links, and the history
- * keeps them. Changes that last less than the time between two statuses are missed.
+ * ("mandate"), services and links. The history stores them all, and hooks get all but link changes (SPEC
+ * H18). Changes that last less than the time between two statuses are missed.
  */
 import type { NodeStatus } from "../../core/status.ts"
 
@@ -24,7 +24,7 @@ export function transitionsBetween(before: NodeStatus | undefined, after: NodeSt
   return changes(before === undefined ? [] : states(before), states(after))
 }
 
-/** The same with links. */
+/** Like `transitionsBetween`, but includes links. */
 export function changesBetween(before: NodeStatus | undefined, after: NodeStatus): readonly Transition[] {
   const all = (status: NodeStatus): readonly State[] => [...states(status), ...linkStates(status)]
   return changes(before === undefined ? [] : all(before), all(after))

@@ -2,7 +2,7 @@
  * Starts and stops that a previous control process left behind, because it was killed or because their
  * processes survived SIGKILL.
  *
- * They are ended before the services are reported, because "stopped" is only true when no start is still
+ * They are killed before the services are reported, because "stopped" is only true when no start is still
  * running.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs"
@@ -22,17 +22,17 @@ export interface Leftover {
   readonly service: string
   readonly resource: string
   readonly action: OperationRecord["action"]
-  /** `false` if its processes did not end and may still act. */
+  /** `false` if its processes survived and may still act. */
   readonly ended: boolean
 }
 
-/** Time in ms between creating a process id file and writing it. */
+/** Maximum time in ms between creating a PID file and writing it. */
 const pidFilePatience = 2_000
-/** Time in ms that a process may take to replace its program. */
+/** Time in ms that a process may spend in `exec`. */
 const replacementPatience = 1_000
 const pollInterval = 10
 
-/** Ends all of them at the same time. The directory may be missing. */
+/** Kills all leftovers in parallel. The directory may be missing. */
 export async function endLeftovers(
   directory: string,
   patience = pidFilePatience,
@@ -40,7 +40,7 @@ export async function endLeftovers(
   return endAll(directory, recordsIn(directory), patience)
 }
 
-/** Ends those of one service. To be called while no operation of the service runs. */
+/** Kills the leftovers of one service. Call it only while no operation of that service is running. */
 export async function endLeftoversOf(service: string, directory: string): Promise<readonly Leftover[]> {
   const records = recordsIn(directory).filter((record) => record.service === service)
   return endAll(directory, records, pidFilePatience)
@@ -67,14 +67,14 @@ async function endOne(directory: string, record: OperationRecord, patience: numb
   if (revokeOperation(directory, record.id)) return true
   const leader = await readLeader(pidPath(directory, record.id), patience)
   if (leader === undefined) return false
-  // Another process may have this process id by now. The leader is recognized by its start time. If it has
-  // ended, its children are recognized by the operation's name in their environment.
+  // The PID may have been reused. The leader is recognized by its start time. If it has exited, its children
+  // are recognized by the operation's id in their environment.
   const isLeader = readStat(leader.pid)?.startTime === leader.startTime
   const isOurGroup = isLeader || (await hasProcessOf(record, leader.pid))
   return !isOurGroup || (await endGroup(leader.pid))
 }
 
-/** While a process replaces its program by another one, the kernel shows no environment. */
+/** While a process is in `exec`, the kernel shows an empty environment. */
 async function hasProcessOf(record: OperationRecord, group: number): Promise<boolean> {
   for (let waited = 0; ; waited += pollInterval) {
     const environments = groupMembers(group).map(({ pid }) => environmentOf(pid))

@@ -1,4 +1,4 @@
-/** What a program printed, as one line for people. */
+/** Joins a command's output into one line for a message. */
 export function asOneLine(printed: string): string {
   return printed
     .split("\n")

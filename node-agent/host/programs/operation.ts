@@ -5,13 +5,13 @@
  * The program survives if the control process is killed, so the next control process must be able to find it:
  *
  * 1. Before the start, `<id>.json` records what is about to run.
- * 2. The child creates `<id>.pid` exclusively, with its own line of /proc/self/stat, and then becomes the
+ * 2. The child creates `<id>.pid` exclusively, with its own line of /proc/self/stat, and then execs the
  *    program. A control process that finds 1 without 2 creates `<id>.pid` itself. The child then finds the
- *    file and ends, however long it was delayed. Exactly one of the two succeeds.
+ *    file and exits, however long it was delayed. Exactly one of the two succeeds.
  * 3. When the outcome is known, both files are deleted. They stay if processes survive SIGKILL.
  *
- * The child also compares its deadline with /proc/uptime right before it becomes the program. A control
- * process that is paused between the decision and the start therefore does not start a service too late.
+ * The child also compares its deadline with /proc/uptime right before the exec. A control process that is
+ * paused between the decision and the start therefore cannot start a service too late.
  */
 import { spawn } from "node:child_process"
 import { closeSync, openSync, readFileSync } from "node:fs"
@@ -29,7 +29,7 @@ export interface OperationRecord {
   readonly id: string
   readonly service: string
   readonly resource: string
-  /** `change`: the service runs or does not run, whatever comes of it. */
+  /** `change`: the outcome does not affect whether the service is running. */
   readonly action: "start" | "stop" | "change"
   /** Process ids and start times are only meaningful within the same boot. */
   readonly boot: string
@@ -56,8 +56,8 @@ const revokedStatus = 213
 const lateStatus = 214
 const unwrittenStatus = 215
 /**
- * $1 is the process id file, $2 the deadline in milliseconds of uptime, or 0. Only a stop has no deadline,
- * and it runs even if the file cannot be written.
+ * $1 is the PID file, $2 the deadline in milliseconds of uptime, or 0. Only a start has a deadline. Other
+ * operations run even if the file cannot be written.
  */
 const wrapper = `
 set -C
@@ -71,7 +71,7 @@ read -r up idle < /proc/uptime
 shift 2
 exec "$@"`
 
-/** Spawns the program before it returns. The time limit and the signal end the whole group. */
+/** Spawns the program before it returns. A timeout or an abort kills the whole process group. */
 export async function runOperation(options: OperationOptions): Promise<Outcome> {
   const { record, directory, program, environment } = options
   const [name] = program
@@ -87,15 +87,15 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
     env: { ...process.env, ...environment, QUORUMBEAT_OPERATION: record.id },
   })
   const outcome = await outcomeOf(child, options).then(unwrapped, (cause) => notBegun(reasonOf(cause)))
-  // An operation that did not end keeps its record, and "stopped" is only reported after it has ended (SPEC
-  // H6).
+  // An operation whose processes survive keeps its record, and "stopped" is only reported once they have
+  // exited (SPEC H6).
   if (child.pid !== undefined && endsGroup(record, outcome) && !(await endGroup(child.pid)))
     return { kind: "not-ended" }
   forgetOperation(directory, record.id)
   return outcome
 }
 
-/** After a successful start, the remaining processes are the service. After a failed one, they are ended. */
+/** After a successful start, the remaining processes are the service. After a failed one, they are killed. */
 function endsGroup({ action }: OperationRecord, outcome: Outcome): boolean {
   if (outcome.kind === "timed-out" || outcome.kind === "cancelled") return true
   return action !== "stop" && (outcome.kind !== "exited" || outcome.status !== 0)
@@ -119,7 +119,7 @@ export function revokeOperation(directory: string, id: string): boolean {
   }
 }
 
-/** The command line that records its process id, checks its deadline and becomes the program. */
+/** The command line that records its PID, checks its deadline and execs the program. */
 function wrapped({ directory, record, deadline, program }: OperationOptions): readonly string[] {
   const latest = String(uptimeDeadline(deadline))
   return ["/bin/sh", "-c", wrapper, "quorumbeat", pidPath(directory, record.id), latest, ...program]
@@ -162,7 +162,7 @@ function readUptime(): number {
 function unwrapped(outcome: Outcome): Outcome {
   if (outcome.kind !== "exited") return outcome
   if (outcome.status === revokedStatus) return notBegun("revoked")
-  if (outcome.status === lateStatus) return notBegun("the right to start has ended")
+  if (outcome.status === lateStatus) return notBegun("the right to start has expired")
   if (outcome.status === unwrittenStatus)
     return notBegun("its process id cannot be written to the runtime directory")
   return outcome

@@ -1,4 +1,4 @@
-/** How the run of a program ends: by itself, at its time limit, or because it is cancelled. */
+/** The outcome of running a program: it exits, times out or is cancelled. */
 import type { ChildProcess } from "node:child_process"
 import { type Millis, millis } from "../../../protocol/units.ts"
 
@@ -17,10 +17,10 @@ export interface Limits {
   readonly signal?: AbortSignal | undefined
 }
 
-/** The longest timer, 24 days, for programs that take as long as their data need. */
+/** The longest possible timer, 24 days, for commands whose duration depends on the amount of data. */
 export const noTimeLimit = millis(2 ** 31 - 1)
 
-/** Rejects if the program cannot be spawned. The caller has to kill a program that has not ended. */
+/** Rejects if the program cannot be spawned. The caller must kill a program that has not exited. */
 export function outcomeOf(child: ChildProcess, { timeLimit, signal }: Limits): Promise<Outcome> {
   const { promise, resolve, reject } = Promise.withResolvers<Outcome>()
   const timer = setTimeout(() => resolve({ kind: "timed-out" }), timeLimit)
@@ -57,6 +57,6 @@ export function statusOf(outcome: Outcome): number {
     case "not-begun":
       throw new NotBegun(outcome.reason)
     case "not-ended":
-      throw new Error("its processes do not end")
+      throw new Error("its processes survived SIGKILL")
   }
 }

@@ -2,7 +2,7 @@
  * Output of a resource's programs. They write to a file instead of a pipe, because a service that outlives
  * this process would fail when it writes to a broken pipe.
  *
- * The file is read and emptied when a program ends, and every second.
+ * The file is read and truncated when a program exits, and every second.
  *
  * A program may fail because it cannot print, for example a script with `set -e`. A full disk must not keep a
  * service running, so programs write to /dev/null while the file cannot take their output. If the disk fills
@@ -13,11 +13,11 @@ import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import { createPrivateDirectory } from "../files/lease.ts"
 
-/** Bytes that are logged per reading. The rest is dropped, and its size is logged. */
+/** Maximum bytes logged per read. The rest is dropped, and its size is logged. */
 const bytesPerDrainMax = 16 * 1024
 const drainInterval = 1_000
 
-/** Free bytes that programs need on the disk: more than they print between two readings. */
+/** Free disk space in bytes that programs need: more than they print between two reads. */
 const freeMin = 1024 * 1024
 
 /** Standard output and error of a program: a file descriptor, or `ignore` for /dev/null. */
@@ -29,7 +29,7 @@ export class OutputFile {
   #descriptor: number | undefined
   readonly #line: (text: string) => void
   readonly #timer: NodeJS.Timeout
-  /** Why the last program's output was not kept. */
+  /** Why the last program's output was discarded. */
   #problem: string | undefined
 
   constructor(directory: string, name: string, line: (text: string) => void) {
@@ -40,7 +40,7 @@ export class OutputFile {
     this.#timer.unref()
   }
 
-  /** For the next program. */
+  /** The output destination for the next program. */
   forProgram(): ProgramOutput {
     if (this.#descriptor === undefined) return "ignore"
     const problem = this.#problemOf(this.#descriptor)
@@ -49,7 +49,7 @@ export class OutputFile {
     return problem === undefined ? this.#descriptor : "ignore"
   }
 
-  /** Output that arrives between reading and emptying is lost. Nothing depends on it. */
+  /** Output that arrives between reading and truncating is lost. Nothing depends on it. */
   drain(): void {
     if (this.#descriptor === undefined) return
     const size = fstatSync(this.#descriptor).size
@@ -71,11 +71,11 @@ export class OutputFile {
     if (this.#descriptor === undefined) return
     this.drain()
     closeSync(this.#descriptor)
-    // A program may end later, when the number belongs to another file.
+    // A program may exit later, when the descriptor has been reused for another file.
     this.#descriptor = undefined
   }
 
-  /** A service must stop, and may run, even if its output cannot be kept. */
+  /** A service must be able to stop and start even if its output cannot be stored. */
   #open(name: string): number | undefined {
     try {
       createPrivateDirectory(this.#directory)

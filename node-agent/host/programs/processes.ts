@@ -1,13 +1,13 @@
 /**
- * Finds and ends processes by /proc. A process id is only unique together with the start time. Zombies count
- * as ended, because in a container they may never be collected.
+ * Finds and kills processes through /proc. A PID is only unique together with the start time. Zombies are
+ * treated as dead, because in a container they may never be reaped.
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 
 export interface ProcessStat {
   readonly pid: number
-  /** Of the program, without its folder. */
+  /** The command name, without its directory. */
   readonly name: string
   readonly group: number
   /** In clock ticks since boot. */
@@ -47,7 +47,7 @@ export function readStat(pid: number): ProcessStat | undefined {
   try {
     return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"))
   } catch {
-    // The process has ended.
+    // The process has exited.
     return undefined
   }
 }
@@ -69,7 +69,7 @@ function runningProcesses(): readonly ProcessStat[] {
     .filter((process) => process.alive)
 }
 
-/** What the process was started with, each as `name=value`. `undefined` if it cannot be read. */
+/** The process's initial environment, as `name=value` entries. `undefined` if it cannot be read. */
 export function environmentOf(pid: number): readonly string[] | undefined {
   try {
     return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").slice(0, -1)
@@ -80,7 +80,7 @@ export function environmentOf(pid: number): readonly string[] | undefined {
 
 /**
  * Sends SIGTERM and later SIGKILL to the group until no process is left. Returns `false` if some processes
- * did not end.
+ * survive.
  */
 export async function endGroup(group: number, grace = terminationGrace): Promise<boolean> {
   signalGroup(group, "SIGTERM")
@@ -93,7 +93,7 @@ function signalGroup(group: number, signal: NodeJS.Signals): void {
   try {
     process.kill(-group, signal)
   } catch {
-    // The group has no processes any more.
+    // The group is already empty.
   }
 }
 

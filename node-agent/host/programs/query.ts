@@ -52,7 +52,7 @@ export function outputOf({ status, stdout, stderr }: Answer): string {
   throw new Error([`exit status ${status}`, stderr.trim()].filter((part) => part !== "").join(": "))
 }
 
-/** Characters that are kept of each stream. The largest answers are the meta-data of OCF agents. */
+/** Maximum characters kept per stream. The largest outputs are the meta-data of OCF agents. */
 const outputMax = 1 << 20
 
 function collect(stream: Readable | null): () => string {

@@ -1,4 +1,4 @@
-/** A resource that programs of the operator start, stop and check. */
+/** A resource that is started, stopped and checked by the operator's own commands. */
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
@@ -19,24 +19,24 @@ export const command = describeKind({
     start: required(
       "start",
       commandLine,
-      "Program that starts the resource and ends when the resource runs.",
+      "Program that starts the resource and exits once it is running.",
     ).with({ isSecret: true }),
     stop: required("stop", commandLine, "Program that stops the resource.").with({ isSecret: true }),
     monitor: required(
       "monitor",
       commandLine,
-      "Program that checks the resource. Exit status 0: runs; 7: does not run; any other: has failed.",
+      "Program that checks the resource. Exit status 0: running; 7: not running; any other: failed.",
     ).with({ isSecret: true }),
     replica: optional(
       "replica",
       commandLine,
-      "With `replicas = true`, required: program that gets the name of a replica's action and its arguments.",
+      "Required with `replicas = true`. Program that is called with a replica action and its arguments.",
     ).with({ isSecret: true, since: 3 }),
     environment: withDefault(
       "environment",
       variables(argument),
       {},
-      "More environment variables for these programs.",
+      "Additional environment variables for these programs.",
     ).with({ isSecret: true }),
   },
   since: 2,

@@ -1,6 +1,6 @@
 /**
  * A resource with replicas that runs the operator's own programs: `start`, `stop` and `monitor` as for every
- * `command`, and one more program that gets the name of the action and its arguments.
+ * `command`, and one more program that is called with the name of the action and its arguments.
  */
 
 import { millis } from "../../../protocol/units.ts"
@@ -13,10 +13,10 @@ import type { Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts
 import { failedIn } from "../resource.ts"
 import type { CommandResource } from "./description.ts"
 
-/** Exit status of `follow`: the instance has what the primary does not have. */
+/** Exit status of `follow`: the instance has writes that the primary does not have. */
 const divergedStatus = 3
 
-/** A copy of all data may take hours. */
+/** A full copy may take hours. */
 const rejoinTimeout = millis(7 * 24 * 60 * 60 * 1_000)
 
 /** Exit statuses of `monitor`, as in OCF. */
@@ -68,7 +68,7 @@ export class CommandReplica implements ReplicaResource {
     return (await this.#told()).position
   }
 
-  /** A server may count from 0 again when it is promoted. */
+  /** A server may restart its offsets at 0 when it is promoted. */
   async progress(epoch: string | undefined): Promise<Progress> {
     const { position, replicas } = await this.#told()
     if (epoch === undefined || position.epoch === epoch) return { offset: position.offset, replicas }
@@ -99,7 +99,7 @@ export class CommandReplica implements ReplicaResource {
     return missingProgram(this.#config.start[0]) ?? missingProgram(this.#config.replica?.[0])
   }
 
-  /** A recorded operation, so that the next control process ends what this one leaves behind (SPEC RS6). */
+  /** A recorded operation, so that the next control process kills any leftovers (SPEC RS6). */
   #change(verb: string, primary: Peer | undefined, signal: AbortSignal): Change {
     const { replica = [], startTimeout: timeLimit } = this.#config
     const environment = {

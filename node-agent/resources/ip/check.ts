@@ -1,4 +1,4 @@
-/** Finds what this machine lacks to hold a virtual IP: the gate, or the interface. */
+/** Checks that this machine has what a virtual IP needs: nftables for the gate, and the interface. */
 
 import { findInterface, interfaceOfNetwork } from "../../host/kernel/interface.ts"
 import { loadNative } from "../../host/kernel/native.ts"
@@ -19,7 +19,7 @@ export async function ipProblems({ device, address, prefix }: IpResource): Promi
     : findInterface(library.value, device)
   if (on !== undefined) return gate
   const problem = isUnnamed
-    ? `no interface has an address of the network of ${address}/${prefix}`
+    ? `no interface has an address in the network of ${address}/${prefix}`
     : `this machine has no interface ${device}`
   return [...gate, problem]
 }

@@ -8,7 +8,7 @@ export type IpResource = ConfigOf<typeof ip>
 
 export const ip = describeKind({
   keys: {
-    address: spread(required("address", floatingAddress, "Floating address with its prefix length.")),
+    address: spread(required("address", floatingAddress, "Virtual IP with its prefix length.")),
     device: optional(
       "device",
       deviceName,
@@ -22,7 +22,7 @@ export const ip = describeKind({
   mayBeCloned: false,
   providesFiles: false,
   needsFiles: false,
-  // A check starts no program, and a lost carrier should be noticed soon.
+  // A check spawns no process, and a lost carrier should be noticed quickly.
   monitorInterval: millis(1_000),
   replicas: undefined,
   // The gate opens an address for one service.

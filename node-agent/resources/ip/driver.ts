@@ -1,7 +1,7 @@
 /**
- * A floating address (SPEC S14): the agent checks for a duplicate, adds the address and announces it
- * repeatedly. It uses system calls and no programs, so a start takes some milliseconds. The gate decides
- * whether traffic passes. An address that no agent added is the machine's own, and is left alone (SPEC G8.4).
+ * A virtual IP (SPEC S14): the agent checks for a duplicate, adds the address and announces it repeatedly. It
+ * uses system calls instead of commands, so a start takes a few milliseconds. The gate decides whether
+ * traffic passes. An address that no agent added is the machine's own, and is left alone (SPEC G8.4).
  */
 
 import { reasonOf } from "../../../protocol/result.ts"
@@ -35,15 +35,15 @@ export const ipDriver: Driver<IpConfig> = {
 }
 
 /**
- * Delays in ms after the start: the first announcement at once, then soon in case one was lost, and later for
- * machines that were away.
+ * Delays in ms after the start. The first announcement is immediate, the next ones cover packet loss, and the
+ * late ones reach machines that were unreachable.
  */
 const announcements = [0, 50, 200, 600, 1_500, 4_000, 10_000]
 /** Interval in ms after those, for routers that missed them and keep their entries for hours. */
 const refreshInterval = 30_000
 /** Interval in ms for detecting other claims while announcements are sent. */
 const rivalPoll = 50
-/** An address that is removed again within this time was removed on purpose, and counts as stopped. */
+/** An address that is removed again within this time was removed on purpose, and is treated as stopped. */
 const restoringInterval = millis(60_000)
 
 export class IpResource implements Resource {
@@ -57,7 +57,7 @@ export class IpResource implements Resource {
   #poll: NodeJS.Timeout | undefined
   /** Announces the address if the lease allows it. */
   #announceNow: () => void = () => undefined
-  /** Rises with each stop. A start that is running compares it and ends. */
+  /** Incremented by each stop. A start in progress sees the change and aborts. */
   #stops = 0
   /** Repeats the last start. `undefined` while the address is stopped. */
   #startAgain: ((isCancelled: () => boolean) => Promise<void>) | undefined
@@ -115,8 +115,8 @@ export class IpResource implements Resource {
   }
 
   /**
-   * Announces again when a node or a link returns, because a part of the network may have been away with it.
-   * Notes the hardware address of another node that runs the service.
+   * Announces again when a node or link comes back, because part of the network may have been cut off with
+   * it. Also records the hardware address of another node that runs the service.
    */
   see(status: NodeStatus): void {
     const before = this.#reachable
@@ -130,7 +130,7 @@ export class IpResource implements Resource {
     } = status.services.find(({ name }) => name === this.#context.service) ?? {}
     if (state !== "running" || node === undefined || node === status.node.name || epoch === undefined) return
     if (!this.#duplicates.isProbeDue({ node, epoch })) return
-    // If the kernel refuses, the owner stays unknown, and an answer in its name counts as a duplicate.
+    // If the probe fails, the owner stays unknown, and a reply on its behalf is treated as a duplicate.
     void native()
       .then(async (library) => {
         const on = this.#interface(library)
@@ -140,8 +140,8 @@ export class IpResource implements Resource {
   }
 
   /**
-   * Adds an address again that was started here. Programs that configure the network, such as
-   * systemd-networkd when it restarts, remove what they did not add.
+   * Restores an address that was started here. Network managers remove addresses that they did not add, for
+   * example systemd-networkd when it restarts.
    */
   async #isRestored(isCancelled: () => boolean): Promise<boolean> {
     const startAgain = this.#startAgain
@@ -150,7 +150,7 @@ export class IpResource implements Resource {
     if (startAgain === undefined || isRepeated) return false
     this.#restoredAt = now
     const failure = await failureOf(startAgain(isCancelled))
-    const result = failure === undefined ? "is there again" : `is not added again: ${failure}`
+    const result = failure === undefined ? "has been restored" : `could not be restored: ${failure}`
     this.#context.log(`${this.config.address} was removed by another program and ${result}`)
     return failure === undefined
   }
@@ -166,7 +166,7 @@ export class IpResource implements Resource {
       const rival = await this.#duplicates.find(neighbours).finally(() => neighbours.close())
       return rival === undefined ? undefined : this.#heldBy(rival)
     } catch (cause) {
-      // The kernel refuses to look, and refuses a start for the same reason. That start counts as failed.
+      // The kernel refused the probe and will refuse a start for the same reason. That start then fails.
       this.#context.log(reasonOf(cause))
       return undefined
     }
@@ -193,9 +193,9 @@ export class IpResource implements Resource {
     const rival = this.#neighbours && (await this.#duplicates.find(this.#neighbours, isCancelled))
     if (rival !== undefined) throw new Error(this.#heldBy(rival).detail)
     if (isCancelled()) throw new Error("cancelled")
-    // The search may have taken longer than the right with which it began. The lease may be renewed.
+    // The duplicate check may have outlasted the original right, but the lease may be renewed.
     if (!(await isRenewed(() => this.#context.rightUntil(right), isCancelled)))
-      throw new NotBegun("the right to start has ended")
+      throw new NotBegun("the right to start has expired")
     if (!markedHoldersOf(library, this.config.address).some((holder) => holder.on.index === on.index))
       addAddress(library, on, this.config)
     this.#startAgain = (isOver) => this.#start(right, isOver)
@@ -259,9 +259,9 @@ export class IpResource implements Resource {
   }
 
   /**
-   * Announces the address again if the interface has another hardware address than before or has lost its
-   * carrier meanwhile, or if another machine claims the address. Such a claim is outdated, because this node
-   * is the only valid holder.
+   * Announces the address again if the interface's hardware address has changed, if it has lost its carrier
+   * meanwhile, or if another machine claims the address. Such a claim is stale, because this node is the only
+   * valid holder.
    */
   #defend(): void {
     if (this.#neighbours?.refresh() === true) this.#announceRepeatedly()
@@ -316,6 +316,6 @@ const absent = "the address is not there"
 
 async function native(): Promise<Native> {
   const loaded = await loadNative()
-  if (loaded.kind === "error") throw new Error(`no functions of the C library: ${loaded.error}`)
+  if (loaded.kind === "error") throw new Error(`cannot call the C library: ${loaded.error}`)
   return loaded.value
 }

@@ -1,9 +1,9 @@
 /**
  * Finds another machine that has a virtual IP (SPEC G7.1).
  *
- * A switch with ARP suppression answers probes from its table, so it names the last owner long after that
- * node has stopped. This node therefore notes which hardware address answers while another node runs the
- * service. A later answer with that hardware address is a duplicate only if the machine answers a ping.
+ * A switch with ARP suppression answers probes from its table, so it reports the last owner long after that
+ * node has stopped. This node therefore records which hardware address answers while another node runs the
+ * service. A later reply with that hardware address is a duplicate only if the machine answers a ping.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NetworkInterface } from "../../host/kernel/interface.ts"
@@ -17,9 +17,11 @@ import { Neighbours } from "./neighbours.ts"
 const probeTimeout = 10
 const pingTimeout = 30
 const poll = 2
-/** Nothing waits for this one. */
+/** This probe delays nothing. */
 const ownerTimeout = 100
-/** An owner that did not answer is probed with each of the next statuses, and then with one in this many. */
+/**
+ * An owner that did not answer is probed with this many statuses in a row, and then with one in this many.
+ */
 const ownerProbesMax = 16
 
 /** A node that runs the service, at this epoch. */
@@ -61,7 +63,7 @@ export class Duplicates {
   async noteOwner(native: Native, on: NetworkInterface, { node, epoch }: Owner): Promise<void> {
     const neighbours = new Neighbours(native, on, this.#address)
     const [first, ...more] = await answersTo(neighbours, ownerTimeout).finally(() => neighbours.close())
-    // Of two machines that answer, either may be a stranger.
+    // If two machines answer, either may be a foreign host.
     if (first === undefined || more.length > 0 || epoch !== this.#latest.epoch) return
     this.#latest.isKnown = true
     this.#owners.set(node, first)

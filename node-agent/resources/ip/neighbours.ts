@@ -1,6 +1,6 @@
 /**
- * Probes for duplicates, announcements and claims of a floating address: ARP for IPv4 (RFC 5227), neighbour
- * discovery for IPv6 (RFC 4861, 4862).
+ * Duplicate detection, announcements and competing claims for a virtual IP: ARP for IPv4 (RFC 5227),
+ * neighbour discovery for IPv6 (RFC 4861, 4862).
  *
  * Packet sockets bypass the gate, so the caller checks the lease right before it announces. If this process
  * is paused in between, the announcement may be late. The new holder then receives it and announces the
@@ -59,7 +59,7 @@ export class Neighbours {
     const socket = native.declare("socket", "int", ["int", "int", "int"])
     const isIpv6 = this.#address.length === 16
     // A packet socket with protocol 0 receives nothing until it is bound. Binding one that already receives
-    // would wait for all processors, which takes 10 ms and more.
+    // would wait for all CPUs, which takes 10 ms or more.
     this.#sender = socket(familyPacket, rawQuiet, 0)
     this.#listener = isIpv6 ? socket(familyInet6, rawQuiet, icmpv6) : this.#sender
     if (isIpv6) this.#hearAdvertisementsOnly()
@@ -68,7 +68,7 @@ export class Neighbours {
 
   /**
    * Reads the interface's hardware address, which changes when a bond changes its active port. Returns
-   * whether it has changed, or the carrier was away. If the kernel does not answer, the last address stays.
+   * whether it has changed or the carrier was lost. If the kernel does not answer, the last address is kept.
    */
   refresh(): boolean {
     const before = this.#on
@@ -146,7 +146,7 @@ export class Neighbours {
     return [...found]
   }
 
-  /** Closes outside the loop, because closing a packet socket waits for all processors. */
+  /** Closes asynchronously, because closing a packet socket waits for all CPUs. */
   close(): void {
     for (const descriptor of new Set([this.#sender, this.#listener])) close(descriptor, () => undefined)
   }
@@ -201,7 +201,7 @@ export class Neighbours {
     try {
       return this.#frame.subarray(0, receive(descriptor, this.#frame, this.#frame.length, 0))
     } catch (cause) {
-      // No frame waits, or the link went down.
+      // No frame is pending, or the link went down.
       if (cause instanceof NativeFailure) return undefined
       throw cause
     }

@@ -40,7 +40,7 @@ export class OcfAgent extends ProgramResource {
   readonly #check: () => Promise<readonly string[]>
   #problems: readonly string[] = []
 
-  /** Tests use another `root`. */
+  /** Tests override `root`. */
   constructor(config: OcfResource, context: DriverContext, root = ocfRoot) {
     const programs = {
       line: (action: ProgramAction) => [ocfProgram(config.agent, root), action],
@@ -66,7 +66,7 @@ export class OcfAgent extends ProgramResource {
     await super.start(right, signal)
   }
 
-  /** An agent that was missing or had no meta-data may be installed by now. */
+  /** An agent that was missing or had no meta-data may have been installed since. */
   override async obstacle(): Promise<Obstacle | undefined> {
     const missing = await super.obstacle()
     if (missing === undefined && this.#problems.length > 0) this.#problems = await this.#check()
@@ -97,9 +97,9 @@ export function ocfVariables(
 }
 
 /**
- * Pacemaker's variables for an anonymous clone (SPEC S29.4). By these, agents such as Filesystem and Raid1
+ * Pacemaker's variables for an anonymous clone (SPEC S29.4). They make agents such as Filesystem and Raid1
  * refuse to use one disk on several nodes. IPaddr2 does not get them, because it would switch to load sharing
- * by CLUSTERIP, which the kernel no longer has.
+ * with CLUSTERIP, which the kernel no longer has.
  */
 function cloneVariables(
   { agent }: OcfResource,

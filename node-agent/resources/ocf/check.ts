@@ -16,7 +16,7 @@ import { replicatedDisk } from "./description.ts"
 import { drbdVariables, wrongSettings } from "./drbd.ts"
 import { type OcfMetadata, ocfProgram, ocfRoot, problemsOf, readOcfMetadata } from "./metadata.ts"
 
-/** Tests use another `root`. */
+/** Tests override `root`. */
 export async function checkOcf(
   config: OcfResource,
   service: CloneConfig & Partial<Pick<ServiceConfig, "replicas">>,
@@ -53,15 +53,15 @@ function found(problems: readonly string[]): MachineCheck {
 }
 
 /**
- * Agents whose only purpose is to set attributes of Pacemaker's nodes, or that do not serve before Pacemaker
- * has promoted them. Others that have roles, such as pgsql and redis, also run without.
+ * Agents that only set Pacemaker node attributes, or that provide no service until Pacemaker promotes them.
+ * Other promotable agents, such as pgsql and redis, also work without promotion.
  */
 const pacemakerAgents: ReadonlySet<string> = new Set([
   ...[
     ...["ClusterMon", "NodeUtilization", "SysInfo", "azure-events", "azure-events-az", "ethmonitor"],
     ...["lxd-info", "machine-info", "openstack-info", "ovsmonitor", "pingd", "storage-mon"],
     ...["galera", "mariadb", "rabbitmq-cluster", "rabbitmq-server-ha"],
-    // They would count as running, and neither reserve a disk nor take over connections.
+    // These would report "running" without reserving a disk or taking over connections.
     ...["Stateful", "conntrackd", "mpathpersist", "sg_persist"],
   ].map((type) => `ocf:heartbeat:${type}`),
   ...["ClusterMon", "SysInfo", "ping"].map((type) => `ocf:pacemaker:${type}`),

@@ -1,4 +1,4 @@
-/** An agent of the Open Cluster Framework. It gets its parameters as OCF_RESKEY_*. */
+/** An Open Cluster Framework (OCF) resource agent. It gets its parameters as OCF_RESKEY_*. */
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
@@ -10,13 +10,13 @@ export type OcfResource = ConfigOf<typeof ocf>
 /** With this agent, the first resource of a service with replicas is a disk for the others (SPEC DR). */
 export const replicatedDisk = "ocf:linbit:drbd"
 
-/** Agents that promote do not say which replicas receive what. Redis and DRBD are asked themselves. */
+/** Promotable agents do not report replication progress, so Redis and DRBD are queried directly. */
 const replicatedAgents = ["ocf:heartbeat:redis", replicatedDisk]
 
 /** File systems that several nodes may mount at once. */
 const sharedFileSystems = /^(nfs4?|efs|cifs|smbfs|gfs2|ocfs2|glusterfs|ceph|lustre|tmpfs|overlay(fs)?|none)$/
 
-/** Parts of a path: no slash, and nothing that begins with a dot. */
+/** Provider and type are path components, so they have no slash and no leading dot. */
 const ocfAgent = pattern(
   /^ocf:[A-Za-z0-9][A-Za-z0-9._-]{0,62}:[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
   "an OCF agent, for example ocf:heartbeat:pgsql",
@@ -54,7 +54,7 @@ export const ocf = describeKind({
   dataDirectories: () => [],
   check({ agent }, { table, isReplicated, siteCount, nodeCount, proof }) {
     if (!isReplicated) return
-    // These replicas cannot follow a primary at another site, which is reached in another way.
+    // These replicas cannot follow a primary at another site, which has a different address there.
     if (siteCount > 1)
       refuse(table, "replicas", `[C16] found true with ${siteCount} sites, expected a ticket of one site`)
     if (agent !== replicatedDisk) return

@@ -2,8 +2,8 @@
  * A disk that DRBD 8.4 replicates between two nodes (SPEC DR), run by the agent `ocf:linbit:drbd` of
  * drbd-utils.
  *
- * With `fencing resource-and-stonith`, a primary that loses its peer holds all writes back until it is told
- * that the peer is fenced. Here it is told so once the peer has left the in-sync set.
+ * With `fencing resource-and-stonith`, a primary that loses its peer suspends I/O until the peer is reported
+ * as fenced. This driver resumes I/O once the peer has left the in-sync set.
  */
 import { readFileSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -17,8 +17,8 @@ import type { OcfResource } from "./description.ts"
 import { promotableVariables, scriptedAgent } from "./scripted.ts"
 
 /**
- * What the agent is always told. A disk that is not connected before its promotion cannot become older by it:
- * the new primary always sends, and never receives from a former one.
+ * Variables that the agent always gets. A disk that stays disconnected until its promotion cannot be
+ * overwritten with older data: the new primary is always the sync source, never an old primary's target.
  */
 export const drbdVariables = {
   ...promotableVariables,
@@ -35,7 +35,7 @@ drbdadm() {
 }
 `
 
-/** Settings with which DRBD would decide for itself, or acknowledge a write too early. */
+/** Finds settings with which DRBD would make its own decisions, or acknowledge a write too early. */
 const settings = `
 drbd() { drbdadm -c "\${OCF_RESKEY_drbdconf:-/etc/drbd.conf}" "$@" "$OCF_RESKEY_drbd_resource"; }
 wrong_settings() {
@@ -49,10 +49,10 @@ wrong_settings() {
 }
 `
 
-/** With `follow`, exit status 3 has the changes of this node undone (SPEC RS16). */
+/** For `follow`, exit status 3 causes this node's changes to be discarded (SPEC RS16). */
 export const drbdScript = `${settings}
 beside() { echo "/var/lib/drbd/quorumbeat-$OCF_RESKEY_drbd_resource.$1"; }
-# Starts no program, because a primary is asked several times a second.
+# Spawns no process, because a primary is polled several times a second.
 noted() { { read -r noted < "/var/lib/drbd/quorumbeat-$OCF_RESKEY_drbd_resource.$1"; } 2> /dev/null || noted=; }
 # The state of each volume, for example cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----
 look() {
@@ -69,7 +69,7 @@ all() {
   test \${#volumes[@]} != 0 || return
   for each in "\${volumes[@]}"; do [[ $each == $1 ]] || return; done
 }
-# Two actions may do this at once, and DRBD then tells one of them that there is no connection.
+# Two actions may do this concurrently, and one of them then gets a "no connection" error.
 disconnect() { all 'cs:StandAlone *' || drbd disconnect --force > /dev/null 2>&1; }
 # The primary may still have to connect, too.
 receive() {
@@ -79,7 +79,7 @@ receive() {
   done
   note epoch "$QUORUMBEAT_EPOCH"
 }
-# A write that DRBD holds back is acknowledged once the peer is no node of the last wait-for.
+# Resumes suspended I/O once the last wait-for no longer names the peer.
 release() {
   noted nodes
   [[ -n $noted || "\${volumes[*]} " != *\\ s?????\\ * ]] || drbd resume-io
@@ -110,14 +110,14 @@ case $verb in
   position)
     all '*' || exit 1
     if all '* ro:Primary/*'; then
-      # DRBD gives a connection up if the peer has diverged. The peer then connects again.
+      # DRBD drops the connection if the peer has diverged. The peer then connects again.
       ! all 'cs:StandAlone *' || drbd connect > /dev/null
       release > /dev/null
       echo "0 0"
       ! all '* ds:*/UpToDate *' || echo "$QUORUMBEAT_PEER 0"
       exit 0
     fi
-    # A former primary that returns must not send before the next one is chosen.
+    # An old primary that returns must not send before the next one is chosen.
     all '* ro:*/Primary *' || disconnect
     noted epoch
     if all '* ds:@(UpToDate|Consistent)/*'; then echo "\${noted:-0} 1"; else echo "0 0"; fi ;;
@@ -132,17 +132,17 @@ case $verb in
   promote)
     disconnect
     look
-    all '* ds:@(UpToDate|Consistent)/*' || { echo "the data are not complete: \${volumes[*]}"; exit 1; }
+    all '* ds:@(UpToDate|Consistent)/*' || { echo "the data is not up to date: \${volumes[*]}"; exit 1; }
     agent promote || exit
-    # A node that does not connect leaves the in-sync set, and another wait-for tells so.
+    # A node that does not connect leaves the in-sync set, and another wait-for reports that.
     until look; all '* ds:*/UpToDate *' || { noted nodes; [ -z "$noted" ]; }; do sleep 0.1; done
     note epoch "$QUORUMBEAT_EPOCH" ;;
-  # What the file system has written is on both nodes already.
+  # Everything that the file system has written is already on both nodes.
   demote) ;;
 esac
 `
 
-/** Settings of DRBD with which the agent does not start the resource, in words for the operator. */
+/** Messages for the operator about DRBD settings that prevent a start. */
 export function wrongSettings(config: OcfResource, service: ServiceName): Promise<readonly string[]> {
   const run = { action: "validate-all", timeout: config.startTimeout, interval: config.monitorInterval }
   const program = ["/bin/bash", "--norc", "-c", `${settings}wrong_settings`]
@@ -150,7 +150,7 @@ export function wrongSettings(config: OcfResource, service: ServiceName): Promis
     .then(outputOf)
     .then(
       (printed) => printed.split("\n").filter((line) => line !== ""),
-      (cause) => [`the settings of DRBD cannot be read: ${reasonOf(cause)}`],
+      (cause) => [`the DRBD configuration cannot be read: ${reasonOf(cause)}`],
     )
 }
 
@@ -168,7 +168,7 @@ class DrbdReplica extends CommandReplica {
   readonly isDisk = true as const
   #last: { readonly asked: string; readonly progress: Promise<Progress> } | undefined
 
-  /** Asked several times a second. Starts no program while DRBD is in the same state and needs nothing. */
+  /** Polled several times a second. Spawns no process while DRBD's state is unchanged and needs no action. */
   override progress(epoch: string | undefined): Promise<Progress> {
     const state = stateOfDrbd()
     const asked = `${epoch} ${state}`
@@ -182,7 +182,7 @@ class DrbdReplica extends CommandReplica {
   }
 }
 
-/** Of all disks, without the counters that change with each write. */
+/** The state of all DRBD devices, without the counters that change with each write. */
 function stateOfDrbd(): string {
   try {
     return (
@@ -196,5 +196,5 @@ function stateOfDrbd(): string {
   }
 }
 
-/** A connection was given up, or writes are held back. */
+/** Matches if a connection was dropped or I/O is suspended. */
 const needsHelp = /cs:StandAlone| s.....$/m

@@ -1,6 +1,6 @@
 /**
- * Reads an OCF agent's description of itself (`meta-data`): parameters and recommended time limits. Wrong
- * parameters are found before the first start.
+ * Reads an OCF agent's `meta-data`: its parameters and recommended timeouts. This catches wrong parameters
+ * before the first start.
  */
 import { SaxesParser, type SaxesTagPlain } from "saxes"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -27,14 +27,14 @@ export interface OcfMetadata {
 
 export interface OcfParameter {
   readonly isRequired: boolean
-  /** The agent's own word: string, integer, boolean, second, ... */
+  /** The type as the agent names it: string, integer, boolean, second, ... */
   readonly type: string
 }
 
 /** Nearly all agents recommend 5 s for `meta-data` itself. */
 const metadataTimeout = millis(20_000)
 
-/** Problems with a resource's agent or parameters, in words for the operator. Empty if there are none. */
+/** Messages for the operator about a resource's agent or parameters. Empty if all is well. */
 export async function checkOcfParameters(config: OcfResource, root: string): Promise<readonly string[]> {
   const metadata = await readOcfMetadata(config.agent, root)
   if (metadata.kind === "failed") return [`${config.agent}: ${metadata.reason}`]
@@ -48,7 +48,7 @@ export type OcfMetadataResult =
 /** Runs the agent's action `meta-data`, which by the standard changes nothing. */
 export async function readOcfMetadata(agent: string, root = ocfRoot): Promise<OcfMetadataResult> {
   const program = ocfProgram(agent, root)
-  if (!canRun(program)) return { kind: "failed", reason: `${program} is not there or cannot be run` }
+  if (!canRun(program)) return { kind: "failed", reason: `${program} is missing or not executable` }
   const environment = { OCF_ROOT: ocfRoot }
   return await ask({ program: [program, "meta-data"], environment, timeLimit: metadataTimeout })
     .then(outputOf)

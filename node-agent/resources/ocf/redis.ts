@@ -1,8 +1,8 @@
 /**
  * Redis with replicas (SPEC RD), run by the agent `ocf:heartbeat:redis` of resource-agents.
  *
- * The agent starts, promotes, connects and stops the servers. The script asks the server how far the data are
- * and who receives them.
+ * The agent starts, promotes, connects and stops the servers. The script queries the server for its
+ * replication offset and its connected replicas.
  */
 
 import { CommandReplica } from "../command/replica.ts"
@@ -12,20 +12,20 @@ import type { OcfResource } from "./description.ts"
 import { scriptedAgent } from "./scripted.ts"
 
 /**
- * A server is a replica from its first moment on (SPEC RS2). The agent starts it with `su`, and later gives
- * it the same name of no host. Redis stands still while it looks a name up, so that must not take long.
+ * A server always starts as a replica (SPEC RS2). The agent starts it with `su`, and later sets the same
+ * nonexistent host as its primary. Redis blocks during a DNS lookup, so the lookup must fail quickly.
  */
 const startAsReplica = `
 su() { RES_OPTIONS="timeout:1 attempts:1" command su "\${@:1:$#-1}" "\${!#} --replicaof no-such-master 6379"; }
 `
 
-/** With `follow`, exit status 3 has the data replaced by those of the primary (SPEC RS16). */
+/** For `follow`, exit status 3 causes the data to be replaced with the primary's (SPEC RS16). */
 const text = `
 socket=\${OCF_RESKEY_rundir:-/var/run/redis}/\${OCF_RESKEY_socket_name:-redis.sock}
 passwords=$(sed -n 's/^\\s*requirepass\\s\\+\\(\\S*\\).*/\\1/p' "\${OCF_RESKEY_config:-/etc/redis/redis.conf}")
 test -z "$passwords" || export REDISCLI_AUTH=\${passwords##*$'\\n'}
 ask() { "\${OCF_RESKEY_client_bin:-redis-cli}" -s "$socket" "$@" 2> /dev/null; }
-# Bash reads the answer itself, because a primary is asked twice a second.
+# Bash parses the reply itself, because a primary is polled twice a second.
 replication() {
   state=$(ask info replication)
   state=$'\\n'\${state//$'\\r'/}$'\\n'
@@ -83,7 +83,7 @@ case $verb in
     replication || exit 1
     field role
     if [ "$value" = master ]; then
-      # Offsets begin again with each server, so a primary tells none that others would be compared with.
+      # Offsets restart with each server and cannot be compared, so a primary reports 0.
       echo "0 0"
       receiving 0
       exit 0
@@ -101,7 +101,7 @@ case $verb in
   promote)
     agent promote || exit
     nodes=$(beside nodes)
-    # A node that does not follow leaves the in-sync set, and another wait-for tells so.
+    # A node that does not follow leaves the in-sync set, and another wait-for reports that.
     until replication && all_receive $(cat "$nodes"); do sleep 0.05; done
     note epoch "$QUORUMBEAT_EPOCH" ;;
   demote)
@@ -129,6 +129,6 @@ export function createRedis(config: OcfResource, context: DriverContext): Replic
 }
 
 class RedisReplica extends CommandReplica {
-  /** Each question takes several programs. A replica that is missing once stays in the set (SPEC RS10). */
+  /** Each poll spawns several processes. A replica that is missing once stays in the set (SPEC RS10). */
   readonly progressInterval = 500
 }

@@ -1,7 +1,7 @@
 /**
- * A resource with replicas (SPEC RS) that an OCF agent runs as it does under Pacemaker. The agent cannot say
- * how far the data are and who receives them. A script in Bash does what is missing, and answers like the
- * program in the key `replica` of a `command`.
+ * A resource with replicas (SPEC RS) that an OCF agent runs as it would under Pacemaker. The agent cannot
+ * report the replication position or the connected replicas. A Bash script fills that gap, with the same
+ * interface as the `replica` program of a `command` resource.
  */
 import type { CommandResource } from "../command/description.ts"
 import type { DriverContext } from "../context.ts"
@@ -12,17 +12,17 @@ import { createStandIns } from "./stand-ins.ts"
 
 export interface Script {
   /**
-   * Finds the action in `verb`, which can be `start`, `stop` and `monitor` too. Has to define `beside NAME`:
-   * the path of a file that belongs to the data.
+   * The script. It gets the action in `verb`, including `start`, `stop` and `monitor`. It must define `beside
+   * NAME`, which prints the path of a file that is stored with the data.
    */
   readonly text: string
-  /** Functions of Bash that the agent calls in place of programs. */
+  /** Bash functions that the agent calls instead of the real commands. */
   readonly standIns: string
-  /** Asked for each action, because nodes change while agents run. */
+  /** Evaluated for each action, because the nodes can change at run time. */
   readonly variables: () => Readonly<Record<string, string>>
 }
 
-/** Files beside the data: the epoch that was written or received last, and the nodes of the last wait-for. */
+/** Files stored with the data: the last epoch written or received, and the nodes of the last wait-for. */
 export const commonScript = `
 agent() { BASH_ENV=$QUORUMBEAT_STAND_INS "$QUORUMBEAT_AGENT" "$1"; }
 note() {
@@ -63,7 +63,7 @@ export function scriptedAgent(config: OcfResource, script: Script, context: Driv
   }
 }
 
-/** What Pacemaker tells an agent of a resource with roles. */
+/** The variables that Pacemaker passes to the agent of a promotable resource. */
 export const promotableVariables = {
   OCF_RESKEY_crm_feature_set: "3.16.2",
   OCF_RESKEY_CRM_meta_promotable: "true",

@@ -1,12 +1,12 @@
 /**
- * Stand-ins for the programs of Pacemaker that OCF agents with roles call. They are functions of Bash, which
- * each Bash reads from the file in BASH_ENV: the folder for files at run time may forbid programs.
+ * Stubs for the Pacemaker commands that promotable OCF agents call. They are Bash functions, loaded through
+ * BASH_ENV, because the runtime directory may be mounted noexec.
  */
 import { join } from "node:path"
 import { createRuntimeDirectory } from "../../host/files/lease.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 
-/** The agent learns who the primary is, and that each node may become it. It has nothing to tell. */
+/** The stubs tell the agent which node is primary and that any node may be promoted. Updates are ignored. */
 const functions = `
 function /pacemaker/cibadmin { echo "<cib/>"; }
 function /pacemaker/crm_attribute { [[ " $* " != *" --query "* ]] || echo "$QUORUMBEAT_PRIMARY_ADDRESS"; }
@@ -17,7 +17,7 @@ function /pacemaker/crm_mon {
 }
 `
 
-/** Returns the variables with which an agent finds them, and the functions in `more`. */
+/** Writes the stubs and the functions in `more`. Returns the variables through which an agent finds them. */
 export function createStandIns(
   runtimeDirectory: string,
   instance: string,

@@ -1,12 +1,12 @@
 /**
- * How replicas get into the primary: the role that they use, its password, and the lines of `pg_hba.conf`
- * that let the cluster's nodes in. Pure.
+ * How standbys authenticate to the primary: the replication role, its password, and the `pg_hba.conf` entries
+ * for the cluster's nodes. Pure.
  */
 import { createHash, createHmac, pbkdf2Sync } from "node:crypto"
 import { isIPv6 } from "node:net"
 import { literal } from "./session.ts"
 
-/** The role of the replicas. It also has the epoch of the last activation as a setting. */
+/** The replication role. One of its settings stores the epoch of the last activation. */
 export const role = "quorumbeat"
 
 const begin =
@@ -14,7 +14,7 @@ const begin =
 const end = "# END quorumbeat"
 
 /**
- * The file with lines for exactly these addresses. They stand first, because the first line that fits counts.
+ * Returns the file with entries for exactly these addresses. They come first, because the first match wins.
  */
 export function withNodes(text: string, addresses: readonly string[]): string {
   const from = text.indexOf(begin)
@@ -26,12 +26,12 @@ export function withNodes(text: string, addresses: readonly string[]): string {
   return [begin, ...lines, end, others].join("\n")
 }
 
-/** PostgreSQL's default number of rounds. */
+/** PostgreSQL's default SCRAM iteration count. */
 const rounds = 4096
 
 /**
- * What the server stores of a password (RFC 5803). The password itself would be in its log if statements are
- * logged.
+ * The SCRAM verifier of a password (RFC 5803). Sending the password itself would put it in the server log if
+ * statement logging is on.
  */
 export function verifierOf(password: string, salt: Buffer): string {
   const salted = pbkdf2Sync(password, salt, rounds, 32, "sha256")
@@ -41,7 +41,7 @@ export function verifierOf(password: string, salt: Buffer): string {
   return `SCRAM-SHA-256$${rounds}:${salt.toString("base64")}$${storedKey}:${serverKey}`
 }
 
-/** What `pg_rewind` calls at its source. */
+/** The functions that `pg_rewind` calls on the source server. */
 const functions = [
   "pg_ls_dir(text, boolean, boolean)",
   "pg_stat_file(text, boolean)",
@@ -50,8 +50,8 @@ const functions = [
 ]
 
 /**
- * One transaction that creates the role if it is missing, and writes the epoch into the data: each replica
- * shows by it what it has.
+ * One transaction that creates the role if it is missing and writes the epoch into the database. The epoch
+ * then shows how recent each standby's data is.
  */
 export function epochStatement(epoch: string, verifier: string): string {
   return `DO $quorumbeat$ BEGIN
@@ -63,7 +63,7 @@ export function epochStatement(epoch: string, verifier: string): string {
   END $quorumbeat$`
 }
 
-/** Gives the role another password. It waits for no replica, because that may need the new password. */
+/** Changes the role's password. Commits locally, because a standby may need the new password to connect. */
 export function passwordStatement(verifier: string): string {
   return `DO $quorumbeat$ BEGIN
     PERFORM set_config('synchronous_commit', 'local', true);
@@ -71,6 +71,6 @@ export function passwordStatement(verifier: string): string {
   END $quorumbeat$`
 }
 
-/** The epoch in the data. No row if no cluster has ever written one. */
+/** Reads the epoch from the database. Returns no row if no cluster has ever written one. */
 export const epochQuery = `SELECT substr(each, length('quorumbeat.epoch=') + 1) FROM pg_roles, unnest(rolconfig) each
   WHERE rolname = '${role}' AND each LIKE 'quorumbeat.epoch=%'`

@@ -2,37 +2,37 @@
  * The settings that the agent changes while a server runs. They are in `postgresql.auto.conf`, because each
  * server reads that file last, wherever its other files are. Pure.
  *
- * The agent replaces the file itself, in one step, and does not send ALTER SYSTEM. So an agent that was
- * killed leaves no order behind that could be carried out later (SPEC RS6).
+ * The agent replaces the file atomically instead of using ALTER SYSTEM, so a killed agent leaves no pending
+ * statement behind that could take effect later (SPEC RS6).
  */
 
 export interface AgentSettings {
   /**
    * - `replica`: acknowledges nothing and archives nothing, also after a promotion.
-   * - `held`: a primary that acknowledges nothing while it begins to wait for other replicas.
+   * - `held`: a primary that acknowledges nothing while its synchronous standbys change.
    * - `open`: a primary that acknowledges a write once all of `waitsFor` have it.
    */
   readonly phase: "replica" | "held" | "open"
-  /** Names of replicas, as they connect. A server that is not open will wait for them once it is. */
+  /** The `application_name` of each synchronous standby. Takes effect once the server is open. */
   readonly waitsFor: readonly string[]
-  /** Where the server receives its journal from. Empty for nowhere. */
+  /** `primary_conninfo`: where the server streams WAL from. Empty if it does not stream. */
   readonly source: string
   /**
-   * The replicas that had every acknowledged write when this server was last the primary. `undefined` if
-   * everything that it has came from another server since.
+   * The standbys that had every acknowledged write when this server was last the primary. `undefined` if all
+   * its data has since come from another server.
    */
   readonly complete: readonly string[] | undefined
 }
 
 /**
- * No replica has this name, because names of replicas have an epoch. A server that waits for it acknowledges
- * nothing. All replicas do, so one that a person promotes takes no writes.
+ * A name that no standby has, because standby names contain an epoch. A server that waits for it acknowledges
+ * no commit. All standbys are set to wait for it, so one that is promoted by hand takes no writes.
  */
 export const nobody = "nobody: quorumbeat has not opened this server"
 
 /**
- * Stands among the replicas to wait for while too few are in sync (SPEC RS11). None has this name either, so
- * the server acknowledges nothing, and people see why.
+ * Added to the synchronous standbys while too few are in sync (SPEC RS11). No standby has this name either,
+ * so the server acknowledges no commit, and operators can see why.
  */
 export const missing = "nobody: too few replicas are in sync"
 
@@ -40,7 +40,7 @@ const waitsForName = "quorumbeat.waits_for"
 const completeName = "quorumbeat.complete"
 const names = ["synchronous_standby_names", "primary_conninfo", waitsForName, completeName]
 
-/** The file with the agent's settings in place of its former ones. Everything else in it stays. */
+/** Returns the file with the agent's settings replaced. All other lines are kept. */
 export function withAgentSettings(text: string, settings: AgentSettings): string {
   const { phase, waitsFor, source, complete } = settings
   const others = text.split("\n").filter((line) => line !== "" && !isAgents(line))
@@ -49,13 +49,13 @@ export function withAgentSettings(text: string, settings: AgentSettings): string
     ["primary_conninfo", source],
     [waitsForName, waitsFor.join(", ")],
     ...(complete === undefined ? [] : [[completeName, complete.join(", ")]]),
-    // A server that never opens must leave nothing in the archive, because another one may use its timeline.
+    // A server that never opens must not archive WAL, because another server may use the same timeline ID.
     ...(phase === "replica" ? [["archive_command", ""]] : []),
   ]
   return [...others, ...own.map(([name, value = ""]) => `${name} = ${quoted(value)}`), ""].join("\n")
 }
 
-/** What `withAgentSettings` has written. Without it the server is one that the agent has never started. */
+/** Parses the output of `withAgentSettings`. A server that the agent never started has none of it. */
 export function readAgentSettings(text: string): AgentSettings {
   const values = new Map(
     text.split("\n").flatMap((line) => {
@@ -85,7 +85,7 @@ function standbyNames(waitsFor: readonly string[]): string {
   return `FIRST ${waitsFor.length} (${waitsFor.map((name) => `"${name}"`).join(", ")})`
 }
 
-/** A connection string of libpq. */
+/** A libpq connection string. */
 export function connectionString(values: Readonly<Record<string, string>>): string {
   const escaped = (value: string): string => value.replaceAll("\\", "\\\\").replaceAll("'", "\\'")
   return Object.entries(values)
@@ -93,7 +93,7 @@ export function connectionString(values: Readonly<Record<string, string>>): stri
     .join(" ")
 }
 
-/** An empty `archive_command` is the agent's: people turn archiving off by `archive_mode`. */
+/** An empty `archive_command` comes from the agent: operators turn archiving off with `archive_mode`. */
 function isAgents(line: string): boolean {
   const [, name = "", value = ""] = /^\s*([\w.]+)\s*=\s*(.*?)\s*$/.exec(line) ?? []
   return names.includes(name.toLowerCase()) || (name === "archive_command" && value === "''")

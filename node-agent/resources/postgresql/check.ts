@@ -1,4 +1,4 @@
-/** Finds what this machine lacks to run PostgreSQL for the cluster, before the cluster does. */
+/** Checks in advance whether this machine can run PostgreSQL for the cluster. */
 import { existsSync } from "node:fs"
 import { join } from "node:path"
 import type { MachineCheck } from "../resource.ts"
@@ -12,16 +12,16 @@ export function checkPostgresql(
 ): MachineCheck {
   const installation = installationOf(data, places)
   if (installation === undefined)
-    return { problems: [`the programs of PostgreSQL for ${data} are not installed`], warnings: [] }
+    return { problems: [`the PostgreSQL binaries for ${data} are not installed`], warnings: [] }
   const { configuration } = installation
   const file = configuration === undefined ? "" : join(configuration, "../start.conf")
-  // pg_createcluster(1): the first word that is no comment. Without the file the server starts by itself.
+  // pg_createcluster(1): the first word outside comments. Without the file the server starts automatically.
   const [, mode = "auto"] = /^\s*(auto|manual|disabled)\b/m.exec(readOwned(file) ?? "") ?? []
   const isStartedTwice = configuration !== undefined && mode === "auto"
   return {
     problems: isStartedTwice
       ? [
-          `systemd starts the server on ${data} by itself, without the settings that the cluster needs; write manual to ${file}`,
+          `systemd starts the server on ${data} automatically, without the settings that the cluster needs; write manual to ${file}`,
         ]
       : [],
     warnings:
@@ -29,9 +29,9 @@ export function checkPostgresql(
   }
 }
 
-/** The cluster would make a new database there, so a mistyped path has to be noticed before. */
+/** The cluster would run initdb there, so a mistyped path must be caught first. */
 function unknown(data: string, places: Parameters<typeof knownData>[0]): string {
   const others = knownData(places)
   const found = others.length === 0 ? "" : `; this machine has ${others.join(" and ")}`
-  return `${data} has no data, and no configuration of a server names it${found}`
+  return `${data} has no data, and no server configuration refers to it${found}`
 }

@@ -16,17 +16,17 @@ export const postgresql = describeKind({
       "settings",
       variables(argument),
       {},
-      'Settings of PostgreSQL that win over those of its files. Values are texts, for example `{ shared_buffers = "8GB" }`.',
+      'PostgreSQL settings that override its configuration files. Values are strings, for example `{ shared_buffers = "8GB" }`.',
     ).with({ isSecret: true }),
   },
   since: 3,
-  // An old primary acknowledges nothing, whoever reaches it (SPEC PG2).
+  // An old primary acknowledges no commit, even if clients still reach it (SPEC PG2).
   endsWith: "gate",
   gated: ({ port }) => ({ port }),
   mayBeCloned: false,
   providesFiles: true,
   needsFiles: true,
-  // A check starts no program.
+  // A check spawns no process.
   monitorInterval: millis(1_000),
   replicas: {
     isRequired: true,
@@ -48,54 +48,54 @@ export const postgresql = describeKind({
   warnings: () => [],
 })
 
-/** The values that a setting may have, first the one that the agent gives it. */
+/** The allowed values of a setting. The agent uses the first by default. */
 interface Rule {
   readonly allowed: readonly string[]
   readonly reason: string
 }
 
-const lost = "a crash would lose writes that were acknowledged"
-const otherData = "a replica takes its data from the primary only"
+const lost = "a crash would lose acknowledged writes"
+const otherData = "a standby could get WAL from a source other than the primary"
 
 export const requiredSettings: Readonly<Record<string, Rule>> = {
   fsync: { allowed: ["on"], reason: lost },
   full_page_writes: { allowed: ["on"], reason: lost },
-  synchronous_commit: { allowed: ["on", "remote_apply"], reason: "writes would not wait for a replica" },
+  synchronous_commit: { allowed: ["on", "remote_apply"], reason: "commits would not wait for a standby" },
   wal_level: { allowed: ["replica", "logical"], reason: "there would be no replication" },
-  hot_standby: { allowed: ["on"], reason: "the agent could not ask a replica for its state" },
-  wal_log_hints: { allowed: ["on"], reason: "a former primary could not be rewound without checksums" },
-  recovery_min_apply_delay: { allowed: ["0"], reason: "a takeover would wait for the delay" },
+  hot_standby: { allowed: ["on"], reason: "the agent could not query a standby" },
+  wal_log_hints: { allowed: ["on"], reason: "an old primary could not be rewound without checksums" },
+  recovery_min_apply_delay: { allowed: ["0"], reason: "a failover would wait for the delay" },
   restore_command: { allowed: [""], reason: otherData },
-  recovery_target_timeline: { allowed: ["latest"], reason: "a replica could not follow a new primary" },
+  recovery_target_timeline: { allowed: ["latest"], reason: "a standby could not follow a new primary" },
   primary_slot_name: {
     allowed: [""],
-    reason: "a slot keeps the journal for a replica that is away until the disk is full",
+    reason: "a slot would retain WAL for a disconnected standby until the disk is full",
   },
 }
 
-/** Settings that people cannot choose, and what decides them. */
+/** Settings that operators cannot set, each with the reason. */
 const decided: Readonly<Record<string, string>> = {
   synchronous_standby_names: "the agent sets it, from the in-sync set",
-  primary_conninfo: "the agent sets it, from the present primary",
+  primary_conninfo: "the agent sets it, from the current primary",
   port: "use the key port",
   data_directory: "use the key data",
   config_file: "the agent finds it",
   hba_file: "set it in postgresql.conf",
-  promote_trigger_file: "only the cluster promotes a replica",
+  promote_trigger_file: "only the cluster promotes a standby",
   recovery_target: "restore a backup by hand, before the cluster runs the server",
 }
 
-/** Why a setting may not have this value. `undefined` if it may. */
+/** Returns why this value is not allowed, or `undefined` if it is. */
 export function settingProblem(name: string, value: string): string | undefined {
   const key = name.toLowerCase()
   const required = requiredSettings[key]
   if (key === "listen_addresses" && ["", "localhost"].includes(value))
-    return `${name} is "${value}", so no replica could connect`
+    return `${name} is "${value}", so no standby could connect`
   const isRestore = key.startsWith("recovery_target") && required === undefined
   const owner = isRestore ? decided.recovery_target : decided[key]
   if (owner !== undefined) return `${name} cannot be set here: ${owner}`
   if (key === "archive_mode" && value === "always")
-    return "archive_mode cannot be always: replicas archive nothing"
+    return "archive_mode cannot be always: standbys must not archive WAL"
   if (required === undefined || required.allowed.includes(value)) return undefined
   const expected = required.allowed.map((each) => `"${each}"`).join(" or ")
   return `${name} is "${value}", expected ${expected}, because otherwise ${required.reason}`

@@ -1,4 +1,4 @@
-/** Where Debian has the programs, the configuration and the log of a server, found by its data. */
+/** Finds a server's binaries, configuration and log in Debian's layout, given its data directory. */
 import { existsSync, readdirSync, realpathSync } from "node:fs"
 import { join } from "node:path"
 import { readOwned } from "./owner.ts"
@@ -6,14 +6,14 @@ import { readOwned } from "./owner.ts"
 export interface Installation {
   /** The major version, for example `15`. */
   readonly version: string
-  /** Path of a program of this version. */
+  /** Path of a binary of this version. */
   readonly program: (name: string) => string
-  /** The file `postgresql.conf`, if it is not in the data. */
+  /** Path of `postgresql.conf`, if it is outside the data directory. */
   readonly configuration: string | undefined
   readonly log: string
 }
 
-/** Paths of Debian. Tests use others. */
+/** Debian's paths. Tests override them. */
 export interface Places {
   readonly programs: string
   readonly configurations: string
@@ -27,8 +27,8 @@ export const debian: Places = {
 }
 
 /**
- * Data that are not there yet get the version that their path names, or else the newest one. Returns
- * `undefined` if its programs are not installed.
+ * If the data directory does not exist yet, uses the version in its path, or else the newest one. Returns
+ * `undefined` if the binaries of that version are not installed.
  */
 export function installationOf(data: string, places = debian): Installation | undefined {
   const installed = foldersOf(places.programs).filter((each) =>
@@ -49,7 +49,7 @@ export function installationOf(data: string, places = debian): Installation | un
   }
 }
 
-/** Debian's name of the server whose configuration names these data. */
+/** The name of the Debian cluster (pg_lsclusters) that uses this data directory. */
 function clusterOf(data: string, version: string, places: Places): string | undefined {
   if (existsSync(join(data, "postgresql.conf"))) return undefined
   return foldersOf(join(places.configurations, version)).find((name) => {
@@ -58,7 +58,7 @@ function clusterOf(data: string, version: string, places: Places): string | unde
   })
 }
 
-/** The data directories that configurations of Debian name. */
+/** The data directories of all Debian clusters on this machine. */
 export function knownData(places = debian): readonly string[] {
   return foldersOf(places.configurations).flatMap((version) =>
     foldersOf(join(places.configurations, version)).flatMap(

@@ -1,6 +1,6 @@
 /**
- * One server with its data on this node: its settings, its processes and a connection to it. The other files
- * of this folder have what the verbs do with it.
+ * One PostgreSQL server on this node: its data directory, settings, processes and a connection to it. The
+ * other files in this folder implement the verbs on top of it.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs"
 import { join } from "node:path"
@@ -28,11 +28,11 @@ import { until } from "./until.ts"
 export interface ServerNetwork {
   /** The name of this node. */
   readonly node: string
-  /** All addresses that the cluster's nodes connect from, as the configuration has them now. */
+  /** All addresses that the cluster's nodes connect from, according to the current configuration. */
   readonly addresses: () => readonly string[]
   /**
-   * Passwords of the replicas, as the ring keys give them now. A primary gets the first one. The others may
-   * be those of an earlier primary.
+   * Replication passwords, derived from the current ring keys. A primary sets the first one. An earlier
+   * primary may have set one of the others.
    */
   readonly passwords: () => readonly string[]
 }
@@ -40,7 +40,7 @@ export interface ServerNetwork {
 export interface InstanceOptions {
   readonly config: Pick<PostgresqlResource, "data" | "port" | "settings">
   readonly network: ServerNetwork
-  /** Tells people what happens. */
+  /** Writes a line to the log. */
   readonly printed: (text: string) => void
 }
 
@@ -51,21 +51,21 @@ export interface Source extends Readonly<Record<string, string>> {
 }
 
 /**
- * A connection to another node ends when that node has not answered for 30 s. Otherwise a rewind or a
- * comparison that waits for an answer would notice a cut WAN after two hours.
+ * A connection to another node is closed after 30 s without a response. Otherwise a rewind or a WAL
+ * comparison that waits for a reply would take two hours to notice a WAN outage.
  */
 const keepalives = { keepalives_idle: "10", keepalives_interval: "5", tcp_user_timeout: "30000" }
 
-/** The owner opens the log, because it is in a directory of the owner. */
+/** The log is opened as the owner, because the owner controls its directory. */
 const withOutput = ["sh", "-c", 'log=$1 && shift && exec "$@" >>"$log" 2>&1', "sh"]
 
 /** Time in ms. */
 const shutdownPatience = 10_000
 
-/** In `pg_control`, after a number of 8 bytes and two of 4. */
+/** Offset of the state in `pg_control`: after one 8-byte field and two 4-byte fields. */
 const stateOffset = 16
 
-/** Tells PostgreSQL to start as a replica. */
+/** Makes PostgreSQL start as a standby. */
 const replicaMark = "standby.signal"
 
 export class Instance {
@@ -80,7 +80,7 @@ export class Instance {
     this.data = options.config.data
   }
 
-  /** The same for the life of this process, whatever the owner does with the directory. */
+  /** Cached for the life of this process, whatever the owner does to the directory. */
   get owner(): Owner {
     this.#owner ??= ownerOf(this.data)
     return this.#owner
@@ -88,11 +88,11 @@ export class Instance {
 
   get installation(): Installation {
     const found = installationOf(this.data)
-    if (found === undefined) throw new Error(`the programs of PostgreSQL for ${this.data} are not installed`)
+    if (found === undefined) throw new Error(`the PostgreSQL binaries for ${this.data} are not installed`)
     return found
   }
 
-  /** Whether there is anything that a server could run on. Data that are being copied have a mark. */
+  /** Whether a server could start on the data directory. An unfinished copy or rewind is not usable. */
   get hasData(): boolean {
     return existsSync(join(this.data, "PG_VERSION")) && !this.isUnfinished
   }
@@ -101,7 +101,7 @@ export class Instance {
     return existsSync(this.unfinished)
   }
 
-  /** Room for more data. */
+  /** Free space on the file system that holds the data directory. */
   get freeBytes(): number {
     const { bavail, bsize } = statfsSync(join(this.data, ".."))
     return bavail * bsize
@@ -111,7 +111,7 @@ export class Instance {
     return !existsSync(this.data) || readdirSync(this.data).length === 0
   }
 
-  /** This file is there while the data are rewound or copied. They are of no use then. */
+  /** Marker file that exists during a rewind or base backup, while the data directory is unusable. */
   get unfinished(): string {
     return `${this.data}.unfinished`
   }
@@ -120,17 +120,17 @@ export class Instance {
     return this.pid !== undefined
   }
 
-  /** The server's first process. */
+  /** The PID of the postmaster. */
   get pid(): number | undefined {
     return runningServer(this.data)?.pid
   }
 
-  /** A command of PostgreSQL, to be run as the owner of the data. */
+  /** The command line that runs a PostgreSQL binary as the owner of the data directory. */
   command(program: string, ...parameters: readonly string[]): readonly string[] {
     return asOwner(this.owner, [this.installation.program(program), ...parameters])
   }
 
-  /** Starts the server as a replica, and waits until it answers. Without a source it receives nothing. */
+  /** Starts the server as a standby and waits until it is ready. Without a source it does not stream WAL. */
   async start(signal: AbortSignal, source = ""): Promise<void> {
     this.markAsReplica()
     this.write({ phase: "replica", source })
@@ -138,7 +138,7 @@ export class Instance {
       await this.#startWith({}, signal)
     } catch (cause) {
       signal.throwIfAborted()
-      // Asked only now, because the answer takes six programs, and nearly every server starts without it.
+      // Checked only after a failure, because it takes six commands and is rarely needed.
       const raised = await this.#atLeastThoseOfThePrimary().catch(() => ({}))
       if (Object.keys(raised).length === 0) throw cause
       await this.#startWith(raised, signal)
@@ -164,13 +164,13 @@ export class Instance {
       if (reason !== undefined) throw new Error(reason)
       return runningServer(this.data)?.isReady === true || undefined
     })
-    // What was asked meanwhile may have found the server half started.
+    // A query during startup may have found the server half started.
     this.close()
   }
 
   /**
-   * A replica must allow at least as many connections and transactions as the primary that wrote its data. It
-   * ends at its start otherwise.
+   * A standby must allow at least as many connections and transactions as the primary that wrote its WAL.
+   * Otherwise it exits during startup.
    */
   async #atLeastThoseOfThePrimary(): Promise<Settings> {
     const control = await this.control()
@@ -199,7 +199,7 @@ export class Instance {
     ).trim()
   }
 
-  /** Whether the server has written its last record. Asked often, and a program would take too long. */
+  /** Whether the shutdown checkpoint is written. Polled often, so `pg_controldata` would be too slow. */
   get isComplete(): boolean {
     // The fifth field of `ControlFileData` is the state, and 1 is `DB_SHUTDOWNED`, in all versions.
     return readFileSync(join(this.data, "global/pg_control")).readUInt32LE(stateOffset) === 1
@@ -216,7 +216,7 @@ export class Instance {
     )
   }
 
-  /** Runs a program that changes nothing as the owner, and returns what it prints. */
+  /** Runs a read-only command as the owner and returns its output. */
   ask(name: string, ...parameters: readonly string[]): Promise<string> {
     const program = asOwner(this.owner, [name, ...parameters])
     return ask({ program, environment: { LC_ALL: "C" }, isBare: true, timeLimit: noTimeLimit })
@@ -224,33 +224,33 @@ export class Instance {
       .catch(failedIn(name))
   }
 
-  /** Whether the cluster has ever run a server on these data. */
+  /** Whether the cluster has ever run a server on this data directory. */
   get isManaged(): boolean {
     return isManaged(readOwned(this.#settingsFile) ?? "")
   }
 
-  /** Ends all processes at once. Only a server that the cluster has never run gets time to end in order. */
+  /** Kills all server processes. Only a server that the cluster has never run gets time to shut down. */
   async end(): Promise<void> {
     this.close()
     if (this.isRunning && !this.isManaged)
       await this.shutDown(AbortSignal.timeout(shutdownPatience)).catch(() => undefined)
     this.#spawned?.kill()
-    if (!(await killServer(this.data))) throw new Error("some processes of the server do not end")
+    if (!(await killServer(this.data))) throw new Error("some server processes survived SIGKILL")
   }
 
-  /** Ends the server in order, as for a restart. */
+  /** Performs a fast shutdown, as for a restart. */
   async shutDown(signal: AbortSignal): Promise<void> {
     signalServer(this.data, "SIGINT")
     await until(signal, () => !this.isRunning || undefined)
     this.close()
   }
 
-  /** From now on whoever starts the server starts a replica: systemd, a person, or its own crash recovery. */
+  /** From now on the server starts as a standby, whether by systemd, by hand or after a crash. */
   markAsReplica(): void {
     editOwned(this.owner, join(this.data, replicaMark), () => "")
   }
 
-  /** For a program that has to run on data that are about to be replaced. The next start marks them again. */
+  /** For a command that must run on data about to be replaced. The next start restores `standby.signal`. */
   removeReplicaMark(): void {
     removeOwned(this.owner, join(this.data, replicaMark))
   }
@@ -269,7 +269,7 @@ export class Instance {
     return join(this.data, "postgresql.auto.conf")
   }
 
-  /** Changes the settings of a running server. Its processes take them over one after the other. */
+  /** Changes settings and reloads the server. Its processes apply them one by one. */
   change(change: Partial<AgentSettings>): void {
     this.write(change)
     signalServer(this.data, "SIGHUP")
@@ -280,11 +280,11 @@ export class Instance {
     return await this.#session.query(statement)
   }
 
-  /** A new connection, for a statement that may wait. With `replication` it also takes those commands. */
+  /** Opens a connection for a statement that may block. `replication` enables replication commands. */
   connect(replication = "false"): Session {
     const server = runningServer(this.data)
-    if (server === undefined) throw new Error("the server does not run")
-    // In the words of the server, which would give the same answer.
+    if (server === undefined) throw new Error("the server is not running")
+    // The same message that the server would return.
     if (!server.isReady) throw new Error("the database system is starting up")
     const { socketDirectory: host, port } = server
     return new Session({
@@ -303,7 +303,7 @@ export class Instance {
     })
   }
 
-  /** Finds out which password the server of another node takes, if there are several. */
+  /** Finds the password that the other node's server accepts, if there are several candidates. */
   async sourceAt(address: string): Promise<Source> {
     const sources = this.options.network.passwords().map((password) => {
       return { host: address, port: String(this.options.config.port), user: role, ...keepalives, password }
@@ -317,16 +317,16 @@ export class Instance {
       if (refusal === undefined) return source
       if (!refusal.includes("password authentication failed")) throw new Error(refusal)
     }
-    throw new Error(`${address} takes none of the passwords that the ring keys give`)
+    throw new Error(`${address} accepts none of the passwords derived from the ring keys`)
   }
 
-  /** The password for replicas that connect from now on. */
+  /** The password for standbys that connect from now on. */
   get password(): string {
     return this.options.network.passwords()[0] ?? ""
   }
 
   get verifier(): string {
-    // The same on each node and each time, so nothing changes when it is written again.
+    // The salt is fixed, so writing the verifier again, on any node, changes nothing.
     return verifierOf(this.password, Buffer.from(role.padEnd(16, "-")))
   }
 
@@ -335,7 +335,7 @@ export class Instance {
     return epoch
   }
 
-  /** Lets the nodes of the cluster connect, as the configuration names them now. */
+  /** Updates `pg_hba.conf` to admit the currently configured nodes. */
   async admitNodes(): Promise<void> {
     const [[file = ""] = []] = await this.query("SHOW hba_file")
     let isChanged = false
@@ -349,8 +349,8 @@ export class Instance {
   }
 
   /**
-   * The lock file of a server that was killed names a process id. After a restart of the machine another
-   * program of the same user may have it, and PostgreSQL would then refuse to start.
+   * A killed server leaves its PID in `postmaster.pid`. After a reboot another process of the same user may
+   * have that PID, and PostgreSQL would then refuse to start.
    */
   #removeStaleLock(): void {
     if (!this.isRunning) removeOwned(this.owner, join(this.data, "postmaster.pid"))

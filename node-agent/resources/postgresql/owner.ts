@@ -1,9 +1,8 @@
 /**
- * Files and programs of the user that owns the data.
+ * Accesses files and runs commands as the user that owns the data directory.
  *
- * The agent runs as root, and the owner can replace its own directories and files by links to others. So the
- * agent changes files only where the owner could change them, too, and leaves the rest to programs that run
- * as the owner.
+ * The agent runs as root, and the owner can replace its own directories and files with symlinks. So the agent
+ * only changes files that the owner could change too, and leaves the rest to commands that run as the owner.
  */
 import {
   closeSync,
@@ -30,7 +29,7 @@ export interface Owner {
 
 const root = 0
 
-/** The owner of a directory, or of the nearest one above it that is there. Debian's user if that is root. */
+/** The owner of a directory or of its nearest existing parent. If that is root, the user `postgres`. */
 export function ownerOf(directory: string): Owner {
   const self = userInfo()
   if (self.uid !== root) return { user: self.uid, group: self.gid, name: self.username }
@@ -46,10 +45,10 @@ function userWhere(isMeant: (name: string, id: number) => boolean): Owner {
     const [name = "", , user = "", group = ""] = line.split(":")
     if (name !== "" && isMeant(name, Number(user))) return { name, user: Number(user), group: Number(group) }
   }
-  throw new Error("the data belong to root, and there is no user postgres")
+  throw new Error("the data directory belongs to root, and there is no user postgres")
 }
 
-/** The command line that runs a program as the owner, with the owner's further groups. */
+/** The command line that runs a program as the owner, with the owner's supplementary groups. */
 export function asOwner({ user, group }: Owner, program: readonly string[]): readonly string[] {
   if (userInfo().uid !== root) return program
   return ["setpriv", `--reuid=${user}`, `--regid=${group}`, "--init-groups", "--", ...program]
@@ -65,7 +64,7 @@ export function readOwned(path: string): string | undefined {
   }
 }
 
-/** Replaces the text of a file in one step, if it changes. The new text stays after a power failure. */
+/** Replaces a file atomically and durably, if its content changes. */
 export function editOwned(owner: Owner, path: string, edit: (text: string) => string, mode = 0o600): void {
   inFolder(owner, dirname(path), (folder, descriptor) => {
     const file = join(folder, basename(path))
@@ -92,8 +91,8 @@ export function removeOwned(owner: Owner, path: string): void {
 }
 
 /**
- * Calls `work` with a path that stays with this directory, whatever becomes of its name. It has to belong to
- * the owner, who could otherwise make root change files elsewhere.
+ * Calls `work` with a path that refers to this directory even if it is renamed or replaced. The directory
+ * must belong to the owner, who could otherwise trick root into changing files elsewhere.
  */
 function inFolder(owner: Owner, path: string, work: (folder: string, descriptor: number) => void): void {
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY)

@@ -1,9 +1,9 @@
 /**
- * PostgreSQL with replicas: the verbs of `../replica.ts`, one after the other, each with a reason when it
- * fails.
+ * Implements the verbs of `../replica.ts` for PostgreSQL. They run one at a time, and each reports a reason
+ * when it fails.
  *
- * A node without data has nothing to run. It counts as a replica that has nothing, until it is copied from
- * the primary, or becomes the first primary of a new database.
+ * A node without data has no server to run. It is treated as an empty replica until it takes a base backup
+ * from the primary, or becomes the first primary of a new database.
  */
 
 import { addressesOf } from "../../../protocol/configuration/node-addresses.ts"
@@ -28,7 +28,7 @@ import { until } from "./until.ts"
 import { cancellable, question } from "./verbs.ts"
 import { Work } from "./work.ts"
 
-/** In bytes: one file of the journal. A primary that cannot make the next one ends. */
+/** In bytes: one WAL segment. A primary that cannot create the next segment shuts down. */
 const roomMin = 16 << 20
 
 export class PostgresqlReplica implements ReplicaResource {
@@ -39,15 +39,15 @@ export class PostgresqlReplica implements ReplicaResource {
   readonly #work: Work
   /** The instance was started without data. */
   #waitsForData = false
-  /** When the position was told last. */
+  /** Whether there was data when the position was last reported. */
   #hadData = false
-  /** Whom to wait for once there are data. */
+  /** The synchronous standbys to set once there is data. */
   #noted: readonly string[] = []
-  /** Orders to wait that are being carried out. */
+  /** Number of `waitFor` calls in progress. */
   #waits = 0
-  /** A replica that is being promoted is no primary before it is open. */
+  /** During a promotion the instance is reported as a replica, until it is open. */
   #isPromoting = false
-  /** Of the last promotion by this process. It cannot be read in the data before the primary is open. */
+  /** Epoch of this process's last promotion. It is not visible in the database until the primary is open. */
   #epoch: string | undefined
 
   constructor(config: PostgresqlResource, context: DriverContext) {
@@ -170,12 +170,12 @@ export class PostgresqlReplica implements ReplicaResource {
     return cancellable(signal, async () => {
       this.#isPromoting = true
       this.#epoch = right.epoch
-      // After a crash it is a replica again, which must not look for its former primary.
+      // After a crash the server is a standby again, and must not connect to its old primary.
       this.#check.followed = undefined
       try {
-        // The cluster has chosen this node because of them.
+        // The cluster chose this node because of that data.
         if (this.#hadData && !this.#instance.hasData)
-          throw new Error(`the data that were in ${this.#instance.data} are gone`)
+          throw new Error(`the data in ${this.#instance.data} has disappeared`)
         if (!this.#instance.hasData) await this.#create(signal)
         await promote(this.#instance, right.epoch, () => this.#context.rightUntil(right), signal)
       } finally {
@@ -184,7 +184,7 @@ export class PostgresqlReplica implements ReplicaResource {
     })
   }
 
-  /** What the checkpoint at the end of the server finds already written does not hold up its clients. */
+  /** A checkpoint now shortens the shutdown checkpoint, during which clients have to wait. */
   async prepare(): Promise<void> {
     const session = this.#instance.connect()
     await session.query("CHECKPOINT").finally(() => session.close())
@@ -197,9 +197,9 @@ export class PostgresqlReplica implements ReplicaResource {
   async obstacle(): Promise<Obstacle | undefined> {
     const { data } = this.#instance
     if (installationOf(data) === undefined)
-      return { cause: "no-program", detail: `the programs of PostgreSQL for ${data} are not installed` }
+      return { cause: "no-program", detail: `the PostgreSQL binaries for ${data} are not installed` }
     if (!this.#instance.hasData || this.#instance.freeBytes >= roomMin) return undefined
-    return { cause: "cannot-write", detail: `no room in ${data}` }
+    return { cause: "cannot-write", detail: `no space left in ${data}` }
   }
 
   close(): void {
@@ -210,10 +210,10 @@ export class PostgresqlReplica implements ReplicaResource {
     return question(work, this.#timeLimit, () => this.#instance.close())
   }
 
-  /** Makes a new database. A server that runs on it is a replica at first, as everywhere. */
+  /** Runs initdb. The new server starts as a standby, like every other. */
   async #create(signal: AbortSignal): Promise<void> {
     const { data, owner } = this.#instance
-    if (!this.#instance.isEmpty) throw new Error(`${data} has files that are no database; move them away`)
+    if (!this.#instance.isEmpty) throw new Error(`${data} is not empty and is not a data directory; move its files away`)
     const options = [`--pgdata=${data}`, "--data-checksums", "--auth-local=peer", "--auth-host=scram-sha-256"]
     await this.#work.run("creating the database", this.#instance.command("initdb", ...options), signal)
     await this.#instance.start(signal)
@@ -222,12 +222,12 @@ export class PostgresqlReplica implements ReplicaResource {
   }
 }
 
-/** A replica learns of a new timeline before its next checkpoint. */
+/** A standby's WAL receiver knows a new timeline before the next checkpoint does. */
 const timelineQuery = `SELECT CASE WHEN pg_is_in_recovery()
   THEN coalesce((SELECT received_tli FROM pg_stat_wal_receiver), (SELECT timeline_id FROM pg_control_checkpoint()))
   ELSE ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int END`
 
-/** How far the data are. A replica is asked once it waits for more, so that nothing received is missing. */
+/** The current LSN. A standby first replays everything that it has received. */
 async function positionOf(instance: Instance, signal: AbortSignal): Promise<number> {
   if (!(await isReplica(instance))) {
     const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_flush_lsn()")

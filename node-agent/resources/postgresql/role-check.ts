@@ -1,4 +1,4 @@
-/** The present role of a server, and whether the server can keep it. */
+/** Determines a server's current role, and whether the server is fit to keep it. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed } from "../../../protocol/units.ts"
@@ -10,23 +10,23 @@ import { isReplica, isToBeTakenOver, problemsOf } from "./primary/promotion.ts"
 import { Refused } from "./session.ts"
 import { follow } from "./standby/following.ts"
 
-/** Time in ms between two checks whether new clients can connect. It takes a new process each time. */
+/** Time in ms between checks that new clients can connect. Each check spawns a process. */
 const clientInterval = 10_000
-/** A lost connection is made again so often, after this time in ms. */
+/** Maximum number of attempts after a lost connection, and the delay in ms between them. */
 const attemptsMax = 3
 const attemptInterval = 200
-/** Time in ms without a connection to the primary after which a replica asks whether it can still follow. */
+/** Time in ms without a connection to the primary before a standby checks whether it can still follow. */
 const silenceMax = 20_000
 
 export class RoleCheck {
   readonly #instance: Instance
-  /** When a new client was let in last. */
+  /** When a new connection last succeeded. */
   #clientAt = monotonicNow()
-  /** Process id of the server whose settings were found to be right. */
+  /** PID of the server whose settings have passed the check. */
   #fit: number | undefined
-  /** The password that this process has given to the primary last. */
+  /** The password that this process last set on the primary. */
   #given: string | undefined
-  /** The primary that the replica receives from, and when something was known to come from it. */
+  /** The primary that the standby streams from, and when it was last seen streaming. */
   #followed: Peer | undefined
   #receivedAt = monotonicNow()
 
@@ -39,26 +39,26 @@ export class RoleCheck {
     this.#receivedAt = monotonicNow()
   }
 
-  /** `isHolding`: whether this process makes the primary hold its writes. That may begin during the check. */
+  /** `isHolding`: whether this process is holding the primary's commits. That may begin during the check. */
   async find(isHolding: () => boolean): Promise<RoleFinding> {
     const role = await roleOf(this.#instance)
     if (role === "recovering") return { kind: "replica" }
-    // Also on a replica, because the others connect to it as soon as it is to be the primary.
+    // Also on a standby, because the other nodes connect as soon as it is chosen for promotion.
     await this.#instance.admitNodes()
     return role === "replica" ? await this.#findReplica() : await this.#findPrimary(isHolding)
   }
 
   async #findPrimary(isHolding: () => boolean): Promise<RoleFinding> {
     const { phase } = this.#instance.settings()
-    if (phase === "replica") return { kind: "failed", reason: "it was promoted, and not opened" }
-    // A control process that was killed has left it so.
+    if (phase === "replica") return { kind: "failed", reason: "it was promoted but never opened for writes" }
+    // A killed control process left the server in this phase.
     if (phase === "held" && !isHolding()) this.#instance.change({ phase: "open" })
     await this.#givePassword()
     await this.#takeClient()
     return { kind: "primary" }
   }
 
-  /** After a change of the ring key (SPEC PG5). Replicas that are connected stay connected. */
+  /** Sets the new password after a key rotation (SPEC PG5). Connected standbys stay connected. */
   async #givePassword(): Promise<void> {
     const { password } = this.#instance
     if (password === this.#given) return
@@ -66,11 +66,11 @@ export class RoleCheck {
     this.#given = password
   }
 
-  /** A replica that has to connect again does so with the present password (SPEC PG5). */
+  /** Makes a standby use the current password when it next reconnects (SPEC PG5). */
   async #takePassword(): Promise<void> {
     const { password } = this.#instance
     if (this.#followed === undefined || this.#instance.settings().source.includes(password)) return
-    // The primary may have the former password for a while. The next check tries again.
+    // The primary may still have the old password for a while. The next check tries again.
     await follow(this.#instance, this.#followed, AbortSignal.timeout(silenceMax)).catch(() => undefined)
   }
 
@@ -82,10 +82,10 @@ export class RoleCheck {
     this.#clientAt = monotonicNow()
   }
 
-  /** After a failure the replica is started again. One that a person has started may lack settings. */
+  /** A failure restarts the standby. One that was started by hand may be missing required settings. */
   async #findReplica(): Promise<RoleFinding> {
     if (await this.#isCutOff())
-      return { kind: "failed", reason: "the primary no longer has the journal that this replica needs" }
+      return { kind: "failed", reason: "the primary no longer has the WAL that this standby needs" }
     await this.#takePassword()
     const { pid } = this.#instance
     if (pid === this.#fit) return { kind: "replica" }
@@ -95,9 +95,9 @@ export class RoleCheck {
     return { kind: "replica" }
   }
 
-  /** Whether the replica cannot follow any more. The primary is asked only after a long silence. */
+  /** Whether the standby can no longer follow. The primary is queried only after a long gap in streaming. */
   async #isCutOff(): Promise<boolean> {
-    // The receiver of a replica that cannot follow restarts twice a second.
+    // The WAL receiver of a standby that cannot follow restarts twice a second.
     const [[isReceiving] = []] = await this.#instance.query(`SELECT EXISTS (SELECT FROM pg_stat_activity
       WHERE backend_type = 'walreceiver' AND backend_start < now() - interval '5 s')`)
     if (isReceiving === "t") this.#receivedAt = monotonicNow()
@@ -111,8 +111,8 @@ export class RoleCheck {
 }
 
 /**
- * After a crash the server refuses to answer for a while, and then it is a replica. A primary that people run
- * counts as one until the cluster takes it over.
+ * After a crash the server refuses connections for a while, and then is a standby. A primary that was started
+ * outside the cluster is treated as a replica until the cluster adopts it.
  */
 async function roleOf(instance: Instance): Promise<"replica" | "primary" | "recovering"> {
   for (let attempt = 1; ; attempt += 1) {
@@ -121,7 +121,7 @@ async function roleOf(instance: Instance): Promise<"replica" | "primary" | "reco
     } catch (cause) {
       const isComing = /the database system is (starting up|in recovery mode|not yet accepting)/
       if (isComing.test(reasonOf(cause))) return "recovering"
-      // The crash of one session ends all others, and the server restarts as a replica.
+      // When one backend crashes, all others are terminated and the server restarts as a standby.
       if (cause instanceof Refused || attempt === attemptsMax) throw cause
       await sleep(attemptInterval)
     }

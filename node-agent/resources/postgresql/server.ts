@@ -1,7 +1,7 @@
 /**
- * The processes of one server, found by their working directory: PostgreSQL changes to its data when it
- * starts. That finds them whoever has started them (this agent, a former one, systemd or a person), and each
- * of them is a session and group of its own.
+ * Finds a server's processes by their working directory, because PostgreSQL changes to its data directory at
+ * startup. This works whoever started them (this agent, a previous one, systemd or an operator), and although
+ * each of them has its own session and process group.
  */
 import { spawn } from "node:child_process"
 import { readdirSync, readlinkSync, realpathSync } from "node:fs"
@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { readStat } from "../../host/programs/processes.ts"
 import { readOwned } from "./owner.ts"
 
-/** What the server writes to `postmaster.pid`, one value in each line. */
+/** The contents of `postmaster.pid`, which has one value per line. */
 export interface RunningServer {
   readonly pid: number
   readonly port: number
@@ -19,27 +19,27 @@ export interface RunningServer {
   readonly isReady: boolean
 }
 
-/** Time in ms that processes have to end after SIGKILL. On a busy machine 20 sessions took 2 s. */
+/** Time in ms for processes to exit after SIGKILL. On a busy machine 20 sessions took 2 s. */
 const killPatience = 10_000
 const poll = 20
 
-/** `undefined` if no server runs on these data. */
+/** Returns `undefined` if no server is running on this data directory. */
 export function runningServer(data: string): RunningServer | undefined {
   const lines = (readOwned(join(data, "postmaster.pid")) ?? "").split("\n").map((line) => line.trim())
   const [pid = "", , , port = "", socketDirectory = "", , , status = ""] = lines
-  // The file stays after a crash, and its process id may belong to another program by now.
+  // The file remains after a crash, and its PID may have been reused.
   if (!/^\d+$/.test(pid) || !isAtWork(Number(pid), realPathOf(data))) return undefined
   return { pid: Number(pid), port: Number(port), socketDirectory, isReady: status === "ready" }
 }
 
 export interface SpawnedServer {
-  /** Gives the reason once the server has ended or cannot be run. */
+  /** Returns the reason once the server has exited or could not be spawned. */
   failure(): string | undefined
-  /** `killServer` does not find the programs that come before the server, such as `setpriv`. */
+  /** Needed because `killServer` does not find wrappers such as `setpriv` that have not yet run `exec`. */
   kill(): void
 }
 
-/** Starts a server that keeps running when this process ends. */
+/** Starts a server that keeps running when this process exits. */
 export function spawnServer(data: string, log: string, command: readonly string[]): SpawnedServer {
   const [program = "", ...parameters] = command
   const env = { PATH: process.env.PATH, LC_ALL: "C.UTF-8" }
@@ -47,7 +47,7 @@ export function spawnServer(data: string, log: string, command: readonly string[
   child.unref()
   let reason: string | undefined
   child.on("exit", () => {
-    reason = `the server has ended; ${log} has the reason`
+    reason = `the server exited; see ${log}`
   })
   child.on("error", (cause) => {
     reason = `the server cannot be run: ${cause.message}`
@@ -56,8 +56,8 @@ export function spawnServer(data: string, log: string, command: readonly string[
 }
 
 /**
- * Kills all processes of the server: the first one, which would start others, and then those that it has
- * started. Returns `false` if some do not end.
+ * Kills the postmaster first, because it would start new processes, and then its children. Returns `false` if
+ * some processes survive.
  */
 export async function killServer(data: string): Promise<boolean> {
   const folder = realPathOf(data)
@@ -71,7 +71,7 @@ export async function killServer(data: string): Promise<boolean> {
   return false
 }
 
-/** Sends a signal to the server's first process, if there is one. */
+/** Sends a signal to the postmaster, if it is running. */
 export function signalServer(data: string, name: NodeJS.Signals): void {
   const pid = runningServer(data)?.pid
   if (pid !== undefined) signal(pid, name)
@@ -88,7 +88,7 @@ function isAtWork(pid: number, folder: string): boolean {
   return linkOf(pid, "cwd") === folder && isServer(pid) && readStat(pid)?.alive === true
 }
 
-/** Not a person's shell that is in the directory. The name has an addition once the program was upgraded. */
+/** Excludes an operator's shell in that directory. After an upgrade the link ends in "(deleted)". */
 function isServer(pid: number): boolean {
   return basename(linkOf(pid, "exe").replace(/ \(deleted\)$/, "")) === "postgres"
 }
@@ -97,7 +97,7 @@ function linkOf(pid: number, name: "cwd" | "exe"): string {
   try {
     return readlinkSync(`/proc/${pid}/${name}`)
   } catch {
-    // The process has ended, or belongs to the kernel.
+    // The process has exited, or is a kernel thread.
     return ""
   }
 }
@@ -106,7 +106,7 @@ function realPathOf(data: string): string {
   try {
     return realpathSync(data)
   } catch {
-    // There are no data yet, so no process is there.
+    // The data directory does not exist yet, so no process uses it.
     return data
   }
 }
@@ -115,6 +115,6 @@ function signal(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name)
   } catch {
-    // The process has ended.
+    // The process has exited.
   }
 }

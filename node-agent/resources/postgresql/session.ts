@@ -1,8 +1,8 @@
 /**
- * A connection to a server through `psql`, which stays open for many statements.
+ * A persistent connection to a server, through `psql`.
  *
- * Debian's servers let the user that owns the data in without a password ("peer"). A library in this process
- * would be root, and refused, so `psql` runs as the owner.
+ * On Debian, peer authentication admits the owner of the data directory without a password. A client library
+ * in this process would connect as root and be refused, so `psql` runs as the owner.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process"
 import { createInterface } from "node:readline"
@@ -11,9 +11,9 @@ import { createInterface } from "node:readline"
 export type Rows = readonly (readonly string[])[]
 
 export interface SessionOptions {
-  /** `psql`, and what it is started through. */
+  /** `psql`, preceded by any wrapper command. */
   readonly program: readonly string[]
-  /** A connection string of libpq. */
+  /** A libpq connection string. */
   readonly target: string
   readonly password?: string
 }
@@ -35,7 +35,7 @@ interface Question {
   readonly failed: (cause: Error) => void
 }
 
-/** Bytes that no value here has: between two fields, and before the outcome of a statement. */
+/** Bytes that occur in no value here. They separate fields and mark a statement's result line. */
 const fieldMark = "\x1f"
 const endMark = "\x1e"
 const options = [
@@ -68,7 +68,7 @@ export class Session {
     this.#psql.stderr.on("data", (text: Buffer) => {
       this.#printed = `${this.#printed}${text}`.slice(-2_000)
     })
-    // The last statement may have ended the connection, so psql may not read any more.
+    // The last statement may have closed the connection, so psql may have stopped reading.
     this.#psql.stdin.on("error", () => undefined)
     this.#psql.on("error", (cause) => this.#fail(cause))
     this.#psql.on("close", () => this.#fail(new Error(this.#printed.trim() || "the connection was closed")))
@@ -88,7 +88,7 @@ export class Session {
     })
   }
 
-  /** Statements under way may still be carried out. */
+  /** Statements in progress may still be executed. */
   close(): void {
     this.#psql.kill("SIGKILL")
   }
@@ -111,7 +111,7 @@ export class Session {
   }
 }
 
-/** A text as a value in a statement. */
+/** Quotes a string as an SQL literal. */
 export function literal(text: string): string {
   return `'${text.replaceAll("'", "''")}'`
 }

@@ -1,17 +1,17 @@
 /**
- * The settings with which a server starts, and which of them a server that people have started may lack.
+ * The settings that a server is started with, and the check of a server that was started outside the cluster.
  * Pure.
  *
- * What must never change goes on the server's command line, because that wins over every file and over ALTER
- * SYSTEM. What changes while the server runs is in `postgresql.auto.conf` (`agent-settings.ts`).
+ * Settings that must never change go on the server's command line, which overrides every file and ALTER
+ * SYSTEM. Settings that change at run time are in `postgresql.auto.conf` (`agent-settings.ts`).
  */
 import { requiredSettings, settingProblem } from "./description.ts"
 
 export type Settings = Readonly<Record<string, string>>
 
 /**
- * More than the defaults. People may choose other values: `wal_keep_size` is how long a replica may be away
- * without being copied again, and the others say how soon a lost connection is noticed and made again.
+ * Defaults that operators may override. `wal_keep_size` limits how long a standby can be disconnected without
+ * needing a new base backup. The timeouts and the retry interval set how fast a lost connection is restored.
  */
 const advised: Settings = {
   listen_addresses: "*",
@@ -21,13 +21,13 @@ const advised: Settings = {
   wal_receiver_timeout: "10s",
 }
 
-/** Settings for the command line of a server, with those of people. */
+/** Settings for the server's command line, including those from cluster.toml. */
 export function startSettings(people: Settings): Settings {
   const own = Object.entries(requiredSettings).map(([name, { allowed }]) => [name, allowed[0] ?? ""])
   return { ...advised, ...Object.fromEntries(own), ...people }
 }
 
-/** The settings that `unfit` judges. */
+/** The settings that `unfit` checks. */
 export const judged: readonly string[] = [
   ...Object.keys(requiredSettings),
   "data_checksums",
@@ -35,8 +35,8 @@ export const judged: readonly string[] = [
 ]
 
 /**
- * What keeps a server that the agent has not started from being a primary or replica of the cluster, by its
- * present settings. Each of these needs another value, and most of them a restart.
+ * Returns the current settings that prevent a server which the agent did not start from being a primary or
+ * standby of the cluster. Each must be changed, and most changes need a restart.
  */
 export function unfit({ data_checksums: checksums, ...present }: Settings): readonly string[] {
   // Either of the two makes a rewind possible.

@@ -1,13 +1,13 @@
-/** Waiting that can be cancelled, because what a verb does must end with the verb. */
+/** Cancellable polling, because a verb's work must stop when the verb is cancelled. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { elapsed } from "../../../protocol/units.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 
-/** Time in ms between two questions: a twentieth of the time that has passed, within these limits. */
+/** Polling interval in ms: a twentieth of the elapsed time, within these limits. */
 const shortest = 5
 const longest = 1_000
 
-/** Asks until there is an answer, and throws when the signal ends it. */
+/** Polls until there is a result. Throws if the signal is aborted. */
 export async function until<T>(
   signal: AbortSignal,
   ask: () => Promise<T | undefined> | T | undefined,
@@ -16,10 +16,10 @@ export async function until<T>(
   for (;;) {
     signal.throwIfAborted()
     const answer = await ask()
-    // The answer may have taken long, and nothing may be done after the end.
+    // The poll may have taken a long time, and nothing may be done after an abort.
     signal.throwIfAborted()
     if (answer !== undefined) return answer
-    // A replica may wait for hours until another node is the primary.
+    // A standby may wait for hours until another node is the primary.
     await sleep(Math.min(Math.max(elapsed(from, monotonicNow()) / 20, shortest), longest))
   }
 }

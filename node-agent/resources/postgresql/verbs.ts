@@ -1,10 +1,10 @@
-/** Makes verbs end in any case, because a server that hangs answers nothing at all. */
+/** Makes sure that verbs always finish, because a hung server never responds. */
 import type { Millis } from "../../../protocol/units.ts"
 
-/** Time in ms that a cancelled verb has to end. Longer than its programs need to be killed. */
+/** Time in ms for a cancelled verb to finish. Longer than it takes to kill its processes. */
 const cancelPatience = 10_000
 
-/** A verb that fails at the latest some time after it was cancelled. */
+/** Runs a verb. After a cancellation it waits a limited time for the verb to finish, and then rejects. */
 export async function cancellable<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
   const givenUp = Promise.withResolvers<never>()
   const giveUp = (): void => void setTimeout(givenUp.reject, cancelPatience).unref()
@@ -19,7 +19,7 @@ export async function cancellable<T>(signal: AbortSignal, work: () => Promise<T>
   }
 }
 
-/** A question, which fails after `timeLimit`. Then its signal is aborted, and `late` is called. */
+/** Runs a query that rejects after `timeLimit`. Its signal is then aborted, and `late` is called. */
 export function question<T>(
   work: (signal: AbortSignal) => Promise<T>,
   timeLimit: Millis,

@@ -1,12 +1,12 @@
 /**
- * Programs that change the data and may take hours, such as a first copy. Each is a recorded operation, so
- * the next control process ends what is left of it before anything else touches the data (SPEC H6).
+ * Runs commands that change the data and may take hours, such as a base backup. Each is a recorded operation,
+ * so the next control process kills any leftovers before anything else touches the data (SPEC H6).
  */
 import { reasonOf } from "../../../protocol/result.ts"
 import { noTimeLimit } from "../../host/programs/outcome.ts"
 import type { DriverContext } from "../context.ts"
 
-/** Progress is told when it has grown by so many percent. */
+/** Progress is logged in steps of this many percent. */
 const progressStep = 10
 
 export class Work {
@@ -16,7 +16,7 @@ export class Work {
     this.#context = context
   }
 
-  /** Throws the last line that the program has printed, if it fails. `what` is told with its progress. */
+  /** If the command fails, throws its last line of output. `what` labels progress and errors. */
   async run(
     what: string,
     program: readonly string[],

@@ -1,4 +1,4 @@
-/** A unit of systemd. */
+/** A systemd unit. */
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { required } from "../../../protocol/configuration/schema.ts"

@@ -2,8 +2,8 @@
  * A resource that is a systemd unit. `systemctl start` and `stop` return when their job is done, and a stop
  * cancels a running start.
  *
- * With `KillMode=process` or `none`, a unit is "inactive" while some of its processes still run. The unit
- * therefore counts as stopped only when its control group is empty too.
+ * With `KillMode=process` or `none`, a unit is "inactive" while some of its processes still run. The unit is
+ * therefore treated as stopped only when its control group is empty too.
  *
  * systemd starts the unit, so the unit does not inherit variables. It reads them, including the epoch, from
  * the file `<runtime dir>/<service>.env` with `EnvironmentFile=`.
@@ -66,10 +66,10 @@ const noUnitStatus = 5
 /** Values of LoadState for units that systemd does not start. */
 const unusable: readonly string[] = ["not-found", "masked", "bad-setting", "error"]
 
-/** Time in ms between two looks at a unit that is being started. */
+/** Time in ms between two polls of a unit that is starting. */
 const changePoll = 200
 
-/** Paths of systemd. Tests use others. */
+/** Paths of systemd. Tests override them. */
 export interface SystemdPlaces {
   readonly systemctl: string
   /** Directory where control groups are mounted. */
@@ -82,7 +82,7 @@ export class SystemdResource implements Resource {
   readonly config: SystemdConfig
   readonly #context: DriverContext
   readonly #places: SystemdPlaces
-  /** `undefined` after a stop: a unit that a person starts then is running, however often it is restarted. */
+  /** `undefined` after a stop: a unit that is then started by hand is running, however often it restarts. */
   #restarts: Restarts | undefined = noRestarts
 
   constructor(config: SystemdConfig, context: DriverContext, at = places) {
@@ -103,7 +103,7 @@ export class SystemdResource implements Resource {
     if (status !== 0 && !(await this.#comesUp(signal))) throw new Error(`systemctl: exit status ${status}`)
   }
 
-  /** When systemd executes itself again, systemctl loses its connection and fails, but the start goes on. */
+  /** When systemd re-executes itself, systemctl loses its connection and fails, but the start continues. */
   async #comesUp(signal: AbortSignal): Promise<boolean> {
     const until = after(monotonicNow(), this.config.startTimeout)
     for (;;) {
@@ -114,7 +114,7 @@ export class SystemdResource implements Resource {
     }
   }
 
-  /** The state of the unit tells whether the stop has succeeded, and not the status of systemctl. */
+  /** The unit's state decides whether the stop succeeded, not the exit status of systemctl. */
   async stop(epoch: string): Promise<void> {
     this.#restarts = undefined
     const stopped = this.#context.run({ ...this.#job("stop", epoch), action: "stop" }).then((status) => {
@@ -171,7 +171,7 @@ export class SystemdResource implements Resource {
   }
 
   /**
-   * ActiveState of org.freedesktop.systemd1. A unit between two states counts as neither running nor stopped.
+   * Maps ActiveState of org.freedesktop.systemd1. A unit in transition is neither running nor stopped.
    */
   #findingOf(properties: UnitProperties): Finding {
     const state = properties.get("ActiveState") ?? ""
@@ -183,7 +183,7 @@ export class SystemdResource implements Resource {
     const named = properties.get("ControlGroup") ?? ""
     // systemd may have forgotten a unit whose control group still exists.
     const group = named === "" ? join(sliceFolder(properties.get("Slice") ?? ""), this.config.unit) : named
-    // With control groups of version 1, systemd keeps those of version 2 in a subdirectory.
+    // With cgroup v1, systemd mounts the v2 hierarchy in a subdirectory.
     const folders = [group, join("unified", group)].map((each) => join(this.#places.controlGroups, each))
     return folders.some(isPopulated)
       ? {
@@ -208,7 +208,7 @@ function sliceFolder(slice: string): string {
   return words.map((_, index) => `${words.slice(0, index + 1).join("-")}.slice`).join("/")
 }
 
-/** cgroups(7): `populated` includes the groups inside. */
+/** cgroups(7): `populated` includes child groups. */
 function isPopulated(folder: string): boolean {
   try {
     return /^populated 1$/m.test(readFileSync(join(folder, "cgroup.events"), "utf8"))

@@ -1,21 +1,21 @@
 /**
- * Restarts that systemd does by itself, for units with `Restart=`.
+ * Counts systemd's automatic restarts of units with `Restart=`.
  *
- * One of them repairs a unit sooner than the cluster could. A program that dies again and again is between
- * two states or active at each look, so only systemd's count of restarts shows that it has failed.
+ * A single restart repairs a unit faster than the cluster could. But a unit in a crash loop is active or in
+ * transition at every check, so only systemd's restart counter shows that it has failed.
  */
 import { type AdjustedInstant, elapsed, millis } from "../../../protocol/units.ts"
 
-/** So many restarts in a row are a failure. */
+/** This many restarts in a row are a failure. */
 export const restartsMax = 3
 
-/** After 5 min without a restart, the next one is the first in a row again. */
+/** The count is reset after 5 min without a restart. */
 const calmTime = millis(300_000)
 
 export interface Restarts {
-  /** Since the agent started the unit, without a calm time in between. */
+  /** Restarts since the agent started the unit, or since the last quiet period. */
   readonly inARow: number
-  /** systemd's count, and when it was first seen. `undefined` before the first look. */
+  /** systemd's counter, and when that value was first seen. `undefined` before the first check. */
   readonly last: { readonly count: number; readonly at: AdjustedInstant } | undefined
 }
 

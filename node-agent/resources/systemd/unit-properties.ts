@@ -16,7 +16,7 @@ export function readProperties(printed: string): UnitProperties {
   )
 }
 
-/** Each names units that start this one: some when they start themselves, `TriggeredBy` on an occasion. */
+/** These list the units that start this one: with their own start, or on an event (`TriggeredBy`). */
 const starterProperties = ["WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy"]
 
 /** Properties that `checkUnit` reads of the unit. */
@@ -52,14 +52,14 @@ export function checkUnit(
     )
   if (state.startsWith("masked"))
     problems.push(`${unit} is masked, so it cannot be started; run \`systemctl unmask ${unit}\``)
-  // systemd makes such units of init scripts and of /etc/fstab. `systemctl disable` does not change them.
+  // systemd generates such units from init scripts and /etc/fstab. `systemctl disable` does not affect them.
   if (state === "generated" && `${of("WantedBy")}${of("RequiredBy")}` !== "")
     problems.push(
       `${unit} is generated, and systemd would start it at boot without asking the cluster; run \`update-rc.d NAME disable\` for an init script, or set noauto in /etc/fstab`,
     )
   if (of("Type") === "oneshot" && of("RemainAfterExit") === "no")
     problems.push(
-      `${unit} has Type=oneshot, so it counts as stopped as soon as its program ends; set RemainAfterExit=yes`,
+      `${unit} has Type=oneshot, so it is treated as stopped as soon as its process exits; set RemainAfterExit=yes`,
     )
   const warnings = [
     ...unwatchedParts(unit, properties),
@@ -69,14 +69,14 @@ export function checkUnit(
   return { problems, warnings }
 }
 
-/** Debian's postgresql.service runs /bin/true, and stands for the units of all servers. */
+/** Debian's postgresql.service runs /bin/true and is only an umbrella for the units of the servers. */
 function unwatchedParts(unit: string, properties: UnitProperties): readonly string[] {
   const parts = unitsIn(properties, "ConsistsOf")
   const runsNothing = /\bpath=\S*\/true\s/.test(properties.get("ExecStart") ?? "")
   if (properties.get("Type") !== "oneshot" || (parts.length === 0 && !runsNothing)) return []
   const example = parts.length === 0 ? "for example postgresql@15-main.service" : parts.join(" or ")
   return [
-    `${unit} stays active when the programs of its parts end, and the cluster would not notice; name the unit that runs the service: ${example}`,
+    `${unit} stays active when the processes of its member units exit, and the cluster would not notice; name the unit that runs the service: ${example}`,
   ]
 }
 
@@ -87,7 +87,7 @@ function otherStarts(
 ): readonly string[] {
   const acting = starters.filter(startsByItself).map((starter) => starter.get("Id") ?? "")
   const triggers = unitsIn(properties, "TriggeredBy").filter((name) => acting.includes(name))
-  // Such a unit has a problem already, with other advice.
+  // Such a unit is already reported as a problem, with different advice.
   const isReported = ["enabled", "generated"].includes(properties.get("UnitFileState") ?? "")
   const parents = isReported ? [] : acting.filter((name) => !triggers.includes(name))
   const [, version, cluster] = /^postgresql@([^-]+)-(.+)\.service$/.exec(unit) ?? []
@@ -116,7 +116,7 @@ function slowStop(unit: string, stopTimeout: Millis, span: string): readonly str
   if (longest <= stopTimeout) return []
   const limit = longest === Number.POSITIVE_INFINITY ? "no limit" : `${longest} ms`
   return [
-    `${unit} has ${limit} to stop (TimeoutStopSec), but stop_timeout_ms is ${stopTimeout}; a slower stop counts as failed, so make TimeoutStopSec the shorter one`,
+    `${unit} has ${limit} to stop (TimeoutStopSec), but stop_timeout_ms is ${stopTimeout}; a slower stop is treated as failed, so make TimeoutStopSec the shorter one`,
   ]
 }
 

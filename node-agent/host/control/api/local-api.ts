@@ -30,36 +30,36 @@ import type { HostStatus, StatusReport, UnprovedStop } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
 import type { FailedStop } from "../services/former-services.ts"
 
-/** Who gives a command, percent-encoded. Only for the history. */
+/** Names the user who gave a command, percent-encoded. Only used for the history. */
 export const userHeader = "quorumbeat-user"
 
 export const apiSocketPath = (runtimeDirectory: string): string => join(runtimeDirectory, "agent.sock")
 
-/** What `GET /v1/status` answers. */
+/** The response to `GET /v1/status`. */
 export interface StatusAnswer {
-  /** Age of the status. More than some seconds means that the real-time process hangs. */
+  /** Age of the status. More than a few seconds means that the real-time process is hung. */
   readonly age_ms: number
   readonly status: NodeStatus
   readonly host: HostStatus
-  /** Services that cannot be changed, because nodes that are away may still run them. */
+  /** Services that cannot be changed, because absent nodes may still run them. */
   readonly unproved_stops?: readonly UnprovedStop[]
-  /** Where the witness is, if this node has asked it and the witness says so. */
+  /** The witness's location, if it has reported one to this node. */
   readonly witness_location?: string | undefined
   /** The key file of this node, if it has a new key that the cluster has not accepted (SPEC LC15). */
   readonly unaccepted_key?: string | undefined
-  /** What a change has removed or replaced, and this node cannot stop (SPEC H21). */
+  /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
   readonly failed_stops?: readonly FailedStop[] | undefined
 }
 
-/** In ms. An ordered message takes some rounds of the token, and so does the acceptance of a switchover. */
+/** In ms. An ordered message takes a few token rotations, and so does accepting a switchover. */
 const commandPatience = 20_000
-/** In ms. The ring carries a configuration of the greatest length that long with slow timings. */
+/** In ms. With slow timings, the ring needs this long to deliver a configuration of maximum size. */
 const configurePatience = 80_000
-/** In ms. The votes of a destroyed site have to end before the change. */
+/** In ms. The votes of a destroyed site must expire before the change. */
 const destroyedPatience = 600_000
 /** In bytes. The longest command contains a whole configuration, and little more. */
 const commandBytesMax = bounds.documentCharacters + 4_000
-/** Commands that may wait for their answers at the same time. */
+/** Maximum number of pending commands. */
 const commandsMax = 16
 
 export class LocalApi {
@@ -70,17 +70,17 @@ export class LocalApi {
   #status: StatusReport | undefined
   /** The active configuration. */
   configuration: RunningConfiguration | undefined
-  /** Where the witness is, for people. */
+  /** The witness's location, for display. */
   witnessLocation: () => string | undefined = () => undefined
   unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
   failedStops: () => readonly FailedStop[] = () => []
   /** Asks for a new status soon. */
   lookAgain: () => void = () => undefined
-  /** What became of an operator's command. */
+  /** Records the result of an operator's command. */
   noteCommand: (by: string, command: OperatorCommand, result: CommandResult) => void = () => undefined
-  /** What happened on this node. */
+  /** Reads this node's history. */
   historySince: (from: WallTime) => Promise<readonly HistoryEntry[]> = async () => []
-  /** Reports a request that failed by a fault of this program. */
+  /** Reports a request that failed because of an internal error. */
   failed: (reason: string) => void = () => undefined
   #requests = 0
 
@@ -176,7 +176,7 @@ export class LocalApi {
     answer(response, 200, body)
   }
 
-  /** `?since_ms=` is an instant of the wall clock. Without it, everything that is kept is returned. */
+  /** `?since_ms=` is a wall-clock time. Without it, the whole stored history is returned. */
   async #answerHistory(response: ServerResponse, query: URLSearchParams): Promise<void> {
     const since = Number(query.get("since_ms") ?? 0)
     if (!Number.isFinite(since)) answer(response, 400, { error: "since_ms is not a number" })
@@ -208,7 +208,7 @@ export class LocalApi {
     patience = commandPatience,
   ): Promise<CommandResult | undefined> {
     if (this.#waiting.size >= commandsMax) {
-      answer(response, 429, { error: "too many commands wait for their answer" })
+      answer(response, 429, { error: "too many pending commands" })
       return undefined
     }
     const result = await this.#run(ask, patience)
@@ -233,7 +233,7 @@ export class LocalApi {
   }
 }
 
-/** Longest time in ms until the agent has answered the command. */
+/** Maximum time in ms for the agent to answer the command. */
 export function patienceFor(command: OperatorCommand): number {
   if (command.kind !== "configure") return commandPatience
   return (command.destroyed ?? []).length === 0 ? configurePatience : destroyedPatience

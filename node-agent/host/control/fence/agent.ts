@@ -31,7 +31,7 @@ export async function runFenceAgent(
   const secrets = readSecrets(device)
   if (secrets.kind === "error") return secrets
   const given = Object.entries({ ...device.parameters, ...secrets.value })
-  // Agents know the plug under two names, and take the last one. Only the node's own may count.
+  // Agents accept the plug under two names and use the last one. Only the node's own plug may apply.
   const others = plug === undefined ? given : given.filter(([name]) => name !== "plug" && name !== "port")
   const options = { ...Object.fromEntries(others), ...(plug === undefined ? {} : { plug }), action }
   const { status, printed } = await run(device, options)
@@ -55,7 +55,7 @@ function run(device: FenceDevice, options: Readonly<Record<string, string>>): Pr
   }
   child.stdout.on("data", note)
   child.stderr.on("data", note)
-  // An agent may end before it has read its options. Its exit status says why.
+  // An agent may exit before it has read its options. Its exit status gives the reason.
   child.stdin.on("error", () => undefined)
   child.stdin.end(
     Object.entries(options)
@@ -77,8 +77,8 @@ function run(device: FenceDevice, options: Readonly<Record<string, string>>): Pr
 }
 
 /**
- * Removes secrets, the longest first, because one may be part of another. Output that was cut off loses its
- * end, which may hold part of a secret.
+ * Redacts secrets, the longest first, because one may contain another. The end of truncated output is
+ * dropped, because it may hold part of a secret.
  */
 export function shown(printed: string, secrets: readonly string[]): string {
   const longest = secrets.map((secret) => secret.trim()).sort((a, b) => b.length - a.length)
@@ -109,7 +109,7 @@ export function readSecrets(
     if (name === undefined || value === undefined)
       return err(`${secretsFile}:${index + 1}: expected name=value, for example password=secret`)
     if (/^[“”„‘’‚«»]/.test(value))
-      warn(`${secretsFile}:${index + 1}: found a typographic quote, which counts as part of the value`)
+      warn(`${secretsFile}:${index + 1}: found a typographic quote, which is treated as part of the value`)
     secrets[name] = value
   }
   return ok(secrets)

@@ -8,7 +8,7 @@
  * Levels are tried in order. All devices of a level must confirm, for example two power supplies. They must
  * be off at the same time, because another coordinator may turn the first one on again meanwhile.
  *
- * `off` counts only when the agent's `status` confirms it, because some agents report success before the
+ * `off` succeeds only when the agent's `status` confirms it, because some agents report success before the
  * power is off. With `action = "reboot"` the node is turned on again afterwards. That step may fail, because
  * it does not matter for fencing.
  */
@@ -57,7 +57,7 @@ export class FenceDevices {
     }
   }
 
-  /** Takes other devices and checks all of them. What is under way ends with the former ones. */
+  /** Replaces the devices and checks all of them. Operations in progress finish with the old devices. */
   configure(devices: readonly FenceDevice[]): void {
     if (canonicalJson(devices) === canonicalJson(this.#devices)) return
     this.close()
@@ -157,7 +157,7 @@ export class FenceDevices {
   }
 }
 
-/** The reason of each failure, after the name of its device. */
+/** The reason for each failure, prefixed with the name of its device. */
 async function failuresOf(
   devices: readonly FenceDevice[],
   work: (device: FenceDevice) => Promise<Result<undefined, string>>,

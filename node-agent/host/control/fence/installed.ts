@@ -1,6 +1,6 @@
 /**
- * Finds what this machine lacks to use a fence device: the agent, its interpreter, its action `status`, its
- * parameters, or a readable secrets file.
+ * Checks that this machine has what a fence device needs: the agent, its interpreter, its `status` action,
+ * its parameters and a readable secrets file.
  */
 import { execFile } from "node:child_process"
 import { accessSync, constants } from "node:fs"
@@ -10,13 +10,13 @@ import { interpreterProblem } from "../../../resources/interpreter.ts"
 import { parseOcfMetadata } from "../../../resources/ocf/metadata.ts"
 import { fenceProgram, readSecrets } from "./agent.ts"
 
-/** Problems in words for the operator. Empty if there are none. Does not contact the device. */
+/** Returns messages for the operator, or none if all is well. Does not contact the device. */
 export async function fenceProblemsHere(device: FenceDevice): Promise<readonly string[]> {
   const program = fenceProgram(device.agent)
   try {
     accessSync(program, constants.X_OK)
   } catch {
-    return [`${program} is not there or cannot be run`]
+    return [`${program} is missing or not executable`]
   }
   const unreadable = interpreterProblem(program)
   if (unreadable !== undefined) return [unreadable]
@@ -28,7 +28,7 @@ export async function fenceProblemsHere(device: FenceDevice): Promise<readonly s
   return [...problemsOfAgent(device.agent, given, xml), ...(ignored === undefined ? [] : [ignored])]
 }
 
-/** `given` are the names of the configured parameters, `xml` is the agent's description of itself. */
+/** `given` lists the names of the configured parameters. `xml` is the agent's metadata. */
 export function problemsOfAgent(agent: string, given: readonly string[], xml: string): readonly string[] {
   const described = parseOcfMetadata(xml)
   if (described.kind === "failed") return [`${agent}: ${described.reason}`]
@@ -56,8 +56,8 @@ export async function refusalOfDevice(device: FenceDevice): Promise<string | und
 }
 
 /**
- * An agent for the controller of one machine, such as `fence_ipmilan`, has the parameter `port_as_ip`.
- * Without it the agent accepts any plug and turns off the machine at `ip`.
+ * An agent for a single machine's BMC, such as `fence_ipmilan`, has the parameter `port_as_ip`. Unless that
+ * is set, the agent accepts any plug and turns off the machine at `ip`.
  */
 function ignoredPlugs(
   { agent, nodes }: FenceDevice,
@@ -76,7 +76,7 @@ function metadataOf(program: string): Promise<string> {
     const { stdin } = execFile(program, { timeout: 20_000, maxBuffer: 1 << 20 }, (_cause, printed) => {
       resolve(printed)
     })
-    // An agent that ends before it has read the action has printed no description.
+    // An agent that exits before it has read the action has printed no metadata.
     stdin?.on("error", () => undefined).end("action=metadata\n")
   })
 }

@@ -1,18 +1,18 @@
-/** Answers the questions of other nodes' operators (SPEC LN13). */
+/** Answers queries that operators run from other nodes (SPEC LN13). */
 import * as v from "valibot"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import { asciiJson } from "../../../core/step/json.ts"
 import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts"
 import type { HistoryEntry } from "./history.ts"
 
-/** What a node can be asked. */
+/** The queries that a node answers. */
 export type Question =
   | { readonly kind: "history"; readonly since_ms: number }
   /** `quorumbeat doctor --json`, with these checks or all. */
   | { readonly kind: "doctor"; readonly only: readonly string[] }
   /** Why this node's site would not start the services of the ticket, one sentence each. */
   | { readonly kind: "ticket"; readonly ticket: string }
-  /** Whether the node reaches anybody through the interface of this link, counted from 1 (SPEC G8.6). */
+  /** Whether the node reaches any host through the interface of this link, numbered from 1 (SPEC G8.6). */
   | { readonly kind: "reach"; readonly link: number }
   /** Which of these virtual IPs the machine uses for itself, one sentence each. */
   | { readonly kind: "addresses"; readonly ips: readonly VirtualIp[] }
@@ -28,7 +28,7 @@ export interface Answerer {
 
 export interface HistoryAnswer {
   readonly entries: readonly HistoryEntry[]
-  /** There are older ones, for which there was no room. */
+  /** Whether older entries were left out for lack of space. */
   readonly is_cut: boolean
 }
 
@@ -49,7 +49,7 @@ const historyCharactersMax = 249_000
 export async function answerTo(text: string, answerer: Answerer): Promise<string> {
   const { historySince, doctor, ticketObstacles } = answerer
   const question = v.safeParse(questionSchema, parsed(text))
-  if (!question.success) return asciiJson({ error: "this agent does not know the question" })
+  if (!question.success) return asciiJson({ error: "this agent does not support this query" })
   if (question.output.kind === "doctor")
     return asciiJson(parsed(await doctor(question.output.only)) ?? noAnswer)
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))

@@ -8,8 +8,8 @@ import { ownProgram } from "../start.ts"
 const timeLimit = 14_000
 
 /**
- * Returns what the command prints as JSON; nothing if it failed. It gets a process of its own, because the
- * checks take some seconds.
+ * Returns the command's JSON output, which is empty if it failed. It runs in its own process, because the
+ * checks take several seconds.
  */
 export function runDoctor(
   {

@@ -1,9 +1,9 @@
 /**
- * What happened on this node: events, and changes of what it sees of the cluster. Kept in files in the state
- * directory for `quorumbeat history`, the dashboard, and questions of other nodes.
+ * This node's history: events, and changes in its view of the cluster. Stored in the state directory for
+ * `quorumbeat history`, the dashboard and queries from other nodes.
  *
- * Each line is one entry as JSON. When the file is full, it replaces the one before it, so the latest changes
- * of weeks to months are kept in bounded space. No right depends on it.
+ * Each line is one JSON entry. A full file is rotated and replaces the previous one, so weeks to months of
+ * changes fit in bounded space. No right depends on it.
  */
 import { appendFile, readFile, rename } from "node:fs/promises"
 import { join } from "node:path"
@@ -18,7 +18,7 @@ export type HistoryEntry = {
   | { readonly kind: "event"; readonly event: Omit<NodeStatus["events"][number], "at_ms"> }
   /** `change.from` is empty after a start of the control process. */
   | { readonly kind: "change"; readonly change: Transition }
-  /** An operator's command that this node's agent took, and its result. */
+  /** An operator's command that this node's agent received, and its result. */
   | { readonly kind: "command"; readonly command: NotedCommand }
 )
 
@@ -30,7 +30,7 @@ export interface NotedCommand {
 
 export const historyFile = "history.jsonl"
 const formerFile = "history.1.jsonl"
-/** Some thousands of entries. */
+/** Enough for several thousand entries. */
 const fileBytesMax = 1 << 20
 
 export interface HistoryOptions {
@@ -79,7 +79,7 @@ export class History {
     return this.#writing
   }
 
-  /** A new control process must not write again what the last one wrote. */
+  /** A new control process must not repeat the events that the previous one wrote. */
   async #recall(): Promise<void> {
     const text = await readFile(this.#path, "utf8").catch(() => "")
     this.#bytes = Buffer.byteLength(text)
@@ -131,7 +131,7 @@ export async function readHistory(directory: string, from: WallTime): Promise<re
   return texts.flatMap(entriesIn).filter(({ at_ms }) => at_ms >= from)
 }
 
-/** A line that was cut off by a crash, or that a later version wrote, is left out. */
+/** Skips lines that a crash truncated or that a later version wrote. */
 function entriesIn(text: string): readonly HistoryEntry[] {
   return text.split("\n").flatMap((line) => {
     try {

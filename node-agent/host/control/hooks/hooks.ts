@@ -1,8 +1,8 @@
 /**
  * Runs the operator's hook programs when something changes (SPEC H18).
  *
- * Programs run one at a time, in the order of the changes, with a time limit. The number of waiting changes
- * is limited. Hooks are only informed, and no right depends on them.
+ * Hooks run one at a time, in the order of the changes, with a timeout. The queue of changes is limited.
+ * Hooks are only notified, and no right depends on them.
  */
 import { spawn } from "node:child_process"
 import type { NodeStatus } from "../../../core/status.ts"
@@ -22,12 +22,12 @@ export interface HooksOptions {
 }
 
 /**
- * Number of waiting changes: enough for two of the largest clusters that form again. Above it the oldest are
- * dropped, because the newest show the present state.
+ * Queue length: enough for a cluster of maximum size to re-form twice. Beyond that the oldest changes are
+ * dropped, because the newest show the current state.
  */
 const waitingMax = 256
 const timeLimit = 10_000
-/** Time in ms for the remaining hooks when the agent ends. */
+/** Time in ms for the remaining hooks when the agent exits. */
 const closingLimit = 5_000
 /** Characters of output kept to explain a failure. */
 const printedMax = 1_000
@@ -60,7 +60,7 @@ export class Hooks {
   }
 
   /**
-   * Runs the waiting hooks for up to `limit` ms. After that no hook is started, and a running one is ended.
+   * Runs the queued hooks for up to `limit` ms. After that no hook is started, and a running one is killed.
    */
   async close(limit = closingLimit): Promise<void> {
     const timer = setTimeout(() => this.#end(), limit)
@@ -121,7 +121,7 @@ export class Hooks {
     child.stdout.destroy()
     child.stderr.destroy()
     this.#group = undefined
-    const reason = isLate ? `ended after its limit of ${limit} ms` : ended
+    const reason = isLate ? `timed out after ${limit} ms` : ended
     if (reason === undefined || this.#isClosed) return undefined
     const words = asOneLine(printed)
     return words === "" ? reason : `${reason}: ${words}`

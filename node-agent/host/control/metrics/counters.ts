@@ -4,13 +4,13 @@ import type { NodeStatus } from "../../../core/status.ts"
 /** Upper bounds in seconds. The last bucket takes everything. */
 export const roundTripBounds = [0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 1] as const
 
-/** Why a service runs on another node than before. */
+/** Why a service changed its node. */
 export type TakeoverCause = "node-lost" | "standby" | "failure" | "other"
 
 export interface RoundTrips {
   readonly peer: string
   readonly link: number
-  /** By bound, each with all below it. */
+  /** Cumulative count for each bound. */
   readonly buckets: number[]
   sum: number
   count: number
@@ -39,7 +39,7 @@ export class Counters {
     this.#before = status
   }
 
-  /** The series of services, nodes and links end when a live change removes them. */
+  /** Drops the series of services, nodes and links that a live change has removed. */
   #forgetRemoved({ services, peers }: NodeStatus): void {
     const names = new Set<string>(services.map(({ name }) => name))
     for (const [key, { service }] of this.takeovers) if (!names.has(service)) this.takeovers.delete(key)
@@ -50,7 +50,7 @@ export class Counters {
 
   #countEvents({ events }: NodeStatus): void {
     const fresh = events.filter(({ at_ms }) => at_ms > this.#counted)
-    // Events before the first status do not count.
+    // Events before the first status are not counted.
     if (this.#before !== undefined)
       for (const { kind } of fresh) this.events.set(kind, (this.events.get(kind) ?? 0) + 1)
     this.#counted = Math.max(this.#counted, ...events.map(({ at_ms }) => at_ms))
@@ -72,7 +72,7 @@ export class Counters {
     }
   }
 
-  /** A service has no owner while it moves, so the last one counts. */
+  /** The last known owner of each service, because a service has no owner while it moves. */
   readonly #owners = new Map<string, string>()
 
   #ownerBefore({ services }: NodeStatus, name: string): string | undefined {

@@ -49,7 +49,7 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
     ]),
     gauge(
       "machine_fault",
-      "Checks of `quorumbeat doctor` that find a lasting fault in the machine.",
+      "Checks of `quorumbeat doctor` that find a persistent fault in the machine.",
       [...faults].map((check) => ({ labels: { check }, value: 1 })),
     ),
     gauge("ring_members", "Members of this node's ring.", [{ value: ring?.members.length ?? 0 }]),
@@ -59,7 +59,7 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
         value: peers.filter((each) => each.state === state).length,
       })),
     ]),
-    gauge("ring_lease_seconds", "Time that is left of the right to act in this ring.", [
+    gauge("ring_lease_seconds", "Remaining time of the ring lease.", [
       { value: (rights.ring_lease_ms ?? 0) / 1_000 },
     ]),
     gauge(
@@ -69,7 +69,7 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
     ),
     gauge(
       "ticket_seconds",
-      "Time that is left of the ticket.",
+      "Remaining time of the ticket.",
       rights.mandates.map(({ ticket, remaining_ms }) => ({
         labels: { ticket },
         value: (remaining_ms ?? 0) / 1_000,
@@ -87,13 +87,13 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
     ),
     gauge(
       "link_jitter_seconds",
-      "Typical change of the round trip, by the node that measures it.",
+      "Typical variation of the round-trip time, by the node that measures it.",
       links.flatMap((each) => directions(each, ({ jitter_ms }) => jitter_ms / 1_000)),
     ),
     {
       name: "quorumbeat_link_round_trip_seconds",
       type: "histogram",
-      help: "Typical round trip of the link, noted once a second.",
+      help: "Typical round-trip time of the link, sampled once a second.",
       samples: [...counters.roundTrips.values()].flatMap(histogram),
     },
     gauge("scheduling_delay_seconds", "Worst delay of the agent in the last second.", [
@@ -104,7 +104,7 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
       "How far the system clock is ahead of its source.",
       health?.clock_deviation_us === undefined ? [] : [{ value: health.clock_deviation_us / 1_000_000 }],
     ),
-    gauge("clock_synchronised", "Whether a time daemon keeps the system clock.", [
+    gauge("clock_synchronised", "Whether a time daemon keeps the system clock synchronised.", [
       { value: flag(health?.clock_source === "ntp" || health?.clock_source === "ptp") },
     ]),
     gauge(
@@ -125,7 +125,7 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
     ),
     gauge(
       "service_blocked",
-      "Whether the service waits for a proof that its former owner has stopped.",
+      "Whether the service is waiting for its previous owner to be fenced.",
       services.map(({ name, state }) => ({ labels: { service: name }, value: flag(state === "blocked") })),
     ),
     gauge(
@@ -145,7 +145,7 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
     ),
     gauge(
       "replica_diverged",
-      "Whether the node keeps writes that may be acknowledged and are nowhere else.",
+      "Whether the node has saved writes that may have been acknowledged and exist nowhere else.",
       replicas.map(({ service, node: on, diverged }) => ({
         labels: { service, node: on },
         value: flag(diverged?.acknowledged === true),
@@ -153,7 +153,7 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
     ),
     gauge(
       "site_loss_survived",
-      "Whether another site is known to take a service with replicas over, with all writes, if the primary's site is lost.",
+      "Whether another site is known to be able to take over a service with replicas, with all writes, if the primary's site is lost.",
       services.flatMap(({ name: service, site_loss: loss }) => {
         if (loss === undefined) return []
         const labels = { service, other_sites: loss.synchronous ? "in-sync" : "follow" }
@@ -185,10 +185,10 @@ export function nodeMetrics({ status, host, config, counters, faults }: Known): 
         ? []
         : [{ value: flag(witness.uplink === "ok") }],
     ),
-    gauge("gate_ready", "Whether the kernel can close floating addresses.", [
+    gauge("gate_ready", "Whether the kernel can block virtual IPs.", [
       ...(host.gate.kind === "none" ? [] : [{ value: flag(host.gate.kind === "ready") }]),
     ]),
-    gauge("watchdog_armed", "Whether the machine's watchdog counts.", [
+    gauge("watchdog_armed", "Whether the machine's watchdog is armed.", [
       ...(host.watchdog === undefined ? [] : [{ value: flag(host.watchdog.state === "armed") }]),
     ]),
     counter(

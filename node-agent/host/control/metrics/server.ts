@@ -8,7 +8,7 @@ import { corosyncMetrics } from "./corosync-metrics.ts"
 import { Counters } from "./counters.ts"
 import { nodeMetrics } from "./node-metrics.ts"
 
-/** Time in ms after which an address that could not be used is tried again. It may be set up later. */
+/** Time in ms before retrying an address that could not be bound. It may be configured later. */
 const retry = 10_000
 
 export class MetricsServer {
@@ -17,11 +17,11 @@ export class MetricsServer {
   #report: StatusReport | undefined
   #faults: ReadonlySet<string> = new Set()
   #again: NodeJS.Timeout | undefined
-  /** Reports a request that failed by a fault of this program. */
+  /** Reports a request that failed because of an internal error. */
   failed: (reason: string) => void = () => undefined
   #configuration: ClusterConfig
 
-  /** `unusable` gets the reason if the address cannot be used, and hears of the same reason once. */
+  /** `unusable` is called if the address cannot be bound, and again only if the reason changes. */
   constructor(address: UdpAddress, configuration: ClusterConfig, unusable: (reason: string) => void) {
     this.#configuration = configuration
     this.#server = createHttpServer({

@@ -1,7 +1,7 @@
 /**
- * `<runtime dir>/<service>.epoch`: the epoch with which a service was activated, and how far the activation
- * came. The next control process reads it. If it finds `starting` or `stopping`, the operation was
- * interrupted, and the service is stopped.
+ * `<runtime dir>/<service>.epoch`: the epoch with which a service was activated, and the phase of the
+ * activation. The next control process reads it. If it finds `starting` or `stopping`, the operation was
+ * interrupted, and it stops the service.
  */
 import { readFileSync, statSync } from "node:fs"
 import { uptime } from "node:os"
@@ -14,7 +14,7 @@ import { wallNow } from "../../kernel/clock.ts"
 const phases = ["starting", "running", "stopping"] as const
 export type ActivationPhase = (typeof phases)[number]
 
-/** The third line. It says that the agent marks the addresses that it adds. */
+/** The third line. It indicates that the agent marks the addresses that it adds. */
 const marked = "marked"
 
 export interface Activation {
@@ -53,7 +53,7 @@ export function readActivation(directory: string, service: ServiceName): Activat
   return phase === undefined ? { epoch, phase: "stopping" } : { epoch, phase }
 }
 
-/** Whether an agent of a release before 0.3.0 began an activation since the last boot, and did not end it. */
+/** Whether an agent older than 0.3.0 activated the service since the last boot and has not stopped it. */
 export function isUnmarkedActivation(directory: string, service: ServiceName): boolean {
   const path = activationPath(directory, service)
   try {

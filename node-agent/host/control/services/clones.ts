@@ -1,6 +1,6 @@
 /**
- * The clones of this node (SPEC S29): services that run on all their nodes at once. The core says whether
- * they are to run. This file starts again what failed, and tells the core whether they run.
+ * The clones on this node (SPEC S29): services that run on all their nodes at the same time. The core decides
+ * whether they should run. This file restarts them after a failure and reports their state to the core.
  */
 import { canonicalJson } from "../../../../protocol/canonical.ts"
 import type { CloneConfig, ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -15,21 +15,21 @@ import type { RunnersOptions } from "./runners.ts"
 import { ServiceRunner } from "./service.ts"
 import { removeServiceFiles } from "./service-files.ts"
 
-/** Time in ms until a start that failed is repeated. It doubles up to the longest one. */
+/** Delay in ms before a failed start is retried. It doubles up to the maximum. */
 const waitMin = 1_000
 const waitMax = 60_000
 
-/** A clone that ran for this long has not failed again and again. */
+/** The backoff is reset once a clone has run for this long. */
 const soundAfter = 60_000
 
-/** A start is not bound to a right, only to the time limits of its resources. */
+/** A clone needs no right to start. Only the timeouts of its resources apply. */
 const startWithin = millis(3_600_000)
 
 export class Clones {
   readonly former: FormerServices
   readonly #options: RunnersOptions
   readonly #keepers = new Map<ServiceName, { readonly text: string; readonly keeper: CloneKeeper }>()
-  /** Former ones stop before their successors start. */
+  /** Old clones stop before their replacements start. */
   #changes: Promise<unknown> = Promise.resolve()
 
   constructor(options: RunnersOptions) {
@@ -37,7 +37,7 @@ export class Clones {
     this.#options = options
   }
 
-  /** Looks at what runs. `leftovers` are the operations that a previous control process left behind. */
+  /** Probes the clones. `leftovers` are the operations that a previous control process left behind. */
   start(leftovers: readonly Leftover[]): void {
     this.#follow(this.#options.config, leftovers)
   }
@@ -52,7 +52,7 @@ export class Clones {
 
   async shutDown(): Promise<void> {
     this.former.end()
-    // First, so that no successor begins while the process ends.
+    // Do this first, so that no replacement starts while the process is exiting.
     const present = [...this.#keepers.values()].map(({ keeper }) => keeper.shutDown())
     await Promise.all([this.#changes, ...present])
   }
@@ -85,17 +85,17 @@ class CloneKeeper {
   readonly #name: ServiceName
   readonly #runtimeDirectory: string
   readonly #createRunner: () => ServiceRunner
-  /** Created at the beginning, because the former clone of this name has the same files until then. */
+  /** Created in `begin`, because until then the old clone of this name uses the same files. */
   #runner: ServiceRunner | undefined
   #isEnded = false
-  /** Of this node among the nodes of the clone. It changes in place, because the clone keeps running. */
+  /** This node's index among the clone's nodes. Updated in place, because the clone keeps running. */
   readonly place = { index: 0, count: 0 }
   readonly #emit: (event: ControlEvent) => void
   #order: CloneOrder | undefined
   #state: State = "unknown"
-  /** The resource that failed in a clone that runs. */
+  /** The failed resource of a running clone. */
   #failed: string | undefined
-  /** Why it was stopped last. */
+  /** The reason for the last stop. */
   #why = ""
   #operation = 0
   #wait = 0
@@ -126,7 +126,7 @@ class CloneKeeper {
       })
   }
 
-  /** What ran before this process keeps running. */
+  /** A clone that was running before this process started keeps running. */
   async begin(isInterrupted: boolean): Promise<void> {
     if (this.#isEnded) return
     this.#runner = this.#createRunner()
@@ -169,7 +169,7 @@ class CloneKeeper {
       case "service-started":
         return this.#enter("running")
       case "service-found":
-        // A person has started it.
+        // An operator started it by hand.
         return this.#state === "stopped" ? this.#stop("started by hand") : undefined
       case "service-died":
         if (this.#state !== "running") return
@@ -197,7 +197,7 @@ class CloneKeeper {
     this.#emit({ kind: "clone-told", service: this.#name, runs, reason })
   }
 
-  /** Brings the clone closer to what was ordered. */
+  /** Moves the clone towards the ordered state. */
   #tend(): void {
     const isUp = this.#state === "running" || this.#state === "failed"
     if (this.#order === "stop" && isUp) this.#stop("in standby")
@@ -206,7 +206,7 @@ class CloneKeeper {
     if (this.#state === "failed") this.#later(() => this.#start(this.#failed))
   }
 
-  /** At once the first time, and then after longer and longer waits. */
+  /** Runs immediately the first time, and then with exponential backoff. */
   #later(run: () => void): void {
     if (elapsed(this.#startedAt, monotonicNow()) > soundAfter) this.#wait = 0
     clearTimeout(this.#timer)

@@ -1,13 +1,13 @@
 /**
- * Stops services and clones that a live change has removed or replaced (SPEC H21). The core no longer
- * has their former configuration, so a stop that fails is repeated here.
+ * Stops services and clones that a live change has removed or replaced (SPEC H21). The core no longer has
+ * their old configuration, so failed stops are retried here.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../../protocol/units.ts"
 import type { ControlEvent } from "../messages.ts"
 import type { ServiceRunner } from "./service.ts"
 
-/** Time in ms until a stop that failed is tried again. It doubles up to the longest one. */
+/** Delay in ms before a failed stop is retried. It doubles up to the maximum. */
 const waitMin = 500
 const waitMax = 5_000
 
@@ -48,7 +48,7 @@ export class FormerServices {
       this.#emit({ kind: "former-service-told", service, failure: undefined })
   }
 
-  /** The process ends, so each stop is tried once more at most. */
+  /** The process is exiting, so each stop is retried at most once more. */
   end(): void {
     this.#ending.abort()
   }

@@ -1,9 +1,9 @@
 /**
- * Finds that this node reaches nobody on the interface of a virtual IP, while another link keeps it in the
- * ring (SPEC G8.6). Its port is up, but the VLAN or the switch's uplink is gone.
+ * Detects that this node reaches no neighbour on the interface of a virtual IP, while another link keeps it
+ * in the ring (SPEC G8.6). Its port is up, but the VLAN or the switch's uplink is gone.
  *
- * Silence alone does not say whose fault it is: in a pair, and behind a dead switch, all nodes hear nobody.
- * So the node asks the other members, and gives a service up only for one that does reach somebody there.
+ * Silence alone does not locate the fault: in a pair, or behind a dead switch, no node receives anything. So
+ * the node asks the other members, and gives up a service only if one of them does reach a neighbour.
  */
 
 import { setTimeout as sleep } from "node:timers/promises"
@@ -29,10 +29,10 @@ export interface IsolationOptions {
   readonly changed: (service: ServiceName) => void
 }
 
-/** An interface on which this node reaches nobody. */
+/** An interface on which this node reaches no neighbour. */
 interface Silence {
   readonly device: string
-  /** Members that reached somebody in the last check, in the last two, and in any two in a row. */
+  /** Members that reached a neighbour in the last check, in the last two, and in any two in a row. */
   readonly answered: readonly number[]
   readonly reaching: readonly number[]
   readonly reached: readonly number[]
@@ -50,13 +50,13 @@ const gatewayTimeout = 100
 export class Isolation {
   readonly #options: IsolationOptions
   #status: NodeStatus | undefined
-  /** By the number of the link. */
+  /** Keyed by link number. */
   readonly #silences = new Map<number, Silence>()
   #checkAt: AdjustedInstant | undefined
   #isChecking = false
-  /** Members that a service did not go to, although they seemed able. They are not tried again. */
+  /** Members that seemed able to run a service but did not get it. They are not tried again. */
   readonly #useless = new Map<ServiceName, readonly number[]>()
-  /** The interfaces on which each service is not to run. */
+  /** The interfaces on which each service must not run. */
   readonly #isolated = new Map<ServiceName, readonly string[]>()
 
   constructor(options: IsolationOptions) {
@@ -67,7 +67,7 @@ export class Isolation {
     if (this.#isolated.get(service)?.includes(name) !== true) return undefined
     return {
       cause: "isolated",
-      detail: `nobody is reached on ${name}, while another node reaches its network`,
+      detail: `no host is reachable on ${name}, but another node reaches that network`,
     }
   }
 
@@ -136,7 +136,7 @@ export class Isolation {
         gateway === undefined ? isHeard : await answers(new Neighbours(library.value, on, gateway), own)
       return { device: on.name, isReaching }
     } catch {
-      // The node then neither gives a service up nor offers to take one.
+      // The node then neither gives up a service nor offers to take one.
       return undefined
     }
   }
@@ -161,7 +161,7 @@ export class Isolation {
       const before = this.#isolated.get(name) ?? []
       const able = ableMembers(status, service, nodes)
       if (service.state === "running" && service.owner !== status.node.name) this.#useless.delete(name)
-      // Rules of placement may keep the service from a member, for example `anti_affinity`.
+      // Placement rules such as `anti_affinity` may keep the service off a member.
       if (service.down && before.length > 0)
         this.#useless.set(name, [...new Set([...(this.#useless.get(name) ?? []), ...able])])
       const useful = able.filter((id) => this.#useless.get(name)?.includes(id) !== true)
@@ -183,8 +183,8 @@ function withAnswers(before: Silence | undefined, device: string, answered: read
 }
 
 /**
- * An owner gives a service up only for a member that reaches somebody now. Another node stays out of the way
- * even after that member has lost its last neighbour, because the fault was shown to be here.
+ * An owner gives up a service only for a member that currently reaches a neighbour. A non-owner stays
+ * excluded even after that member has lost its last neighbour, because the fault was shown to be local.
  */
 function isolatedDevices(
   silences: readonly Silence[],

@@ -1,9 +1,9 @@
 /**
- * Keeps the instance of a service with replicas on this node (SPEC RS2, RS16): as a replica that follows whom
- * the core names, and as the primary between a start and a stop of the service.
+ * Manages the local instance of a service with replicas (SPEC RS2, RS16). The instance is the primary between
+ * a start and a stop of the service. Otherwise it is a replica of the node that the core names.
  *
- * The core decides whom to follow, for whom to wait and who is promoted. This file repeats what failed, and
- * tells the core what came of its orders.
+ * The core decides which node to follow, which nodes to wait for and which node is promoted. This file
+ * retries failed actions and reports the results to the core.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { assert } from "../../../../protocol/assert.ts"
@@ -20,14 +20,14 @@ import type { ControlEvent } from "../messages.ts"
 type Follow = ReplicaOrder & { readonly kind: "follow" }
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 
-/** Time in ms until what failed is tried again. */
+/** Delay in ms before a failed action is retried. */
 const retryAfter = 1_000
 
-/** Time in ms between two reports of a primary. A replica that falls behind is noticed by these. */
+/** Time in ms between progress reports of a primary. They reveal a replica that falls behind. */
 const progressInterval = 250
 
 interface KeeperOptions {
-  /** That of this node. */
+  /** This node's site. */
   readonly site: SiteId
   readonly emit: (event: ControlEvent) => void
 }
@@ -43,27 +43,27 @@ export function createKeeper(
 }
 
 export class ReplicaKeeper {
-  /** For the runner of the service: running means that this instance is the primary. */
+  /** The resource as the service's runner sees it: "running" means that this instance is the primary. */
   readonly primary: Resource
   readonly #options: KeeperOptions
   readonly #replica: ReplicaResource
   readonly #interval: Millis
   readonly #context: DriverContext
-  /** `stopped`: the runner is stopping the service, or has not found out what runs. */
+  /** `stopped`: the runner is stopping the service, or has not probed it yet. */
   #role: "stopped" | "replica" | "primary" | "ended" = "stopped"
-  /** The latest orders, and those that are carried out. */
+  /** The latest order of each kind, and the one that has taken effect. */
   #followed: Follow | undefined
   #following: Follow | undefined
   #waited: WaitFor | undefined
   #waiting: WaitFor | undefined
   #asked: string | undefined
-  /** Verbs that exclude each other. The last one ends before the next begins. */
+  /** The queue of mutually exclusive verbs. Each finishes before the next begins. */
   #last: Promise<unknown> = Promise.resolve()
   #current: AbortController | undefined
-  /** The start of the instance that is under way. */
+  /** The instance start in progress. */
   #starting: Promise<void> | undefined
   #startVerb: AbortController | undefined
-  /** The order to wait that is being carried out. It may run beside a promotion, which waits for it. */
+  /** The wait-for order in progress. It may run in parallel with a promotion, which waits for it. */
   #wait: AbortController | undefined
   #timer: NodeJS.Timeout | undefined
   #promotions = 0
@@ -116,7 +116,7 @@ export class ReplicaKeeper {
   resume(): void {
     this.#role = "primary"
     this.#isOpen = true
-    // The next order to wait is carried out at once.
+    // The next wait-for order is executed immediately.
     this.#waiting = { kind: "wait-for", epoch: "", set: "", nodes: [] }
     void this.#tellProgress(undefined)
   }
@@ -136,15 +136,15 @@ export class ReplicaKeeper {
     this.#cancel()
   }
 
-  /** Whether the other resources of the service use the data directly, so that they end first. */
+  /** Whether the service's other resources use the data directly, and so must stop first. */
   get isDisk(): boolean {
     return this.#replica.isDisk === true
   }
 
   /**
-   * Waits for the stop of a resource. Writes to a disk may be held back for another node, and a file system
-   * could then not be unmounted. They are let through once the service has no right to act, because the gate
-   * keeps them from clients (SPEC DR2).
+   * Waits for a resource to stop. Disk writes may be blocked waiting for another node, which would prevent
+   * unmounting a file system. They are released once the service has no right to act, because the gate then
+   * hides them from clients (SPEC DR2).
    */
   async whileStopping<Result>(epoch: string, stopped: Promise<Result>): Promise<Result> {
     if (!this.isDisk) return stopped
@@ -161,14 +161,14 @@ export class ReplicaKeeper {
     return ended
   }
 
-  /** Sends the replicas what they lack, unless that takes too long. The runner stops the instance next. */
+  /** Sends outstanding writes to the replicas, unless that takes too long. The runner then stops it. */
   async demote(): Promise<void> {
     if (this.#role !== "primary") return
     const failure = await failureOf(this.#exclusively((signal) => this.#replica.demote(signal)))
     if (failure !== undefined) this.#context.log(`demote: ${failure}`)
   }
 
-  /** The primary takes writes meanwhile. One that cannot prepare ends all the same. */
+  /** The primary still takes writes meanwhile. It is stopped even if the preparation fails. */
   async #prepare(): Promise<void> {
     const failure = await failureOf(this.#replica.prepare?.() ?? Promise.resolve())
     if (failure !== undefined) this.#context.log(`prepare: ${failure}`)
@@ -197,11 +197,11 @@ export class ReplicaKeeper {
     }
   }
 
-  /** The instance knows whom it waits for before it is promoted (SPEC RS8). */
+  /** Sets the nodes to wait for before the instance is promoted (SPEC RS8). */
   async #waitBefore(signal: AbortSignal): Promise<void> {
     for (;;) {
       const order = this.#waited
-      if (order === undefined) throw new Error("not told whom to wait for")
+      if (order === undefined) throw new Error("the in-sync set is not known yet")
       await this.#exclusively((own) => this.#waitFor(order, own)).catch(failedIn("wait-for"))
       if (signal.aborted) throw new Error("cancelled")
       this.#waiting = order
@@ -212,14 +212,14 @@ export class ReplicaKeeper {
 
   async #waitFor({ nodes, epoch, missing = 0 }: WaitFor, signal: AbortSignal): Promise<void> {
     const peers = nodes.flatMap((id) => this.#peer(id, epoch) ?? [])
-    // The configuration of this process is about to change. Fewer nodes than ordered must never count.
+    // This process is about to get a new configuration. It must never wait for fewer nodes than ordered.
     if (peers.length !== nodes.length) throw new Error("a node is not known here yet")
     await this.#replica.waitFor(peers, missing, signal)
   }
 
   /**
-   * Carries the latest order out, again and again until it is in force. A primary that crashed may be a
-   * replica again, which accepts the order, but cannot tell what others have (SPEC RS4).
+   * Retries the latest order until it takes effect. A primary that crashed may be a replica again, which
+   * accepts the order but cannot know what the other nodes have (SPEC RS4).
    */
   async #waitAgain(): Promise<void> {
     if (this.#wait !== undefined) return
@@ -240,7 +240,7 @@ export class ReplicaKeeper {
 
   async #ended(): Promise<string | undefined> {
     if (!this.#isOpen) return undefined
-    return (await this.#find()).kind === "primary" ? undefined : "the primary has ended"
+    return (await this.#find()).kind === "primary" ? undefined : "the primary has stopped"
   }
 
   #stop(): Promise<void> {
@@ -265,14 +265,14 @@ export class ReplicaKeeper {
   }
 
   /**
-   * Cancels what an earlier order has begun. A start goes on, because the next order needs it as well, and a
-   * second server would fail beside the first one.
+   * Cancels the verb of an earlier order. A start continues, because the next order needs it too, and a
+   * second server would fail next to the first.
    */
   #overtake(): void {
     if (this.#current !== this.#startVerb) this.#current?.abort()
   }
 
-  /** Starts the instance as a replica, unless it runs. */
+  /** Starts the instance as a replica, unless it is already running. */
   async #started(): Promise<void> {
     if (this.#starting !== undefined) return await this.#starting
     const found = await this.#find()
@@ -292,7 +292,7 @@ export class ReplicaKeeper {
       })
     if (found.kind === "failed") await asPartOfStart("stop")
     await asPartOfStart("start").finally(() => {
-      // A person may have removed or replaced the data meanwhile.
+      // An operator may have removed or replaced the data meanwhile.
       if (this.#asked !== undefined) void this.#tellPosition(this.#asked)
     })
   }
@@ -306,16 +306,16 @@ export class ReplicaKeeper {
       const failure = await failureOf(this.#keep(order))
       await this.#tellDetails()
       if (failure !== undefined && order === this.#followed) this.#context.log(failure)
-      // An order that came meanwhile has set the timer again.
+      // A newer order has already set the timer again.
       if (order === this.#followed) this.#tendAfter(failure === undefined ? this.#interval : retryAfter)
     }, delay)
   }
 
-  /** Throws what keeps the instance from following as it should. */
+  /** Throws if the instance cannot follow as ordered. */
   async #keep(order: Follow): Promise<void> {
     const isOver = (): boolean => this.#role !== "replica" || order !== this.#followed
     const found = await this.#find()
-    // A primary without a right is found by the checks of the service, and stopped (SPEC S22).
+    // The service's monitor finds and stops a primary that has no right (SPEC S22).
     if (isOver() || found.kind === "primary") return
     await this.#started()
     if (isOver() || order === this.#following) return
@@ -325,7 +325,7 @@ export class ReplicaKeeper {
     let followed = await follow()
     if (followed === "diverged") {
       if (isOver() || !order.mayReplace || primary === undefined) return
-      this.#context.log(`its data are not those of ${primary.name}, and are replaced`)
+      this.#context.log(`its data does not match that of ${primary.name} and will be replaced`)
       await this.#exclusively((signal) => this.#replica.rejoin(primary, signal)).catch(failedIn("rejoin"))
       if (isOver()) return
       followed = await follow()
@@ -333,7 +333,7 @@ export class ReplicaKeeper {
     if (followed === "following" && !isOver()) this.#following = order
   }
 
-  /** Until the instance is up and answers, or is asked for another set. */
+  /** Retries until the instance answers, or the core asks about another set. */
   async #tellPosition(set: string): Promise<void> {
     while (this.#asked === set && this.#role === "replica") {
       const position = await this.#replica.position().catch(() => undefined)
@@ -343,7 +343,7 @@ export class ReplicaKeeper {
     }
   }
 
-  /** Until the role changes, or another promotion begins to tell. */
+  /** Reports until the role changes or a later promotion takes over the reporting. */
   async #tellProgress(epoch: string | undefined): Promise<void> {
     this.#promotions += 1
     const promotion = this.#promotions
@@ -392,7 +392,7 @@ export class ReplicaKeeper {
         this.#current = undefined
       }
     })
-    // The caller learns of a failure, and the next verb begins all the same.
+    // The caller gets the failure, and the next verb runs regardless.
     this.#last = result.catch(() => undefined)
     return result
   }

@@ -1,9 +1,9 @@
 /**
- * Checks the resources of one service regularly.
+ * Runs the recurring monitor checks for the resources of one service.
  *
- * One check that fails says little: the machine may be busy, or systemd may be executing itself again. So a
- * resource has failed only after `monitor_failures` such checks in a row, and the later ones follow quickly.
- * A resource that certainly does not run, or that an obstacle ended, is reported at once.
+ * A single failed check proves little: the machine may be busy, or systemd may be re-executing itself. So a
+ * resource has failed only after `monitor_failures` consecutive failed checks, which are repeated quickly. A
+ * resource that is definitely stopped, or that failed because of an obstacle, is reported immediately.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
@@ -20,8 +20,8 @@ import { monotonicNow } from "../../kernel/clock.ts"
 import type { ControlEvent } from "../messages.ts"
 
 /**
- * Stopped resources are checked too, because a person may start them by hand. The interval is longer by this
- * factor.
+ * Stopped resources are checked too, because an operator may start them by hand. The interval is longer by
+ * this factor.
  */
 const stoppedShare = 3
 const stoppedIntervalMin = millis(10_000)
@@ -32,7 +32,7 @@ const repeatInterval = 1_000
 export interface MonitorOptions {
   readonly service: ServiceName
   readonly resources: readonly Resource[]
-  /** What the checks should find. */
+  /** The state that the checks should find. */
   readonly expected: () => "running" | "stopped"
   readonly epoch: () => string
   readonly obstacleOf: (resource: Resource) => Promise<Obstacle | undefined>
@@ -42,10 +42,10 @@ export interface MonitorOptions {
   readonly stoppedIntervalMin: Millis | undefined
 }
 
-/** What the latest checks of a resource found, if none of them had a clear result. */
+/** The state of a resource whose latest checks were all inconclusive. */
 interface Doubt {
   readonly failures: number
-  /** When a check first found the resource between two states. */
+  /** When a check first found the resource in transition. */
   readonly changingSince: AdjustedInstant | undefined
 }
 
@@ -65,7 +65,7 @@ export class Monitors {
   }
 
   begin(): void {
-    // A check that was cancelled may have left one.
+    // A cancelled check may have left an entry.
     this.#doubts.clear()
     for (const resource of this.#options.resources) this.#checkLater(resource)
   }
@@ -86,7 +86,7 @@ export class Monitors {
     }
   }
 
-  /** Checks that are under way are cancelled, and have no consequence. */
+  /** Cancels the checks in progress and ignores their results. */
   end(): void {
     for (const timer of this.#timers) clearTimeout(timer)
     this.#timers.clear()
@@ -153,7 +153,7 @@ export class Monitors {
     this.#doubts.set(resource, { failures, changingSince: undefined })
     this.#options.printed(
       name,
-      `${reason}; it counts as failed after ${monitorFailures} such checks in a row`,
+      `${reason}; it is treated as failed after ${monitorFailures} failed checks in a row`,
     )
     return undefined
   }

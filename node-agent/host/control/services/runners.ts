@@ -1,4 +1,4 @@
-/** The services that may run on this node, each with its runner, also while their configuration changes. */
+/** Holds a runner for each service that may run on this node, and applies configuration changes to them. */
 import { isSameService } from "../../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { ServiceName } from "../../../../protocol/units.ts"
@@ -17,7 +17,7 @@ export interface RunnersOptions {
   readonly config: ClusterConfig
   readonly node: Pick<NodeConfig, "id" | "name" | "site">
   readonly runtimeDirectory: string
-  /** They change with the ring keys. */
+  /** The current passwords. They change with the ring keys. */
   readonly replicationPasswords: () => readonly string[]
   readonly log: Log
   readonly emit: (event: ControlEvent) => void
@@ -29,7 +29,7 @@ export class ServiceRunners {
   readonly #options: RunnersOptions
   readonly #runners = new Map<ServiceName, ServiceRunner>()
   #config: ClusterConfig
-  /** Changes are made one after the other. */
+  /** Changes are applied one at a time. */
   #changes: Promise<void> = Promise.resolve()
 
   constructor(options: RunnersOptions, command: IsolationOptions["command"]) {
@@ -60,8 +60,8 @@ export class ServiceRunners {
   }
 
   /**
-   * Stops what runs of services that are removed or changed, then reports what runs of the changed and new
-   * ones (SPEC LC8). Other services are not touched.
+   * Stops removed and changed services, then probes and reports the changed and new ones (SPEC LC8). Other
+   * services are not touched.
    */
   configure(config: ClusterConfig): void {
     const before = this.#config
@@ -76,7 +76,7 @@ export class ServiceRunners {
     if (former.length === 0 && fresh.length === 0) return
     this.#changes = this.#changes.then(async () => {
       await Promise.all(former.map((runner) => this.former.stop(runner)))
-      // A report would let other nodes start what still runs here.
+      // A report would let other nodes start a service that is still running here.
       if (this.former.failedStops.length > 0) return
       for (const { name } of former) removeServiceFiles(this.#options.runtimeDirectory, name)
       // A later change may have removed or replaced a service meanwhile. That change then reports it.
@@ -101,7 +101,7 @@ export class ServiceRunners {
       return { service, state: "stopped", epoch: undefined, reason: "not for this node" }
     const alive = left.find(({ ended }) => !ended)
     if (alive === undefined) return found
-    return { ...found, state: "unknown", reason: `a ${alive.action} of ${alive.resource} does not end` }
+    return { ...found, state: "unknown", reason: `a ${alive.action} of ${alive.resource} cannot be killed` }
   }
 
   #create(service: ServiceConfig): void {

@@ -1,13 +1,13 @@
 /**
- * The files that resources keep in the runtime directory. Those of a service are `<service>.env`, and those
- * of its resources begin with `<service>~`, which no name can contain.
+ * The files that resources keep in the runtime directory. A service has `<service>.env`, and the files of its
+ * resources begin with `<service>~`. No name can contain a tilde.
  */
 import { readdirSync } from "node:fs"
 import { join } from "node:path"
 import type { ServiceName } from "../../../../protocol/units.ts"
 import { removeQuietly } from "../../files/replace.ts"
 
-/** For a service that a live change has removed or replaced, after its stop. */
+/** Called after stopping a service that a live change has removed or replaced. */
 export function removeServiceFiles(runtimeDirectory: string, service: ServiceName): void {
   removeQuietly(join(runtimeDirectory, `${service}.env`))
   for (const directory of [runtimeDirectory, join(runtimeDirectory, "output")])

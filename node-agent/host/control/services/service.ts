@@ -2,9 +2,9 @@
  * One service on this node: starts its resources in order and stops them in reverse order, one job at a time.
  * It does what the core asks and reports the outcome.
  *
- * A stop overtakes a start: a waiting start fails at once, and a running one is ended. A failed start stops
- * the resources it had started before it is reported. "Failed" therefore also means "stopped", unless the
- * failure has `mayStillRun`.
+ * A stop preempts a start: a queued start fails immediately, and a running one is cancelled. A failed start
+ * stops the resources it had started before it is reported. "Failed" therefore also means "stopped", unless
+ * the failure has `mayStillRun`.
  */
 import type { CloneConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
@@ -35,7 +35,7 @@ import { Monitors } from "./monitors.ts"
 
 export interface ServiceOptions extends Omit<ServiceContext, "service" | "serviceNodes"> {
   readonly service: ServiceConfig | (CloneConfig & { readonly replicas?: undefined })
-  /** That of this node. */
+  /** This node's site. */
   readonly site: SiteId
   readonly printed: (service: ServiceName, resource: string, text: string) => void
   readonly emit: (event: ControlEvent) => void
@@ -49,8 +49,8 @@ interface StartFailure {
   readonly mayStillRun?: true
 }
 
-const overtaken = "overtaken by a stop"
-const tooLate: Obstacle = { cause: "right-ended", detail: "its right to start the service had ended" }
+const overtaken = "cancelled by a stop"
+const tooLate: Obstacle = { cause: "right-ended", detail: "its right to start the service had expired" }
 
 /** The state as known here. `unknown` after a failed stop, or if the checks gave no clear result. */
 type Activity = "stopped" | "starting" | "running" | "stopping" | "unknown"
@@ -64,10 +64,10 @@ export class ServiceRunner {
   #epoch = neverStarted
   /** The last job. Each job starts when the previous one is done. */
   #last: Promise<void> = Promise.resolve()
-  /** Aborted and replaced by each stop, which so overtakes all starts that were ordered before it. */
+  /** Each stop aborts and replaces it, which cancels all starts that were ordered earlier. */
   #starts = new AbortController()
   readonly #monitors: Monitors
-  /** Of a service with replicas: its instance on this node. */
+  /** The local instance, if the service has replicas. */
   readonly #replica: ReplicaKeeper | undefined
 
   constructor(options: ServiceOptions) {
@@ -99,8 +99,8 @@ export class ServiceRunner {
   }
 
   /**
-   * Reports what runs now. `interrupted` means that an operation of a previous control process was ended
-   * before it was complete.
+   * Probes the service and reports its state. `interrupted` means that an operation of a previous control
+   * process was killed before it completed.
    */
   discover(interrupted: boolean): Promise<FoundService> {
     const found = this.#last.then(() => this.#discover(interrupted))
@@ -108,7 +108,7 @@ export class ServiceRunner {
     return found
   }
 
-  /** With `from`, the service runs, and only this resource and those after it are started again. */
+  /** With `from`, the service is running, and only that resource and those after it are restarted. */
   start(operation: number, epoch: string, deadline: AdjustedInstant, from?: string): void {
     const { signal } = this.#starts
     this.#enqueue(async () => {
@@ -122,7 +122,7 @@ export class ServiceRunner {
     })
   }
 
-  /** `inOrder`: a primary takes its time to send its replicas what they lack (SPEC RS14). */
+  /** `inOrder`: a primary first sends outstanding writes to its replicas (SPEC RS14). */
   stop(operation: number, inOrder = false): void {
     this.#overtakeStart()
     this.#enqueue(async () => {
@@ -155,8 +155,8 @@ export class ServiceRunner {
   }
 
   /**
-   * Stops the service unless it is known to be stopped, and ends this runner. After each stop that fails,
-   * `triesAgain` decides whether another one follows.
+   * Stops the service unless it is known to be stopped, and closes this runner. After each failed stop,
+   * `triesAgain` decides whether to retry.
    */
   async shutDown(triesAgain?: (failure: string) => Promise<boolean>): Promise<void> {
     this.#overtakeStart()
@@ -177,7 +177,7 @@ export class ServiceRunner {
     await this.#last
   }
 
-  /** A change may repair the stop of a clone, so for a clone it is enough that its checks find nothing. */
+  /** A change may be the fix for a clone's broken stop, so it is enough that its checks find it stopped. */
   async #isEndedClone(): Promise<boolean> {
     if (this.#options.clone === undefined) return false
     const findings = await Promise.all(this.#resources.map((each) => this.#monitors.finding(each)))
@@ -268,14 +268,14 @@ export class ServiceRunner {
     return left === undefined ? { reason } : { reason: `not-stopped: ${reason}; ${left}`, mayStillRun: true }
   }
 
-  /** What keeps this node from running a resource, apart from the resource itself. */
+  /** Returns what prevents this node from running a resource, apart from faults of the resource itself. */
   async #obstacleOf(resource: Resource): Promise<Obstacle | undefined> {
     return this.#isVisible(resource) ? await resource.obstacle() : undefined
   }
 
   /**
-   * A program may be on a disk that an earlier resource mounts. Whether it is there shows only at a start, so
-   * that start counts as failed.
+   * A program may be on a disk that an earlier resource mounts. Only a start shows whether it exists, so a
+   * missing program is then treated as a failed start.
    */
   #isVisible(resource: Resource): boolean {
     const earlier = this.#resources.slice(0, this.#resources.indexOf(resource))
@@ -297,16 +297,16 @@ export class ServiceRunner {
     return obstacle
   }
 
-  /** Ends the service, of which at most these resources run. Returns what could not be stopped. */
+  /** Stops the service, of which at most these resources are running. Returns the failures, if any. */
   async #takeDown(resources: readonly Resource[]): Promise<string | undefined> {
     this.#monitors.end()
     this.#activity = "stopping"
     this.#note("stopping")
     const failures = await this.#stopEach(resources)
-    // Operations that survived the stops above may have started something again. They are ended now and
+    // Operations that survived the stops above may have started something again. They are killed now and
     // reported as failures, so the core stops the service once more.
     for (const { action, resource } of await this.#leftBehind())
-      failures.push(`a ${action} of ${resource} did not end in time`)
+      failures.push(`a ${action} of ${resource} did not finish in time`)
     if (failures.length === 0) {
       this.#markStopped()
       return undefined
@@ -326,7 +326,7 @@ export class ServiceRunner {
     return failures
   }
 
-  /** Clients of a primary learn at once that it ends, because it ends before its addresses go (SPEC RS14). */
+  /** The primary stops before its virtual IPs are removed, so its clients notice immediately (SPEC RS14). */
   #inOrderOfStop(resources: readonly Resource[]): readonly Resource[] {
     if (this.#replica?.isDisk === true) return resources.toReversed()
     const primary = resources.filter((each) => each === this.#replica?.primary)

@@ -1,6 +1,6 @@
 /**
- * Why this site would not start the services of a ticket that another site hands over (SPEC O7). Only this
- * site knows that its nodes are in standby or unable, or that it is in maintenance.
+ * Explains why this site would not start the services of a ticket that another site hands over (SPEC O7).
+ * Only this site knows whether it is in maintenance, or its nodes are in standby or unable to run them.
  */
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeStatus } from "../../../core/status.ts"

@@ -1,6 +1,6 @@
 /**
- * Signs this node's summaries for the witness and verifies the replies (SPEC W5). A reply counts only if the
- * configured witness signed it for this cluster as the answer to one of this node's own summaries.
+ * Signs this node's summaries for the witness and verifies the replies (SPEC W5). A reply is valid only if
+ * the configured witness signed it for this cluster as the answer to one of this node's own summaries.
  */
 import { CompactSign, compactVerify, errors, importJWK } from "jose"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"

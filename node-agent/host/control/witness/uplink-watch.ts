@@ -1,17 +1,17 @@
 /**
- * Watches whether this node reaches the witness while it has nothing to post (SPEC W17). A connection
- * without a request costs nothing at the witness. Only changes are reported, and a failure when a second
- * attempt has failed as well.
+ * Checks whether this node can reach the witness while it has nothing to post (SPEC W17). A connection
+ * without a request costs nothing at the witness. Only changes are reported, and a failure only after a
+ * second attempt has failed too.
  */
 import { type Millis, millis } from "../../../../protocol/units.ts"
 
 export interface UplinkWatchOptions {
-  /** Tries the way to the witness. Resolves with the problem; `undefined` if there is none. */
+  /** Tries to connect to the witness. Resolves with the problem, or `undefined` on success. */
   readonly attempt: (patience: Millis) => Promise<string | undefined>
   readonly report: (problem: string | undefined) => void
 }
 
-/** Two failed attempts, with their patience and the pause, take less than a minute from the loss on. */
+/** With these intervals and timeouts, two failed attempts detect an outage in less than a minute. */
 const every = millis(30_000)
 const patience = millis(5_000)
 const pauseAfterFailure = millis(5_000)
@@ -32,14 +32,14 @@ export class UplinkWatch {
     this.#next(pauseAfterFailure)
   }
 
-  /** A post of this node was answered, which says more than a connection. */
+  /** A post was answered, which proves more than a connection does. */
   answered(): void {
     this.#failures = 0
     this.#reported = "reached"
     this.#next(every)
   }
 
-  /** A post of this node failed. The agent knows that, and has to hear when the way is open again. */
+  /** A post failed. The core knows that, and must be notified when the witness is reachable again. */
   failed(): void {
     if (this.#reported !== "unknown") this.#next(pauseAfterFailure)
     this.#reported = "unknown"

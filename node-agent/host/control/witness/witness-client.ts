@@ -27,15 +27,15 @@ export interface WitnessClientOptions {
   readonly key: NodeKey | undefined
   /** Reads the key file again, because an operator may have replaced it (SPEC LC15). */
   readonly readKey?: () => NodeKey | undefined
-  /** File with the certificates of a private authority. `undefined`: the system's authorities are enough. */
+  /** File with the certificates of a private CA. `undefined` if the system's CAs are enough. */
   readonly authorityFile: string | undefined
   readonly emit: (event: ControlEvent) => void
   readonly log: Log
 }
 
-/** Posts that may run at the same time. One is sent per renewal, and a timeout lasts several renewals. */
+/** Maximum concurrent posts. One is sent per renewal, and a timeout lasts several renewals. */
 export const postsMax = 8
-/** A region, a jurisdiction and an airport take half of this. */
+/** A region, a jurisdiction and an airport code take about half of this. */
 const locationCharactersMax = 80
 /** Why a post failed. `refused:<word>` contains the witness's own reason. */
 export type WitnessFault =
@@ -48,12 +48,12 @@ export type WitnessFault =
   | "no-key"
   | `refused:${string}`
 
-/** The witness's reasons if a node has another key than the configuration that the witness knows. */
+/** The witness's refusal reasons when a node's key differs from the one in the witness's configuration. */
 const keyRefusals = ["signature-invalid", "unknown-key"]
 
 export class WitnessClient {
   readonly #emit: WitnessClientOptions["emit"]
-  /** Why no post is possible, while there is no URL. */
+  /** Why posting is impossible while there is no URL. */
   #unable: "no-witness" | "no-key" = "no-witness"
   #documents: Documents | undefined
   #key: NodeKey | undefined
@@ -67,7 +67,7 @@ export class WitnessClient {
   readonly #log: Log
   #posts = 0
   #lastRefusal = ""
-  /** Where the witness says that it is, for people; `undefined` before the first reply. */
+  /** The location that the witness reports, for display. `undefined` before the first reply. */
   location: string | undefined
 
   constructor({ config, self, key, readKey, authorityFile, emit, log }: WitnessClientOptions) {
@@ -82,7 +82,7 @@ export class WitnessClient {
     this.#take(config)
   }
 
-  /** Takes the witness of another configuration. Posts under way end on the former way. */
+  /** Switches to the witness of a new configuration. Posts in progress finish with the old one. */
   configure(config: WitnessClientOptions["config"]): void {
     const former = this.#url?.href
     this.#take(config)
@@ -137,7 +137,7 @@ export class WitnessClient {
   }
 
   async #ask(summary: Summary, timeout: AdjustedInstant): Promise<Result<Reply, WitnessFault>> {
-    // A change of the configuration may replace them, or take the witness away, while the post is under way.
+    // A configuration change may replace them, or remove the witness, while the post is in progress.
     const documents = this.#documents
     if (documents === undefined) return err(this.#unable)
     const body = encodePost([await documents.sign(summary)], documents.witnessKey)
@@ -153,7 +153,7 @@ export class WitnessClient {
     return new HttpClient()
   }
 
-  /** An operator may have replaced the authority's file. */
+  /** An operator may have replaced the CA file. */
   #noteFault(fault: PostFault | undefined): void {
     if (this.#authorityFile !== undefined && fault === "certificate-unknown-issuer")
       this.#http = this.#createHttp()
@@ -193,7 +193,7 @@ export class WitnessClient {
     return `refused:${reason}`
   }
 
-  /** The next post is signed with the key that the file has now. */
+  /** Reloads the key file, so that the next post is signed with the current key. */
   #renewKey(): void {
     const key = this.#readKey?.()
     if (key === undefined || key.publicKey === this.#key?.publicKey) return

@@ -1,10 +1,10 @@
 /**
- * Makes a replica the primary (SPEC RS8, RS9). A server that people have started as a primary is taken over
- * in the same way, without a restart.
+ * Promotes a standby (SPEC RS8, RS9). A primary that was started outside the cluster is adopted in the same
+ * way, without a restart.
  *
- * A replica always waits for a node that does not exist, so the new primary acknowledges nothing at first,
- * not even to a client on its own machine. It writes the epoch of its activation, and opens once all replicas
- * that it has to wait for have that.
+ * A standby is always set to wait for a synchronous standby that does not exist, so the new primary at first
+ * acknowledges no commit, not even to a local client. It writes the epoch of its activation, and opens once
+ * all its synchronous standbys have that write.
  */
 import type { AdjustedInstant } from "../../../../protocol/units.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
@@ -24,9 +24,9 @@ export async function promote(
 ): Promise<void> {
   const problems = await problemsOf(instance)
   if (problems.length > 0) throw new Error(problems.join("; "))
-  // On a busy machine a right lapses for a moment. If it does not come back, the core stops the service.
+  // On a busy machine the right may lapse briefly. If it is not renewed, the core stops the service.
   await until(signal, () => monotonicNow() < rightUntil() || undefined)
-  // Clients wait for its first write, so it is connected while the server is still a replica.
+  // Connect before the promotion, because clients have to wait for this session's first write.
   const session = instance.connect()
   try {
     await open(instance, epoch, session, signal)
@@ -39,8 +39,8 @@ async function open(instance: Instance, epoch: string, session: Session, signal:
   if (await isReplica(instance)) await endRecovery(instance, signal)
   else instance.change({ phase: "held" })
   await instance.admitNodes()
-  // PostgreSQL has removed the mark. A crash must end in a replica, and not in a primary that shows writes
-  // which no other node has.
+  // Promotion has removed `standby.signal`. After a crash the server must restart as a standby, not as a
+  // primary that exposes writes which no other node has.
   instance.markAsReplica()
   const write = await hold(instance, epochStatement(epoch, instance.verifier), signal, session)
   await haveAll(instance, signal)
@@ -56,20 +56,20 @@ export async function isReplica(instance: Instance): Promise<boolean> {
 }
 
 /**
- * Whether people run this server as a primary, and the cluster can take it over as it is. Until then it
- * counts as a replica that follows no node.
+ * Whether this server is a primary that was started outside the cluster and can be adopted as it is. Until
+ * then it is treated as a replica that follows no node.
  */
 export async function isToBeTakenOver(instance: Instance): Promise<boolean> {
   if (!instance.isRunning || instance.isManaged || (await isReplica(instance))) return false
   return (await problemsOf(instance)).length === 0
 }
 
-/** Plays everything that was received, and begins a new timeline. */
+/** Replays all received WAL and switches to a new timeline. */
 async function endRecovery(instance: Instance, signal: AbortSignal): Promise<void> {
   await instance.query("SELECT pg_promote(false)")
   await until(signal, async () => {
     if (!(await isReplica(instance))) return true
-    // A reader on the replica may hold this up for `max_standby_streaming_delay`, which is 30 s.
+    // A query on the standby can delay replay for `max_standby_streaming_delay`, which is 30 s.
     await instance.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
       WHERE backend_type = 'client backend' AND application_name <> 'quorumbeat'
       AND EXISTS (SELECT FROM pg_stat_activity WHERE wait_event LIKE 'RecoveryConflict%')`)
@@ -77,7 +77,7 @@ async function endRecovery(instance: Instance, signal: AbortSignal): Promise<voi
   })
 }
 
-/** Why this server cannot be the primary of a cluster, by the settings that are in force. */
+/** Returns why the server's current settings do not allow it to be the cluster's primary. */
 export async function problemsOf(instance: Instance): Promise<readonly string[]> {
   const names = judged.map((name) => `'${name}'`).join(", ")
   const rows = await instance.query(`SELECT name, setting FROM pg_settings WHERE name IN (${names})`)

@@ -1,8 +1,8 @@
 /**
- * Ends a primary in order (SPEC RS14): clients are told, and the successor gets everything.
+ * Shuts a primary down cleanly (SPEC RS14): clients are disconnected, and the successor receives all WAL.
  *
- * PostgreSQL would stay until every replica has confirmed and the archiver is done. Here only those of the
- * in-sync set are waited for, because one of them is the successor. The others may be slow or stand still.
+ * PostgreSQL would wait for every standby to confirm and for the archiver to finish. This code waits only for
+ * the in-sync set, which contains the successor. Other standbys may be slow or stalled.
  */
 import { readStat } from "../../../host/programs/processes.ts"
 import type { Instance } from "../instance.ts"
@@ -11,12 +11,12 @@ import { literal } from "../session.ts"
 import { until } from "../until.ts"
 
 /**
- * Time in ms that the replicas have to confirm the rest. One that stands still must not hold up the others.
- * Those of the in-sync set are a second behind at most.
+ * Time in ms for the standbys to confirm the remaining WAL. A stalled standby must not delay the others.
+ * Members of the in-sync set lag by one second at most.
  */
 const confirmPatience = 3_000
 
-/** Succeeds if the data are complete and the server has ended. */
+/** Succeeds if the server has written its shutdown checkpoint and exited. */
 export async function endInOrder(instance: Instance, signal: AbortSignal): Promise<void> {
   const names = instance.settings().waitsFor.map(literal)
   const senders = await instance.query(
@@ -33,9 +33,9 @@ export async function endInOrder(instance: Instance, signal: AbortSignal): Promi
       instance.options.printed(`the last writes were not confirmed in time by ${late.join(" and ")}`)
     return patience.aborted || late.length === 0 || undefined
   })
-  // The data are complete on the disk, so this ends the remaining processes without harm.
+  // The shutdown checkpoint is on disk, so it is safe to terminate the remaining processes.
   signalServer(instance.data, "SIGQUIT")
   await until(signal, () => !instance.isRunning || undefined)
   instance.close()
-  if (!instance.isComplete) throw new Error("the server has ended without its last record")
+  if (!instance.isComplete) throw new Error("the server exited without a shutdown checkpoint")
 }

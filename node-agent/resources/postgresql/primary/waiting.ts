@@ -1,29 +1,29 @@
 /**
- * For whom a primary waits before it acknowledges a write (SPEC PG1).
+ * Changes the synchronous standbys of a primary (SPEC PG1).
  *
- * What the settings say is not yet in force: processes of PostgreSQL read them one after the other, and while
- * the checkpointer is busy a commit is acknowledged without any replica. So the effect is observed. First the
- * server waits for a replica that cannot exist, and a write is seen to wait. From then on nothing is
- * acknowledged until the server waits for exactly the right replicas.
+ * A reload does not take effect immediately: PostgreSQL's processes read the settings one by one, and while
+ * the checkpointer is busy a commit is acknowledged without any standby. So this code observes the effect. It
+ * first names a standby that cannot exist and checks that a write blocks. From then on no commit is
+ * acknowledged until the server waits for exactly the right standbys.
  */
 import { missing } from "../agent-settings.ts"
 import type { Instance } from "../instance.ts"
 import { literal, type Session } from "../session.ts"
 import { until } from "../until.ts"
 
-/** A write that waits for replicas, and shows by its end that all of them have everything before it. */
+/** A synchronous write. When it returns, all synchronous standbys have all earlier WAL. */
 const probe = "SELECT pg_logical_emit_message(true, 'quorumbeat', '')"
 
 /**
- * A write that waits for no replica. A replica answers to it, and only then does its sender look whether
- * other writes may end by the settings that it has read meanwhile.
+ * A write that commits locally. It makes each standby reply, and only a reply makes the walsender check
+ * whether waiting commits can be released under the reloaded settings.
  */
 const nudge = `DO $$ BEGIN
   PERFORM set_config('synchronous_commit', 'local', true);
   PERFORM pg_logical_emit_message(true, 'quorumbeat', '');
 END $$`
 
-/** Succeeds once writes wait for exactly these replicas, and they have all that was written before. */
+/** Succeeds once commits wait for exactly these standbys, and they have all earlier WAL. */
 export async function waitFor(
   instance: Instance,
   replicas: readonly string[],
@@ -33,7 +33,7 @@ export async function waitFor(
   if (phase === "replica") return instance.write({ waitsFor: replicas })
   const next = { waitsFor: replicas, complete: complete.filter((name) => replicas.includes(name)) }
   if (replicas.includes(missing)) {
-    // Nothing is acknowledged from now on, so those that had every acknowledged write keep having it.
+    // No commit is acknowledged from now on, so standbys that had every acknowledged write still do.
     instance.change({ waitsFor: replicas, phase: "open" })
     const write = await hold(instance, probe, signal)
     await haveAll(instance, signal)
@@ -52,8 +52,8 @@ export async function waitFor(
 }
 
 /**
- * Carries out `statement` on a server that is to acknowledge nothing. Returns once that is in force, which
- * the statement shows by waiting. One that was acknowledged came too early, and is repeated.
+ * Runs `statement` on a server that should acknowledge nothing. Returns once the statement blocks, which
+ * shows that the setting has taken effect. A statement that was acknowledged ran too early and is repeated.
  */
 export async function hold(
   instance: Instance,
@@ -68,7 +68,7 @@ export async function hold(
   }
 }
 
-/** A statement under way on a connection of its own. */
+/** A running statement with its own connection. */
 export class Write {
   readonly #instance: Instance
   readonly #signal: AbortSignal
@@ -82,7 +82,7 @@ export class Write {
     this.#session = session
     signal.addEventListener("abort", () => this.#session.close(), { once: true })
     this.#pid = this.#session.query("SELECT pg_backend_pid()").then(([[pid = ""] = []]) => pid)
-    // Whoever waits for the statement learns of the same failure.
+    // A caller that waits for the statement gets the same error.
     this.#pid.catch(() => undefined)
     const ended = (failure?: unknown): void => {
       this.#outcome = { failure }
@@ -91,8 +91,8 @@ export class Write {
   }
 
   /**
-   * Returns `true` once the write waits, and no connected replica could end that by settings that its sender
-   * has read before. `false` if the write has ended.
+   * Returns `true` once the write blocks and no walsender could release it under old settings. Returns
+   * `false` if the write has finished.
    */
   async isHeld(): Promise<boolean> {
     const pid = await this.#pid
@@ -105,7 +105,7 @@ export class Write {
     })
   }
 
-  /** Ends the waiting. The statement is carried out on this server, and no client learns of it. */
+  /** Cancels the wait. The statement stays committed locally, and no client is notified. */
   async withdraw(): Promise<void> {
     await this.#instance.query(`SELECT pg_cancel_backend(${await this.#pid})`)
     await this.acknowledged()
@@ -123,8 +123,8 @@ export class Write {
 }
 
 /**
- * Waits until all replicas that the server has to wait for have everything that is written now. Who they are
- * may change meanwhile, because one of them may fail.
+ * Waits until all synchronous standbys have flushed the WAL up to the current insert LSN. The list of
+ * standbys may change meanwhile, because one of them may fail.
  */
 export async function haveAll(instance: Instance, signal: AbortSignal): Promise<void> {
   const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_insert_lsn()")

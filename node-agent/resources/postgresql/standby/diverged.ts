@@ -1,9 +1,9 @@
 /**
- * Keeps what only this server has, before its data are rewound or replaced by a copy (SPEC PG4).
+ * Saves the writes that only this server has, before a rewind or base backup discards them (SPEC PG4).
  *
- * In most cases no client was told of these writes, because the server waited for the replica that is the
- * primary now. Then its journal is enough to look them up. Otherwise they may be all that is left of
- * acknowledged writes, and all data are kept, so that a person can start a server on them.
+ * Usually these writes were never acknowledged, because the current primary was a synchronous standby of this
+ * server. Saving the WAL is then enough to inspect them. Otherwise they may be the only copy of acknowledged
+ * writes, so the whole data directory is saved and an operator can start a server on it.
  */
 import { existsSync, readdirSync, statSync } from "node:fs"
 import { basename, join } from "node:path"
@@ -17,8 +17,8 @@ import { endOf, filesSince, formatPosition } from "./wal.ts"
 export type Kept = "nothing" | "journal" | "everything"
 
 /**
- * `complete` are the replicas that had every acknowledged write when this server was last the primary.
- * `undefined` for a replica, whose data are all from another node.
+ * `complete` lists the standbys that had every acknowledged write when this server was last the primary. It
+ * is `undefined` for a standby, whose data all came from another node.
  */
 export function whatToKeep(
   relation: Relation,
@@ -31,10 +31,10 @@ export function whatToKeep(
   return relation.kind === "too-old" ? "nothing" : "journal"
 }
 
-/** Journals that are kept. Each has at least one file of 16 MB, and most have one. */
+/** Number of saved WAL directories to retain. Each has at least one 16 MB segment, and most have only one. */
 const journalsMax = 10
 
-/** `from` is where the journal diverges. */
+/** `from` is the LSN at which the WAL diverges. */
 export async function keepJournal(
   instance: Instance,
   { facts }: AskedServer,
@@ -44,28 +44,28 @@ export async function keepJournal(
 ): Promise<void> {
   const names = filesSince(facts.lineage, from, facts.segmentBytes)
   const begin = formatPosition(from)
-  const text = `The journal of this node from ${begin} to ${formatPosition(endOf(facts.lineage))}, where the primary has something else.
-No client was told that these writes had succeeded, unless an operator has accepted a loss. To see them:
+  const text = `The WAL of this node from ${begin} to ${formatPosition(endOf(facts.lineage))}, which diverges from the primary's.
+These writes were never acknowledged to a client, unless an operator accepted data loss. To inspect them:
 ${instance.installation.program("pg_waldump")} --start=${begin} ${names[0] ?? ""}`
   const files = names.map((name) => join(instance.data, "pg_wal", name))
   await keep(instance, { files, text, target: folderFor(instance, "journal", facts) }, work, signal)
   await removeOldest(instance, work, signal)
 }
 
-/** The server must not run. Needs as much room again as the data take. */
+/** The server must be stopped. Needs as much free space as the data directory uses. */
 export async function keepEverything(
   instance: Instance,
   { facts }: AskedServer,
   work: Work,
   signal: AbortSignal,
 ): Promise<void> {
-  const text = `All data of this node. They have writes that the present primary does not have, and clients may have been
-told that these had succeeded. A server that is started on a copy of them shows these writes.`
+  const text = `A copy of this node's data directory. It contains writes that the current primary does not have, and they may
+have been acknowledged to clients. To inspect them, start a server on a copy of this directory.`
   const target = folderFor(instance, "data", facts)
   await keep(instance, { files: [instance.data], text, target }, work, signal)
 }
 
-/** Throws if there is no room for what has to be kept, before anything is changed. */
+/** Throws, before anything is changed, if there is not enough space to save the diverged writes. */
 export async function checkRoom(
   instance: Instance,
   { facts }: AskedServer,
@@ -81,8 +81,8 @@ export async function checkRoom(
   if (freeBytes > needed) return
   const inGigabytes = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`
   throw new Error(
-    `${instance.data} has writes that the primary lacks, and there is no room to keep them: ` +
-      `${inGigabytes(needed)} are needed and ${inGigabytes(freeBytes)} free; make room, or move the data away`,
+    `${instance.data} has writes that the primary does not have, and there is not enough space to save them: ` +
+      `${inGigabytes(needed)} needed, ${inGigabytes(freeBytes)} free; free up space or move the data away`,
   )
 }
 
@@ -90,7 +90,7 @@ async function sizeOf(instance: Instance): Promise<number> {
   return Number.parseInt(await instance.ask("du", "--summarize", "--block-size=1", instance.data), 10)
 }
 
-/** What is kept on this node: all data, which may have acknowledged writes, or else the latest journal. */
+/** Returns a saved data directory, which may hold acknowledged writes, or else the latest saved WAL. */
 export function divergedData(instance: Instance): Diverged | undefined {
   const folder = folderOf(instance)
   if (!existsSync(folder)) return undefined
@@ -113,13 +113,13 @@ const folderOf = ({ data }: Instance): string => `${data}.diverged`
 interface Keepsake {
   readonly files: readonly string[]
   readonly target: string
-  /** For people, in the file README. */
+  /** The content of the README file for operators. */
   readonly text: string
 }
 
 /**
- * A folder gets its name when it is complete. One that is there was kept by an earlier attempt. What an
- * attempt leaves unfinished is removed, because the server may need the room.
+ * The directory gets its final name only when it is complete, so an existing one is from an earlier attempt.
+ * Partial copies are removed, because the server may need the space.
  */
 async function keep(
   instance: Instance,
@@ -135,8 +135,8 @@ async function keep(
     rm -rf "$target.part"
     exit 1`
   const command = ["sh", "-c", script, "sh", target, text, ...files]
-  await work.run("keeping what diverged", asOwner(instance.owner, command), signal)
-  instance.options.printed(`kept what only this node has in ${target}`)
+  await work.run("saving diverged data", asOwner(instance.owner, command), signal)
+  instance.options.printed(`saved the diverged data in ${target}`)
 }
 
 async function removeOldest(instance: Instance, work: Work, signal: AbortSignal): Promise<void> {
@@ -146,7 +146,7 @@ async function removeOldest(instance: Instance, work: Work, signal: AbortSignal)
     .map((name) => join(folder, name))
     .toSorted((one, other) => statSync(other).mtimeMs - statSync(one).mtimeMs)
   for (const old of journals.slice(journalsMax)) {
-    await work.run("removing an old journal", asOwner(instance.owner, ["rm", "-r", "--", old]), signal)
-    instance.options.printed(`removed ${old}: the last ${journalsMax} journals are kept`)
+    await work.run("removing old saved WAL", asOwner(instance.owner, ["rm", "-r", "--", old]), signal)
+    instance.options.printed(`removed ${old}: only the last ${journalsMax} WAL copies are kept`)
   }
 }

@@ -1,4 +1,4 @@
-/** Lets a replica receive from the primary, if the primary has everything that the replica has (SPEC PG3). */
+/** Makes a standby stream from the primary, if the primary has all of the standby's WAL (SPEC PG3). */
 import type { Peer } from "../../replica.ts"
 import { connectionString } from "../agent-settings.ts"
 import type { Instance, Source } from "../instance.ts"
@@ -6,7 +6,7 @@ import { until } from "../until.ts"
 import { type AskedServer, askServer, type Relation, relationOf } from "./lineage.ts"
 import { replayPatience, waitsForMore } from "./wal.ts"
 
-/** Returns how the data relate to the primary's. The server follows if they are contained in those. */
+/** Returns how the local WAL relates to the primary's. Streaming starts only if it is `contained`. */
 export async function follow(instance: Instance, primary: Peer, signal: AbortSignal): Promise<Relation> {
   const source = await instance.sourceAt(primary.address)
   const name = replicaName(instance.options.network.node, primary.epoch)
@@ -17,7 +17,7 @@ export async function follow(instance: Instance, primary: Peer, signal: AbortSig
   return relation
 }
 
-/** What comes from a former primary after the comparison would not be compared. */
+/** Stops streaming, because WAL that arrived from an old primary after the comparison would go unchecked. */
 async function endReceiving(instance: Instance, signal: AbortSignal): Promise<void> {
   instance.change({ source: "" })
   await until(signal, async () => {
@@ -29,8 +29,8 @@ async function endReceiving(instance: Instance, signal: AbortSignal): Promise<vo
 }
 
 /**
- * Connects to both servers for as long as `work` lasts. It begins when the other one is a primary. Throws if
- * they have different databases.
+ * Runs `work` with connections to both servers, once the remote one is a primary. Throws if their system
+ * identifiers differ.
  */
 export async function compare<T>(
   instance: Instance,
@@ -46,7 +46,7 @@ export async function compare<T>(
   }
   signal.addEventListener("abort", close, { once: true })
   try {
-    // This one is asked while the other one is promoted.
+    // Query the local server while the remote one is being promoted.
     const [own] = await Promise.all([
       allPlayed(instance, signal).then(() => askServer(here)),
       until(
@@ -54,11 +54,11 @@ export async function compare<T>(
         async () => (await there.query("SELECT pg_is_in_recovery()"))[0]?.[0] === "f" || undefined,
       ),
     ])
-    // Asked only now, because this one may have received what the primary has written since.
+    // Query the primary last, because the local server may have received WAL that was written meanwhile.
     const other = await askServer(there)
     if (own.facts.system !== other.facts.system)
       throw new Error(
-        `${instance.data} has another database than the primary at ${source.host}; if it is not needed, move it away`,
+        `${instance.data} holds a different database than the primary at ${source.host}; if it is not needed, move it away`,
       )
     return await work(own, other)
   } finally {
@@ -66,7 +66,7 @@ export async function compare<T>(
   }
 }
 
-/** Resolves when a replica has played what it has received, or did not do so in time. */
+/** Resolves when a standby has replayed all received WAL, or after a timeout. */
 async function allPlayed(instance: Instance, signal: AbortSignal): Promise<void> {
   const patience = AbortSignal.timeout(replayPatience)
   await until(signal, async () => {
@@ -75,19 +75,19 @@ async function allPlayed(instance: Instance, signal: AbortSignal): Promise<void>
   })
 }
 
-/** How the server of this node connects to the primary, in its settings. */
+/** The `primary_conninfo` of this node's server. */
 export function connectionOf(instance: Instance, primary: Peer, source: Source): string {
   const name = replicaName(instance.options.network.node, primary.epoch)
   return connectionString({ ...source, application_name: name, tcp_user_timeout: String(receiverTimeout) })
 }
 
 /**
- * Time in ms for an attempt of the WAL receiver to connect. It ignores `connect_timeout`, and TCP doubles its
- * pauses, so it would notice the end of a long cut up to a minute late.
+ * Time in ms for one connection attempt of the WAL receiver. It ignores `connect_timeout`, and TCP backs off
+ * exponentially, so it would notice the end of a long outage up to a minute late.
  */
 const receiverTimeout = 10_000
 
-/** The epoch keeps out replicas of a former activation, and those of other clusters (SPEC RS15). */
+/** The epoch excludes standbys of an old activation or of another cluster (SPEC RS15). */
 export function replicaName(node: string, epoch: string): string {
   return `${node} ${epoch}`
 }

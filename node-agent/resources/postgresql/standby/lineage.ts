@@ -1,4 +1,4 @@
-/** Whether one server has only what another one has, too: then it can follow that one (SPEC PG3). */
+/** Decides whether a server's WAL is a prefix of another's, so that it can follow that server (SPEC PG3). */
 import { epochQuery } from "../admission.ts"
 import type { Session } from "../session.ts"
 import {
@@ -14,7 +14,7 @@ import {
 } from "./wal.ts"
 
 export interface ServerFacts {
-  /** Made with the data. Two databases never have the same. */
+  /** The system identifier, which initdb generates. It is unique to each database cluster. */
   readonly system: string
   readonly lineage: Lineage
   readonly segmentBytes: number
@@ -23,7 +23,7 @@ export interface ServerFacts {
   readonly epoch: string
 }
 
-/** A server and a connection to it that also takes commands of replication. */
+/** A server's state, with a replication connection to it. */
 export interface AskedServer {
   readonly session: Session
   readonly facts: ServerFacts
@@ -42,7 +42,7 @@ export async function askServer(session: Session): Promise<AskedServer> {
       encode(pg_read_binary_file('${history}', 0, ${historyBytesMax}, true), 'hex')`),
     session.query(epochQuery),
   ])
-  // What a replica has beyond the records that it has played is a part of one, because its primary has ended.
+  // Any WAL beyond the replay LSN is a partial record, left when the standby's primary stopped.
   const end = parsePosition(played || position)
   const facts = {
     system,
@@ -55,23 +55,23 @@ export async function askServer(session: Session): Promise<AskedServer> {
 }
 
 export type Relation =
-  /** The other server has all of its journal. */
+  /** The other server has all of this server's WAL. */
   | { readonly kind: "contained" }
-  /** The other server no longer has the journal from there on, so it cannot be followed. */
+  /** The other server no longer has the WAL from that point, so it cannot be followed. */
   | { readonly kind: "too-old" }
-  /** It has something of its own after this position. */
+  /** This server has WAL of its own after this LSN. */
   | { readonly kind: "diverged"; readonly from: number }
-  /** The same, but both timelines have one number, so `pg_rewind` would not notice it. */
+  /** Diverged, but both timelines have the same ID, so `pg_rewind` would not notice. */
   | { readonly kind: "confused"; readonly from: number }
 
-/** How much of the journal is compared. It has several records, each with a checksum. */
+/** How much WAL is compared. It covers several records, each with a checksum. */
 const comparedBytes = 8192
 
 /**
- * Compares the journal of `own` with that of `other`, which has to be asked later: it may go on writing.
+ * Compares the WAL of `own` with that of `other`, which must be queried later because it may still write.
  *
- * Equal numbers of timelines prove nothing, because two promotions may have chosen the same one. A replica on
- * the wrong one would confirm writes that it does not have. So the end of the journal is compared as well.
+ * Equal timeline IDs prove nothing, because two promotions may have chosen the same ID. A standby on the
+ * wrong timeline would confirm writes that it does not have. So the end of the WAL is compared as well.
  */
 export async function relationOf(own: AskedServer, other: AskedServer): Promise<Relation> {
   const { lineage } = own.facts
@@ -89,8 +89,8 @@ export async function relationOf(own: AskedServer, other: AskedServer): Promise<
 }
 
 /**
- * Whether a part of a record after `position` fills the rest of its file. A replica asks for the next file
- * then, and never for what the primary has written in place of the record.
+ * Whether a partial record after `position` fills the rest of its segment. The standby would then request the
+ * next segment, and never the WAL that the primary wrote in place of that record.
  */
 async function hasLongRecord({ session, facts }: AskedServer, position: number): Promise<boolean> {
   const { length, lastPage, address } = recordAt(facts.lineage, position, facts.segmentBytes)
@@ -103,7 +103,7 @@ async function hasLongRecord({ session, facts }: AskedServer, position: number):
   return isThere && /[^0]/.test(begin)
 }
 
-/** A digest of the last bytes before a position. Empty if the server does not have them. */
+/** A digest of the WAL just before an LSN. Empty if the server does not have that WAL. */
 async function journalBefore({ session, facts }: AskedServer, position: number): Promise<string> {
   const part = partBefore(facts.lineage, position, facts.segmentBytes, comparedBytes)
   if (part === undefined) return ""

@@ -1,6 +1,6 @@
 /**
- * Makes the data of this node those of the primary (SPEC PG4): by a rewind to where both diverge, or by a
- * full copy where there are no data, or a rewind is not possible.
+ * Resynchronises this node with the primary (SPEC PG4): with `pg_rewind`, or with `pg_basebackup` if there is
+ * no data or a rewind is not possible.
  */
 import type { Peer } from "../../replica.ts"
 import { connectionString } from "../agent-settings.ts"
@@ -13,7 +13,7 @@ import { compare, connectionOf } from "./following.ts"
 import { type AskedServer, relationOf } from "./lineage.ts"
 import { parsePosition } from "./wal.ts"
 
-/** Ends with a replica that receives from the primary. */
+/** On success the server is a standby that streams from the primary. */
 export async function rejoin(
   instance: Instance,
   primary: Peer,
@@ -25,12 +25,12 @@ export async function rejoin(
   if (!isRewound) await copyAll(instance, source, work, signal)
   instance.write({ waitsFor: [], complete: undefined })
   await instance.start(signal, connectionOf(instance, primary, source))
-  // Only now the data are consistent. After a rewind they need the journal of the primary for that.
+  // The data is consistent only now, because after a rewind it needs WAL from the primary.
   const unmark = ["rm", "--force", "--", instance.unfinished]
   await work.run("marking the data as complete", asOwner(instance.owner, unmark))
 }
 
-/** Returns `false` if only a full copy can follow. The server has ended then, and what diverged is kept. */
+/** Returns `false` if a base backup is needed. The server is then stopped, and diverged data is saved. */
 async function keepAndRewind(
   instance: Instance,
   primary: Peer,
@@ -38,7 +38,7 @@ async function keepAndRewind(
   work: Work,
   signal: AbortSignal,
 ): Promise<boolean> {
-  // This is also the recovery of a server that has crashed, without which it cannot be rewound.
+  // This also runs crash recovery, without which a crashed server cannot be rewound.
   if (!instance.isRunning) await instance.start(signal)
   const { own, relation } = await compare(instance, source, signal, async (own, other) => {
     const relation = await relationOf(own, other)
@@ -59,15 +59,15 @@ async function keepAndRewind(
     return true
   } catch (cause) {
     signal.throwIfAborted()
-    instance.options.printed(`${String(cause)}; all data are copied instead`)
+    instance.options.printed(`${String(cause)}; taking a base backup instead`)
     return false
   }
 }
 
 /**
- * `pg_rewind` learns by the last checkpoint that these data have diverged. A server that ended soon after its
- * promotion has none on its timeline, and a replica makes none of its own. `pg_rewind` would find nothing to
- * do then. So the server ends once as a primary.
+ * `pg_rewind` detects divergence from the last checkpoint. A server that stopped soon after its promotion has
+ * no checkpoint on its timeline, and a standby writes none of its own, so `pg_rewind` would find nothing to
+ * do. The server is therefore run once as a primary, in single-user mode, and shut down.
  */
 async function endTimeline(
   instance: Instance,
@@ -83,17 +83,17 @@ async function endTimeline(
   const { configuration } = instance.installation
   const file = configuration === undefined ? [] : ["-c", `config_file=${configuration}`]
   instance.removeReplicaMark()
-  // `pg_rewind` reads the journal from the last checkpoint that both have, so nothing of it may go.
-  // Without hints in the journal, `pg_rewind` refuses data that have no checksums.
+  // `pg_rewind` reads the WAL from the last common checkpoint, so none of it may be removed. Without
+  // `wal_log_hints`, `pg_rewind` refuses a data directory that has no checksums.
   const settings = ["-c", "wal_keep_size=1TB", "-c", "wal_log_hints=on"]
   const options = ["--single", "-D", instance.data, ...file, ...settings]
   const single = instance.command("postgres", ...options, "postgres")
-  await work.run("ending the former timeline", single, signal)
+  await work.run("writing a checkpoint on the old timeline", single, signal)
 }
 
 /**
- * `pg_rewind` learns of a new timeline by the source's last checkpoint. The source makes one after a
- * promotion, which takes minutes unless it is asked to hurry.
+ * `pg_rewind` reads the source's timeline from its last checkpoint. The checkpoint after a promotion takes
+ * minutes unless an immediate one is requested.
  */
 async function showTimeline({ session, facts }: AskedServer, signal: AbortSignal): Promise<void> {
   const present = String(facts.lineage.at(-1)?.timeline)
@@ -102,7 +102,7 @@ async function showTimeline({ session, facts }: AskedServer, signal: AbortSignal
     return timeline === present
   }
   if (await isShown()) return
-  // Before version 15 only a superuser may ask. The checkpoint comes later then.
+  // Before version 15 this needs a superuser. The checkpoint then completes later.
   await session.query("CHECKPOINT").catch(() => undefined)
   await until(signal, async () => (await isShown()) || undefined)
 }
@@ -122,8 +122,8 @@ async function rewind(instance: Instance, source: Source, work: Work, signal: Ab
 
 async function copyAll(instance: Instance, source: Source, work: Work, signal: AbortSignal): Promise<void> {
   if (instance.hasData || !(instance.isEmpty || instance.isUnfinished))
-    throw new Error(`${instance.data} has files that are no database; move them away`)
-  // One that was interrupted before its data were consistent.
+    throw new Error(`${instance.data} is not empty and is not a data directory; move its files away`)
+  // A server may be left from an attempt that was interrupted before it reached consistency.
   await instance.end()
   await markAsUnfinished(instance, work)
   const empty = [
@@ -133,7 +133,7 @@ async function copyAll(instance: Instance, source: Source, work: Work, signal: A
     "sh",
     instance.data,
   ]
-  await work.run("removing the former data", asOwner(instance.owner, empty), signal)
+  await work.run("removing the old data", asOwner(instance.owner, empty), signal)
   const { password, ...target } = source
   const options = [
     `--pgdata=${instance.data}`,
@@ -147,7 +147,7 @@ async function copyAll(instance: Instance, source: Source, work: Work, signal: A
 }
 
 async function markAsUnfinished(instance: Instance, work: Work): Promise<void> {
-  const text = `${instance.data} is being copied from the primary, and is of no use before that is done.`
+  const text = `${instance.data} is being copied from the primary and is unusable until the copy is complete.`
   const script = 'printf "%s\\n" "$2" >"$1" && sync -- "$1" "$(dirname -- "$1")"'
   const mark = ["sh", "-c", script, "sh", instance.unfinished, text]
   await work.run("marking the data as unfinished", asOwner(instance.owner, mark))

@@ -1,16 +1,15 @@
 /**
- * Positions in PostgreSQL's WAL, its timelines, and where two servers' data part. Pure.
+ * WAL positions (LSNs), timelines, and the point at which two servers diverge. Pure.
  *
- * A server's *lineage* is the list of timelines that its data went through. Two servers have the same WAL
- * up to the point where their lineages part. Numbers of timelines are no proof: two servers that were both
- * promoted from timeline 1 may both be on a timeline 2. So whoever relies on a common lineage also compares
- * the WAL itself (`lineage.ts`).
+ * A server's *lineage* is its timeline history. Two servers have the same WAL up to the point where their
+ * lineages fork. Timeline IDs are no proof: two servers that were both promoted from timeline 1 may both be
+ * on a timeline 2. So code that relies on a common lineage also compares the WAL itself (`lineage.ts`).
  */
 
-/** Time in ms that a replica gets to play what it has received, before it tells how far it is. */
+/** Time in ms that a standby gets to replay received WAL before it reports its position. */
 export const replayPatience = 2_000
 
-/** SQL: a replica has played all records that it has. */
+/** SQL condition: the standby has replayed all its WAL and is waiting for more. */
 export const waitsForMore = `EXISTS (SELECT FROM pg_stat_activity
   WHERE backend_type = 'startup' AND wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval'))`
 
@@ -21,12 +20,12 @@ export interface Stretch {
   readonly end: number
 }
 
-/** From the first timeline to the present one. Never empty. */
+/** From the first timeline to the current one. Never empty. */
 export type Lineage = readonly Stretch[]
 
 const lowRange = 2 ** 32
 
-/** Reads `0/3000148`. Returns 0 for any other text, such as the empty one that stands for no position. */
+/** Parses an LSN such as `0/3000148`. Returns 0 for any other text, including the empty string for NULL. */
 export function parsePosition(text: string): number {
   const [, high = "", low = ""] = /^([0-9A-F]{1,8})\/([0-9A-F]{1,8})$/i.exec(text) ?? []
   return high === "" ? 0 : Number.parseInt(high, 16) * lowRange + Number.parseInt(low, 16)
@@ -37,9 +36,9 @@ export function formatPosition(position: number): string {
 }
 
 /**
- * The lineage of a server on `timeline` that has the WAL up to `position`. `history` is the text of the
- * timeline's history file, which is empty for timeline 1: a line for each former timeline with its number,
- * where it ended, and a reason.
+ * The lineage of a server on `timeline` with WAL up to `position`. `history` is the content of the timeline
+ * history file, which is empty for timeline 1. It has one line for each earlier timeline, with its ID, its
+ * switch point and a reason.
  */
 export function lineageOf(timeline: number, position: number, history: string): Lineage {
   const former = history.split("\n").flatMap((line) => {
@@ -52,7 +51,7 @@ export function lineageOf(timeline: number, position: number, history: string): 
   }))
 }
 
-/** Up to where both have the same WAL. 0 if they have no timeline in common. */
+/** The LSN up to which both have the same WAL. 0 if they have no timeline in common. */
 export function forkOf(one: Lineage, other: Lineage): number {
   let fork = 0
   for (const [index, stretch] of one.entries()) {
@@ -69,7 +68,7 @@ export function endOf(lineage: Lineage): number {
   return lineage.at(-1)?.end ?? 0
 }
 
-/** A part of one file of the WAL. */
+/** A byte range in one WAL segment. */
 export interface WalPart {
   readonly file: string
   readonly offset: number
@@ -77,11 +76,11 @@ export interface WalPart {
 }
 
 /**
- * Where to read the last `length` bytes before `position`. Fewer if its file begins later, and none at
- * position 0.
+ * Locates the last `length` bytes before `position`. The range is shorter if the segment begins later, and
+ * there is none at position 0.
  *
  * A new timeline begins with a copy of the segment in which it forks. So the file of the newest timeline has
- * the whole segment, while the former one may have been renamed.
+ * the whole segment, while the old file may have been renamed.
  */
 export function partBefore(
   lineage: Lineage,
@@ -98,13 +97,13 @@ export function partBefore(
   return { file: segmentFile(newest.timeline, segment, segmentBytes), offset, length: end - offset }
 }
 
-/** Each page of the WAL begins with a header, which has its position after this many bytes. */
+/** Each WAL page begins with a header, which has the page's LSN at this offset. */
 const pageBytes = 8192
 const addressOffset = 8
 
 /**
- * Where to see whether a record that begins at `position` goes on in the next file: by its length, and by the
- * position in the last page of its file. An older file that is used again has another one there.
+ * Locates the fields that show whether the record at `position` continues in the next segment: its length,
+ * and the LSN in the segment's last page. A recycled segment has a different LSN there.
  */
 export function recordAt(
   lineage: Lineage,
@@ -121,7 +120,7 @@ export function recordAt(
   }
 }
 
-/** Names of the files with the WAL from `from` to the end of the lineage. */
+/** Names of the WAL segments from `from` to the end of the lineage. */
 export function filesSince(lineage: Lineage, from: number, segmentBytes: number): readonly string[] {
   const last = Math.floor(Math.max(0, endOf(lineage) - 1) / segmentBytes)
   const files: string[] = []
