@@ -44,7 +44,7 @@ describe.concurrent("[S15] a fence device", () => {
     const wrong = { ...device(), parameters: { ipp: "127.0.0.1" } }
     expect(await fenceProblemsHere(wrong)).toEqual([expect.stringContaining("no parameter ipp")])
     expect(await fenceProblemsHere({ ...wrong, agent: "fence_nothing" })).toEqual([
-      "/usr/sbin/fence_nothing is not there or cannot be run",
+      "/usr/sbin/fence_nothing is missing or not executable",
     ])
   })
 

@@ -133,7 +133,7 @@ describe("[H7] an OCF agent", () => {
   test("that is not installed is refused by its name", async () => {
     expect(await readOcfMetadata("ocf:heartbeat:NoSuchAgent")).toEqual({
       kind: "failed",
-      reason: `${heartbeat}/NoSuchAgent is not there or cannot be run`,
+      reason: `${heartbeat}/NoSuchAgent is missing or not executable`,
     })
   })
 

@@ -237,7 +237,7 @@ it("no acknowledged write is lost when the disk of the primary is full, and peop
   await writer.end()
   expect(await numbersOn(next)).toEqual(expect.arrayContaining(writer.acknowledged))
   await shown("the reason", ({ unable }) =>
-    unable.some(({ node, detail }) => node === owner && /no room in/.test(detail)),
+    unable.some(({ node, detail }) => node === owner && /no space left in/.test(detail)),
   )
   lab.machines.of(owner).disk("data").free()
   await shown("all in sync again", isInSync)

@@ -393,7 +393,7 @@ describe("a replica", () => {
     process.kill(await processOf(a2, "checkpointer"), "SIGSTOP")
     a2.run("pg_ctl", "promote", "-D", a2.data)
     expect(await takesWrites(a2)).toBe(false)
-    const reason = "it was promoted, and not opened"
+    const reason = "it was promoted but never opened for writes"
     expect(await a2.resource.monitor()).toEqual({ kind: "failed", reason })
     await a2.resource.stop(signal)
     await a1.resource.waitFor([], 0, signal)
@@ -421,7 +421,7 @@ describe("a replica", () => {
     await a3.resource.stop(signal)
     await startPrimary()
     await a3.resource.start(signal)
-    const refused = "has another database than the primary"
+    const refused = "holds a different database than the primary"
     await expect(a3.resource.follow(a1.peer(first), signal)).rejects.toThrow(refused)
     await expect(a3.resource.rejoin(a1.peer(first), signal)).rejects.toThrow(refused)
   })

@@ -64,7 +64,7 @@ const linesKeptMax = 200
 const restartDelayMin = millis(100)
 const restartDelayMax = millis(5_000)
 /** A process that ran this long is considered healthy, so the backoff is reset. */
-const soundAfter = millis(10_000)
+const stableAfter = millis(10_000)
 
 export class ControlLink {
   readonly #options: ControlLinkOptions
@@ -247,7 +247,7 @@ export class ControlLink {
     this.#options.log("warn", "control-ended", { reason })
     for (const failure of unanswered) this.#options.event(failure)
     if (wasConnected) this.#options.event({ kind: "control-lost" })
-    if (elapsed(this.#startedAt, this.#options.now()) >= soundAfter) this.#delay = restartDelayMin
+    if (elapsed(this.#startedAt, this.#options.now()) >= stableAfter) this.#delay = restartDelayMin
     this.#restart = setTimeout(() => this.start(), this.#delay)
     this.#delay = millis(Math.min(this.#delay * 2, restartDelayMax))
   }

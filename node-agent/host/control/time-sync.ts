@@ -26,31 +26,31 @@ const staleAfter = { chrony: 4 * 1024, ntpd: 4 * 1024, timesyncd: 4 * 2048 } as 
 
 const unsynchronised: ClockHealth = { clockSource: "unsynchronised", clockDeviationMicros: 0 }
 
-interface TimeKeeper {
+interface TimeDaemon {
   /** One of these files exists while the daemon runs. */
-  readonly signs: readonly string[]
+  readonly runtimeFiles: readonly string[]
   readonly read: () => Promise<ClockHealth | undefined>
 }
 
 /** In order of precedence: if several run, the first one controls the system clock. */
-const timeKeepers: readonly TimeKeeper[] = [
+const timeDaemons: readonly TimeDaemon[] = [
   {
-    signs: ["/run/chrony/chronyd.pid", "/run/chronyd.pid"],
+    runtimeFiles: ["/run/chrony/chronyd.pid", "/run/chronyd.pid"],
     read: async () => parseChronyTracking(await ask("chronyc", "-c", "tracking"), secondsNow()),
   },
   {
-    signs: ["/run/ntpd.pid", "/run/ntp/ntpd.pid"],
+    runtimeFiles: ["/run/ntpd.pid", "/run/ntp/ntpd.pid"],
     read: async () => parseNtpVariables(await ask("ntpq", "-c", "rv 0 leap,offset,reftime"), secondsNow()),
   },
   {
-    signs: ["/run/ptp4l"],
+    runtimeFiles: ["/run/ptp4l"],
     read: async () => {
       const questions = ["PORT_DATA_SET", "TIME_STATUS_NP", "PORT_PROPERTIES_NP"].map((name) => `GET ${name}`)
       return parsePtp(await ask("pmc", "-u", "-b", "0", ...questions), isProgramRunning)
     },
   },
   {
-    signs: ["/run/systemd/timesync"],
+    runtimeFiles: ["/run/systemd/timesync"],
     read: async () => {
       const synchronisedAt = modifiedAt("/run/systemd/timesync/synchronized")
       if (synchronisedAt === undefined || secondsNow() - synchronisedAt > staleAfter.timesyncd)
@@ -62,7 +62,7 @@ const timeKeepers: readonly TimeKeeper[] = [
 
 /** Reports `none` if no known time daemon is running. */
 export async function readClockHealth(): Promise<ClockHealth> {
-  const running = timeKeepers.find(({ signs }) => signs.some((path) => existsSync(path)))
+  const running = timeDaemons.find(({ runtimeFiles }) => runtimeFiles.some((path) => existsSync(path)))
   if (running === undefined) return { clockSource: "none", clockDeviationMicros: 0 }
   // A daemon that runs but cannot be queried is not known to keep the clock synchronised.
   return (await running.read()) ?? unsynchronised

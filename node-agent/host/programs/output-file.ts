@@ -44,7 +44,7 @@ export class OutputFile {
   forProgram(): ProgramOutput {
     if (this.#descriptor === undefined) return "ignore"
     const problem = this.#problemOf(this.#descriptor)
-    if (problem !== undefined && problem !== this.#problem) this.#tellLost(problem)
+    if (problem !== undefined && problem !== this.#problem) this.#logDiscarded(problem)
     this.#problem = problem
     return problem === undefined ? this.#descriptor : "ignore"
   }
@@ -81,7 +81,7 @@ export class OutputFile {
       createPrivateDirectory(this.#directory)
       return openSync(join(this.#directory, `${name}.out`), "a+", 0o600)
     } catch (cause) {
-      this.#tellLost(reasonOf(cause))
+      this.#logDiscarded(reasonOf(cause))
       return undefined
     }
   }
@@ -99,7 +99,7 @@ export class OutputFile {
     }
   }
 
-  #tellLost(reason: string): void {
+  #logDiscarded(reason: string): void {
     this.#line(`(output will not be logged: ${reason})`)
   }
 }

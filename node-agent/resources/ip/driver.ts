@@ -76,7 +76,7 @@ export class IpResource implements Resource {
   async stop(): Promise<void> {
     this.#stops += 1
     this.#startAgain = undefined
-    this.#silence()
+    this.#stopAnnouncing()
     const library = await native()
     const { address } = this.config
     for (const { on, prefix } of markedHoldersOf(library, address)) {
@@ -180,14 +180,14 @@ export class IpResource implements Resource {
   }
 
   close(): void {
-    this.#silence()
+    this.#stopAnnouncing()
   }
 
   async #start(right: Right, isCancelled: () => boolean): Promise<void> {
     const library = await native()
     const on = this.#place(library)
     if ("cause" in on) throw new Error(on.detail)
-    this.#silence()
+    this.#stopAnnouncing()
     // A loopback interface has no neighbours. A routing daemon announces its addresses.
     this.#neighbours = on.isLoopback ? undefined : new Neighbours(library, on, this.config.address)
     const rival = this.#neighbours && (await this.#duplicates.find(this.#neighbours, isCancelled))
@@ -277,7 +277,7 @@ export class IpResource implements Resource {
     clearInterval(this.#poll)
   }
 
-  #silence(): void {
+  #stopAnnouncing(): void {
     this.#endAnnouncements()
     this.#neighbours?.close()
     this.#neighbours = undefined

@@ -19,9 +19,7 @@ const pingTimeout = 30
 const poll = 2
 /** This probe delays nothing. */
 const ownerTimeout = 100
-/**
- * An owner that did not answer is probed with this many statuses in a row, and then with one in this many.
- */
+/** A silent owner is probed on this many consecutive statuses, and after that on one in this many. */
 const ownerProbesMax = 16
 
 /** A node that runs the service, at this epoch. */
@@ -44,8 +42,8 @@ export class Duplicates {
   async find(neighbours: Neighbours, isCancelled = () => false): Promise<string | undefined> {
     const known = [...this.#owners.values()]
     const claimants = await answersTo(neighbours, probeTimeout, isCancelled)
-    const stranger = claimants.find((each) => !known.includes(each))
-    if (stranger !== undefined) return stranger
+    const foreign = claimants.find((each) => !known.includes(each))
+    if (foreign !== undefined) return foreign
     for (const claimant of claimants)
       if (!isCancelled() && !(await neighbours.isSilent(claimant, pingTimeout))) return claimant
     return undefined

@@ -62,7 +62,7 @@ export class Neighbours {
     // would wait for all CPUs, which takes 10 ms or more.
     this.#sender = socket(familyPacket, rawQuiet, 0)
     this.#listener = isIpv6 ? socket(familyInet6, rawQuiet, icmpv6) : this.#sender
-    if (isIpv6) this.#hearAdvertisementsOnly()
+    if (isIpv6) this.#receiveAdvertisementsOnly()
     else this.#bind(this.#sender, arpProtocol)
   }
 
@@ -82,7 +82,7 @@ export class Neighbours {
   /** Asks whether another machine has the address, without a sender address of its own. */
   probe(): void {
     if (this.#address.length === 4) this.#sendArp(arpRequest, new Uint8Array(4), nothing)
-    else this.#sendDiscovery(neighbourSolicitation, unspecified, solicitedNode(this.#address), nonceless)
+    else this.#sendDiscovery(neighbourSolicitation, unspecified, solicitedNode(this.#address), noOption)
   }
 
   /** Asks for the address as the kernel would, from an address of this machine. */
@@ -218,7 +218,7 @@ export class Neighbours {
     return isOurs && message.length >= 32 && message[24] === targetOption ? message.slice(26, 32) : undefined
   }
 
-  #hearAdvertisementsOnly(): void {
+  #receiveAdvertisementsOnly(): void {
     const blocked = Buffer.alloc(32, 0xff)
     const word = (neighbourAdvertisement >> 5) * 4
     blocked.writeUInt32LE((0xffff_ffff & ~(1 << (neighbourAdvertisement & 31))) >>> 0, word)
@@ -231,7 +231,7 @@ export class Neighbours {
 
 const linkLength = 20
 /** A solicitation without a source address carries no option. */
-const nonceless = new Uint8Array(0)
+const noOption = new Uint8Array(0)
 
 function solicitedNode(address: Uint8Array): Uint8Array {
   return Uint8Array.from([...addressBytes("ff02::1:ff00:0").subarray(0, 13), ...address.subarray(13)])

@@ -66,7 +66,7 @@ const shutdownPatience = 10_000
 const stateOffset = 16
 
 /** Makes PostgreSQL start as a standby. */
-const replicaMark = "standby.signal"
+const standbySignal = "standby.signal"
 
 export class Instance {
   readonly options: InstanceOptions
@@ -139,7 +139,7 @@ export class Instance {
     } catch (cause) {
       signal.throwIfAborted()
       // Checked only after a failure, because it takes six commands and is rarely needed.
-      const raised = await this.#atLeastThoseOfThePrimary().catch(() => ({}))
+      const raised = await this.#limitsOfPrimary().catch(() => ({}))
       if (Object.keys(raised).length === 0) throw cause
       await this.#startWith(raised, signal)
     }
@@ -172,7 +172,7 @@ export class Instance {
    * A standby must allow at least as many connections and transactions as the primary that wrote its WAL.
    * Otherwise it exits during startup.
    */
-  async #atLeastThoseOfThePrimary(): Promise<Settings> {
+  async #limitsOfPrimary(): Promise<Settings> {
     const control = await this.control()
     const needed = [
       "max_connections",
@@ -247,12 +247,12 @@ export class Instance {
 
   /** From now on the server starts as a standby, whether by systemd, by hand or after a crash. */
   markAsReplica(): void {
-    editOwned(this.owner, join(this.data, replicaMark), () => "")
+    editOwned(this.owner, join(this.data, standbySignal), () => "")
   }
 
   /** For a command that must run on data about to be replaced. The next start restores `standby.signal`. */
   removeReplicaMark(): void {
-    removeOwned(this.owner, join(this.data, replicaMark))
+    removeOwned(this.owner, join(this.data, standbySignal))
   }
 
   settings(): AgentSettings {

@@ -29,7 +29,7 @@ import { cancellable, question } from "./verbs.ts"
 import { Work } from "./work.ts"
 
 /** In bytes: one WAL segment. A primary that cannot create the next segment shuts down. */
-const roomMin = 16 << 20
+const freeBytesMin = 16 << 20
 
 export class PostgresqlReplica implements ReplicaResource {
   readonly #context: DriverContext
@@ -101,12 +101,12 @@ export class PostgresqlReplica implements ReplicaResource {
     return cancellable(signal, async () => {
       this.#check.followed = undefined
       if (!this.#instance.hasData) return "diverged"
-      const isOfPeople = await isToBeTakenOver(this.#instance)
+      const isUnmanaged = await isToBeTakenOver(this.#instance)
       if (primary === undefined) {
-        if (!isOfPeople) this.#instance.change({ source: "" })
+        if (!isUnmanaged) this.#instance.change({ source: "" })
         return "following"
       }
-      if (isOfPeople) {
+      if (isUnmanaged) {
         await this.#instance.shutDown(signal)
         await this.#instance.start(signal)
       }
@@ -198,7 +198,7 @@ export class PostgresqlReplica implements ReplicaResource {
     const { data } = this.#instance
     if (installationOf(data) === undefined)
       return { cause: "no-program", detail: `the PostgreSQL binaries for ${data} are not installed` }
-    if (!this.#instance.hasData || this.#instance.freeBytes >= roomMin) return undefined
+    if (!this.#instance.hasData || this.#instance.freeBytes >= freeBytesMin) return undefined
     return { cause: "cannot-write", detail: `no space left in ${data}` }
   }
 
@@ -213,7 +213,8 @@ export class PostgresqlReplica implements ReplicaResource {
   /** Runs initdb. The new server starts as a standby, like every other. */
   async #create(signal: AbortSignal): Promise<void> {
     const { data, owner } = this.#instance
-    if (!this.#instance.isEmpty) throw new Error(`${data} is not empty and is not a data directory; move its files away`)
+    if (!this.#instance.isEmpty)
+      throw new Error(`${data} is not empty and is not a data directory; move its files away`)
     const options = [`--pgdata=${data}`, "--data-checksums", "--auth-local=peer", "--auth-host=scram-sha-256"]
     await this.#work.run("creating the database", this.#instance.command("initdb", ...options), signal)
     await this.#instance.start(signal)

@@ -53,13 +53,13 @@ export class RoleCheck {
     if (phase === "replica") return { kind: "failed", reason: "it was promoted but never opened for writes" }
     // A killed control process left the server in this phase.
     if (phase === "held" && !isHolding()) this.#instance.change({ phase: "open" })
-    await this.#givePassword()
-    await this.#takeClient()
+    await this.#setPassword()
+    await this.#checkNewConnection()
     return { kind: "primary" }
   }
 
   /** Sets the new password after a key rotation (SPEC PG5). Connected standbys stay connected. */
-  async #givePassword(): Promise<void> {
+  async #setPassword(): Promise<void> {
     const { password } = this.#instance
     if (password === this.#given) return
     await this.#instance.query(passwordStatement(this.#instance.verifier))
@@ -67,7 +67,7 @@ export class RoleCheck {
   }
 
   /** Makes a standby use the current password when it next reconnects (SPEC PG5). */
-  async #takePassword(): Promise<void> {
+  async #usePassword(): Promise<void> {
     const { password } = this.#instance
     if (this.#followed === undefined || this.#instance.settings().source.includes(password)) return
     // The primary may still have the old password for a while. The next check tries again.
@@ -75,7 +75,7 @@ export class RoleCheck {
   }
 
   /** The agent's own connection may work while no other is accepted. */
-  async #takeClient(): Promise<void> {
+  async #checkNewConnection(): Promise<void> {
     if (elapsed(this.#clientAt, monotonicNow()) < clientInterval) return
     const session = this.#instance.connect()
     await session.query("SELECT 1").finally(() => session.close())
@@ -86,7 +86,7 @@ export class RoleCheck {
   async #findReplica(): Promise<RoleFinding> {
     if (await this.#isCutOff())
       return { kind: "failed", reason: "the primary no longer has the WAL that this standby needs" }
-    await this.#takePassword()
+    await this.#usePassword()
     const { pid } = this.#instance
     if (pid === this.#fit) return { kind: "replica" }
     const problems = await problemsOf(this.#instance)
@@ -119,8 +119,8 @@ async function roleOf(instance: Instance): Promise<"replica" | "primary" | "reco
     try {
       return (await isReplica(instance)) || (await isToBeTakenOver(instance)) ? "replica" : "primary"
     } catch (cause) {
-      const isComing = /the database system is (starting up|in recovery mode|not yet accepting)/
-      if (isComing.test(reasonOf(cause))) return "recovering"
+      const isStartingUp = /the database system is (starting up|in recovery mode|not yet accepting)/
+      if (isStartingUp.test(reasonOf(cause))) return "recovering"
       // When one backend crashes, all others are terminated and the server restarts as a standby.
       if (cause instanceof Refused || attempt === attemptsMax) throw cause
       await sleep(attemptInterval)

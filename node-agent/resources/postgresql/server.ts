@@ -28,7 +28,7 @@ export function runningServer(data: string): RunningServer | undefined {
   const lines = (readOwned(join(data, "postmaster.pid")) ?? "").split("\n").map((line) => line.trim())
   const [pid = "", , , port = "", socketDirectory = "", , , status = ""] = lines
   // The file remains after a crash, and its PID may have been reused.
-  if (!/^\d+$/.test(pid) || !isAtWork(Number(pid), realPathOf(data))) return undefined
+  if (!/^\d+$/.test(pid) || !isServerIn(Number(pid), realPathOf(data))) return undefined
   return { pid: Number(pid), port: Number(port), socketDirectory, isReady: status === "ready" }
 }
 
@@ -81,10 +81,10 @@ function processesAt(folder: string): readonly number[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
     .map(Number)
-    .filter((pid) => isAtWork(pid, folder))
+    .filter((pid) => isServerIn(pid, folder))
 }
 
-function isAtWork(pid: number, folder: string): boolean {
+function isServerIn(pid: number, folder: string): boolean {
   return linkOf(pid, "cwd") === folder && isServer(pid) && readStat(pid)?.alive === true
 }
 

@@ -22,9 +22,9 @@ const advised: Settings = {
 }
 
 /** Settings for the server's command line, including those from cluster.toml. */
-export function startSettings(people: Settings): Settings {
+export function startSettings(configured: Settings): Settings {
   const own = Object.entries(requiredSettings).map(([name, { allowed }]) => [name, allowed[0] ?? ""])
-  return { ...advised, ...Object.fromEntries(own), ...people }
+  return { ...advised, ...Object.fromEntries(own), ...configured }
 }
 
 /** The settings that `unfit` checks. */
@@ -38,8 +38,8 @@ export const judged: readonly string[] = [
  * Returns the current settings that prevent a server which the agent did not start from being a primary or
  * standby of the cluster. Each must be changed, and most changes need a restart.
  */
-export function unfit({ data_checksums: checksums, ...present }: Settings): readonly string[] {
+export function unfit({ data_checksums: checksums, ...current }: Settings): readonly string[] {
   // Either of the two makes a rewind possible.
-  const others = Object.entries(present).filter(([name]) => name !== "wal_log_hints" || checksums !== "on")
+  const others = Object.entries(current).filter(([name]) => name !== "wal_log_hints" || checksums !== "on")
   return others.flatMap(([name, value]) => settingProblem(name, value) ?? [])
 }

@@ -10,7 +10,7 @@ import { type AdjustedInstant, elapsed, millis } from "../../../protocol/units.t
 export const restartsMax = 3
 
 /** The count is reset after 5 min without a restart. */
-const calmTime = millis(300_000)
+const quietPeriod = millis(300_000)
 
 export interface Restarts {
   /** Restarts since the agent started the unit, or since the last quiet period. */
@@ -25,7 +25,7 @@ export const noRestarts: Restarts = { inARow: 0, last: undefined }
 export function countRestarts(before: Restarts, count: number, now: AdjustedInstant): Restarts {
   const { last } = before
   if (last === undefined || count < last.count) return { inARow: 0, last: { count, at: now } }
-  const inARow = elapsed(last.at, now) < calmTime ? before.inARow : 0
+  const inARow = elapsed(last.at, now) < quietPeriod ? before.inARow : 0
   return count === last.count
     ? { inARow, last }
     : { inARow: inARow + count - last.count, last: { count, at: now } }

@@ -85,7 +85,7 @@ function otherStarts(
   properties: UnitProperties,
   starters: readonly UnitProperties[],
 ): readonly string[] {
-  const acting = starters.filter(startsByItself).map((starter) => starter.get("Id") ?? "")
+  const acting = starters.filter(startsAutomatically).map((starter) => starter.get("Id") ?? "")
   const triggers = unitsIn(properties, "TriggeredBy").filter((name) => acting.includes(name))
   // Such a unit is already reported as a problem, with different advice.
   const isReported = ["enabled", "generated"].includes(properties.get("UnitFileState") ?? "")
@@ -106,7 +106,7 @@ function otherStarts(
 }
 
 /** Services that are active and not enabled may be the cluster's own. */
-function startsByItself(starter: UnitProperties): boolean {
+function startsAutomatically(starter: UnitProperties): boolean {
   if (starter.get("UnitFileState")?.startsWith("enabled") === true) return true
   return starter.get("ActiveState") === "active" && starter.get("Id")?.endsWith(".service") === false
 }

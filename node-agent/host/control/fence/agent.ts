@@ -37,8 +37,10 @@ export async function runFenceAgent(
   const { status, printed } = await run(device, options)
   const expected = action === "status" ? offStatus : 0
   if (status === expected) return ok(undefined)
-  const blotted = shown(printed, Object.values(secrets.value))
-  return err(`${device.agent} ${action}: ${describe(action, status)}${blotted === "" ? "" : `: ${blotted}`}`)
+  const redacted = shown(printed, Object.values(secrets.value))
+  return err(
+    `${device.agent} ${action}: ${describe(action, status)}${redacted === "" ? "" : `: ${redacted}`}`,
+  )
 }
 
 interface Ended {
@@ -84,8 +86,8 @@ export function shown(printed: string, secrets: readonly string[]): string {
   const longest = secrets.map((secret) => secret.trim()).sort((a, b) => b.length - a.length)
   const whole =
     printed.length < printedMax ? printed : printed.slice(0, printedMax - (longest[0]?.length ?? 0))
-  const blotted = longest.reduce((text, secret) => text.replaceAll(secret, "***"), whole)
-  return asOneLine(blotted).slice(0, shownMax)
+  const redacted = longest.reduce((text, secret) => text.replaceAll(secret, "***"), whole)
+  return asOneLine(redacted).slice(0, shownMax)
 }
 
 function describe(action: FenceAction, status: number | undefined): string {

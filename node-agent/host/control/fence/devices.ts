@@ -90,8 +90,8 @@ export class FenceDevices {
     const failures: string[] = []
     for (const level of levels) {
       const together = devices.filter((device) => device.level === level)
-      const doubtful = together.filter((device) => !this.#usable.has(device))
-      const failed = await failuresOf(doubtful, (device) => this.#check(device))
+      const unverified = together.filter((device) => !this.#usable.has(device))
+      const failed = await failuresOf(unverified, (device) => this.#check(device))
       if (failed.length === 0)
         failed.push(...(await failuresOf(together, (device) => this.#turnOneOff(device, node))))
       if (failed.length === 0 && together.length > 1)

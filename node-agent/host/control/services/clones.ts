@@ -20,7 +20,7 @@ const waitMin = 1_000
 const waitMax = 60_000
 
 /** The backoff is reset once a clone has run for this long. */
-const soundAfter = 60_000
+const stableAfter = 60_000
 
 /** A clone needs no right to start. Only the timeouts of its resources apply. */
 const startWithin = millis(3_600_000)
@@ -53,8 +53,8 @@ export class Clones {
   async shutDown(): Promise<void> {
     this.former.end()
     // Do this first, so that no replacement starts while the process is exiting.
-    const present = [...this.#keepers.values()].map(({ keeper }) => keeper.shutDown())
-    await Promise.all([this.#changes, ...present])
+    const stopping = [...this.#keepers.values()].map(({ keeper }) => keeper.shutDown())
+    await Promise.all([this.#changes, ...stopping])
   }
 
   #follow({ clones = [] }: ClusterConfig, leftovers: readonly Leftover[]): void {
@@ -96,7 +96,7 @@ class CloneKeeper {
   /** The failed resource of a running clone. */
   #failed: string | undefined
   /** The reason for the last stop. */
-  #why = ""
+  #stopReason = ""
   #operation = 0
   #wait = 0
   #startedAt = monotonicNow()
@@ -122,7 +122,7 @@ class CloneKeeper {
           QUORUMBEAT_SERVICE: clone.name,
         },
         printed: (name, resource, text) => log("info", "resource-output", { service: name, resource, text }),
-        emit: (event) => this.#noted(event),
+        emit: (event) => this.#onEvent(event),
       })
   }
 
@@ -139,7 +139,7 @@ class CloneKeeper {
 
   follow(order: CloneOrder): void {
     this.#order = order
-    this.#tend()
+    this.#reconcile()
   }
 
   async shutDown(): Promise<void> {
@@ -150,7 +150,7 @@ class CloneKeeper {
   async remove(former: FormerServices): Promise<void> {
     this.#end()
     if (this.#runner === undefined) return
-    this.#tell(false, "stopping for a change")
+    this.#report(false, "stopping for a change")
     await former.stop(this.#runner)
     removeServiceFiles(this.#runtimeDirectory, this.#name)
   }
@@ -162,7 +162,7 @@ class CloneKeeper {
     this.#isEnded = true
   }
 
-  #noted(event: ControlEvent): void {
+  #onEvent(event: ControlEvent): void {
     if (this.#isEnded) return
     const reason = "reason" in event ? (event.reason ?? "") : ""
     switch (event.kind) {
@@ -178,19 +178,19 @@ class CloneKeeper {
       case "service-start-failed":
         return event.mayStillRun ? this.#stop(reason) : this.#enter("stopped", reason)
       case "service-stopped":
-        return this.#enter("stopped", this.#why)
+        return this.#enter("stopped", this.#stopReason)
       case "service-stop-failed":
-        return this.#later(() => this.#stop(reason))
+        return this.#withBackoff(() => this.#stop(reason))
     }
   }
 
   #enter(state: State, reason = ""): void {
     this.#state = state
-    this.#tell(state === "running", reason)
-    this.#tend()
+    this.#report(state === "running", reason)
+    this.#reconcile()
   }
 
-  #tell(runs: boolean, reason: string): void {
+  #report(runs: boolean, reason: string): void {
     const told = `${runs} ${reason}`
     if (told === this.#told) return
     this.#told = told
@@ -198,17 +198,17 @@ class CloneKeeper {
   }
 
   /** Moves the clone towards the ordered state. */
-  #tend(): void {
+  #reconcile(): void {
     const isUp = this.#state === "running" || this.#state === "failed"
     if (this.#order === "stop" && isUp) this.#stop("in standby")
     if (this.#order !== "run") return
-    if (this.#state === "stopped") this.#later(() => this.#start(undefined))
-    if (this.#state === "failed") this.#later(() => this.#start(this.#failed))
+    if (this.#state === "stopped") this.#withBackoff(() => this.#start(undefined))
+    if (this.#state === "failed") this.#withBackoff(() => this.#start(this.#failed))
   }
 
   /** Runs immediately the first time, and then with exponential backoff. */
-  #later(run: () => void): void {
-    if (elapsed(this.#startedAt, monotonicNow()) > soundAfter) this.#wait = 0
+  #withBackoff(run: () => void): void {
+    if (elapsed(this.#startedAt, monotonicNow()) > stableAfter) this.#wait = 0
     clearTimeout(this.#timer)
     this.#timer = setTimeout(run, this.#wait)
     this.#wait = Math.min(Math.max(waitMin, 2 * this.#wait), waitMax)
@@ -225,8 +225,8 @@ class CloneKeeper {
   #stop(reason: string): void {
     clearTimeout(this.#timer)
     this.#state = "stopping"
-    this.#why = reason
-    this.#tell(false, reason)
+    this.#stopReason = reason
+    this.#report(false, reason)
     this.#operation += 1
     this.#runner?.stop(this.#operation)
   }

@@ -55,7 +55,7 @@ export class Isolation {
   #checkAt: AdjustedInstant | undefined
   #isChecking = false
   /** Members that seemed able to run a service but did not get it. They are not tried again. */
-  readonly #useless = new Map<ServiceName, readonly number[]>()
+  readonly #ineligible = new Map<ServiceName, readonly number[]>()
   /** The interfaces on which each service must not run. */
   readonly #isolated = new Map<ServiceName, readonly string[]>()
 
@@ -78,18 +78,18 @@ export class Isolation {
     this.#checkAt = silent.length === 0 ? undefined : (this.#checkAt ?? after(monotonicNow(), checkInterval))
     if (this.#checkAt !== undefined && this.#checkAt <= monotonicNow() && !this.#isChecking)
       void this.#check(silent)
-    this.#judge()
+    this.#evaluate()
   }
 
   /** Whether this node reaches a member or the gateway through the interface of one of its links. */
   async reaches(link: number): Promise<boolean> {
-    return (await this.#look(link))?.isReaching === true
+    return (await this.#probe(link))?.isReaching === true
   }
 
   async #check(silent: readonly number[]): Promise<void> {
     this.#isChecking = true
     for (const link of silent) {
-      const own = await this.#look(link)
+      const own = await this.#probe(link)
       if (own === undefined || own.isReaching) this.#silences.delete(link)
       else {
         const answered = await this.#membersReaching(link)
@@ -118,7 +118,7 @@ export class Isolation {
   }
 
   /** `undefined` if no interface has the link's address, or the kernel does not answer. */
-  async #look(link: number): Promise<{ readonly device: string; readonly isReaching: boolean } | undefined> {
+  async #probe(link: number): Promise<{ readonly device: string; readonly isReaching: boolean } | undefined> {
     const library = await loadNative()
     const links = this.#links()
     const [own, status] = [links[link - 1], this.#status]
@@ -147,27 +147,27 @@ export class Isolation {
     return self?.links.map(({ host }) => host.split("%")[0] ?? host) ?? []
   }
 
-  #judge(): void {
+  #evaluate(): void {
     const status = this.#status
     if (
       status === undefined ||
-      (this.#silences.size === 0 && this.#isolated.size === 0 && this.#useless.size === 0)
+      (this.#silences.size === 0 && this.#isolated.size === 0 && this.#ineligible.size === 0)
     )
       return
-    if (this.#silences.size === 0) this.#useless.clear()
+    if (this.#silences.size === 0) this.#ineligible.clear()
     for (const { name, nodes } of this.#options.config().services) {
       const service = status.services.find((each) => each.name === name)
       if (service === undefined) continue
       const before = this.#isolated.get(name) ?? []
       const able = ableMembers(status, service, nodes)
-      if (service.state === "running" && service.owner !== status.node.name) this.#useless.delete(name)
+      if (service.state === "running" && service.owner !== status.node.name) this.#ineligible.delete(name)
       // Placement rules such as `anti_affinity` may keep the service off a member.
       if (service.down && before.length > 0)
-        this.#useless.set(name, [...new Set([...(this.#useless.get(name) ?? []), ...able])])
-      const useful = able.filter((id) => this.#useless.get(name)?.includes(id) !== true)
+        this.#ineligible.set(name, [...new Set([...(this.#ineligible.get(name) ?? []), ...able])])
+      const eligible = able.filter((id) => this.#ineligible.get(name)?.includes(id) !== true)
       const devices = isolatedDevices(
         [...this.#silences.values()],
-        useful,
+        eligible,
         service.owner === status.node.name ? "owner" : "other",
       )
       if (devices.length > 0) this.#isolated.set(name, devices)

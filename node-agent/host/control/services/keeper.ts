@@ -96,8 +96,8 @@ export class ReplicaKeeper {
     switch (order.kind) {
       case "follow":
         this.#followed = order
-        if (this.#role === "replica") this.#overtake()
-        return this.#tendAfter(0)
+        if (this.#role === "replica") this.#preempt()
+        return this.#reconcileAfter(0)
       case "wait-for":
         this.#waited = order
         this.#wait?.abort()
@@ -105,7 +105,7 @@ export class ReplicaKeeper {
         return
       case "tell-position":
         this.#asked = order.set
-        void this.#tellPosition(order.set)
+        void this.#reportPosition(order.set)
         return
       case "prepare":
         void this.#prepare()
@@ -118,15 +118,15 @@ export class ReplicaKeeper {
     this.#isOpen = true
     // The next wait-for order is executed immediately.
     this.#waiting = { kind: "wait-for", epoch: "", set: "", nodes: [] }
-    void this.#tellProgress(undefined)
+    void this.#reportProgress(undefined)
   }
 
   /** The service is stopped here, so the instance is a replica from now on. */
   beReplica(): void {
     if (this.#role !== "stopped") return
     this.#role = "replica"
-    this.#tendAfter(0)
-    if (this.#asked !== undefined) void this.#tellPosition(this.#asked)
+    this.#reconcileAfter(0)
+    if (this.#asked !== undefined) void this.#reportPosition(this.#asked)
   }
 
   /** The runner stops the instance next, and it is not started again. */
@@ -172,20 +172,20 @@ export class ReplicaKeeper {
   async #prepare(): Promise<void> {
     const failure = await failureOf(this.#replica.prepare?.() ?? Promise.resolve())
     if (failure !== undefined) this.#context.log(`prepare: ${failure}`)
-    this.#tell({ kind: "prepared" })
+    this.#report({ kind: "prepared" })
   }
 
   async #start(right: Right, signal: AbortSignal): Promise<void> {
     this.#role = "primary"
     this.#isOpen = false
     this.#waiting = undefined
-    this.#overtake()
+    this.#preempt()
     const cancel = (): void => this.#cancel()
     signal.addEventListener("abort", cancel)
     try {
-      await this.#started()
+      await this.#ensureStarted()
       await this.#waitBefore(signal)
-      void this.#tellProgress(right.epoch)
+      void this.#reportProgress(right.epoch)
       await this.#exclusively((own) => {
         // The start may have been cancelled while the promotion waited for its turn.
         if (signal.aborted) throw new Error("cancelled")
@@ -205,7 +205,7 @@ export class ReplicaKeeper {
       await this.#exclusively((own) => this.#waitFor(order, own)).catch(failedIn("wait-for"))
       if (signal.aborted) throw new Error("cancelled")
       this.#waiting = order
-      this.#tell({ kind: "in-force", set: order.set })
+      this.#report({ kind: "in-force", set: order.set })
       if (order === this.#waited) return
     }
   }
@@ -229,7 +229,7 @@ export class ReplicaKeeper {
       const failure = (await failureOf(this.#waitFor(order, this.#wait.signal))) ?? (await this.#ended())
       if (failure === undefined) {
         this.#waiting = order
-        this.#tell({ kind: "in-force", set: order.set })
+        this.#report({ kind: "in-force", set: order.set })
       } else if (order === this.#waited && this.#role === "primary") {
         this.#context.log(`wait-for: ${failure}`)
         await sleep(retryAfter)
@@ -268,12 +268,12 @@ export class ReplicaKeeper {
    * Cancels the verb of an earlier order. A start continues, because the next order needs it too, and a
    * second server would fail next to the first.
    */
-  #overtake(): void {
+  #preempt(): void {
     if (this.#current !== this.#startVerb) this.#current?.abort()
   }
 
   /** Starts the instance as a replica, unless it is already running. */
-  async #started(): Promise<void> {
+  async #ensureStarted(): Promise<void> {
     if (this.#starting !== undefined) return await this.#starting
     const found = await this.#find()
     if (found.kind === "replica") return
@@ -287,37 +287,39 @@ export class ReplicaKeeper {
   async #startAfter(found: RoleFinding): Promise<void> {
     const asPartOfStart = (verb: "stop" | "start"): Promise<void> =>
       this.#exclusively((signal) => {
+        // The final stop may have run during the preceding check or verb.
+        if (this.#role === "ended") throw new Error("cancelled")
         this.#startVerb = this.#current
         return this.#replica[verb](signal).catch(failedIn(verb))
       })
     if (found.kind === "failed") await asPartOfStart("stop")
     await asPartOfStart("start").finally(() => {
       // An operator may have removed or replaced the data meanwhile.
-      if (this.#asked !== undefined) void this.#tellPosition(this.#asked)
+      if (this.#asked !== undefined) void this.#reportPosition(this.#asked)
     })
   }
 
-  #tendAfter(delay: number): void {
+  #reconcileAfter(delay: number): void {
     clearTimeout(this.#timer)
     if (this.#role === "ended") return
     this.#timer = setTimeout(async () => {
       const order = this.#followed
       if (order === undefined || this.#role !== "replica") return
-      const failure = await failureOf(this.#keep(order))
-      await this.#tellDetails()
+      const failure = await failureOf(this.#reconcile(order))
+      await this.#reportDetails()
       if (failure !== undefined && order === this.#followed) this.#context.log(failure)
       // A newer order has already set the timer again.
-      if (order === this.#followed) this.#tendAfter(failure === undefined ? this.#interval : retryAfter)
+      if (order === this.#followed) this.#reconcileAfter(failure === undefined ? this.#interval : retryAfter)
     }, delay)
   }
 
   /** Throws if the instance cannot follow as ordered. */
-  async #keep(order: Follow): Promise<void> {
+  async #reconcile(order: Follow): Promise<void> {
     const isOver = (): boolean => this.#role !== "replica" || order !== this.#followed
     const found = await this.#find()
     // The service's monitor finds and stops a primary that has no right (SPEC S22).
     if (isOver() || found.kind === "primary") return
-    await this.#started()
+    await this.#ensureStarted()
     if (isOver() || order === this.#following) return
     const primary = order.primary && this.#peer(order.primary.node, order.primary.epoch)
     const follow = (): Promise<"following" | "diverged"> =>
@@ -334,17 +336,17 @@ export class ReplicaKeeper {
   }
 
   /** Retries until the instance answers, or the core asks about another set. */
-  async #tellPosition(set: string): Promise<void> {
+  async #reportPosition(set: string): Promise<void> {
     while (this.#asked === set && this.#role === "replica") {
       const position = await this.#replica.position().catch(() => undefined)
       if (this.#asked !== set || this.#role !== "replica") return
-      if (position !== undefined) return this.#tell({ kind: "position", set, position })
+      if (position !== undefined) return this.#report({ kind: "position", set, position })
       await sleep(retryAfter)
     }
   }
 
   /** Reports until the role changes or a later promotion takes over the reporting. */
-  async #tellProgress(epoch: string | undefined): Promise<void> {
+  async #reportProgress(epoch: string | undefined): Promise<void> {
     this.#promotions += 1
     const promotion = this.#promotions
     while (this.#role === "primary" && promotion === this.#promotions) {
@@ -355,24 +357,24 @@ export class ReplicaKeeper {
           const node = this.#context.nodes().find((each) => each.name === name)?.id
           return node === undefined ? [] : [{ node, offset: reached }]
         })
-        this.#tell({ kind: "progress", offset, replicas: known })
+        this.#report({ kind: "progress", offset, replicas: known })
       }
-      await this.#tellDetails()
+      await this.#reportDetails()
       await sleep(this.#replica.progressInterval ?? progressInterval)
     }
   }
 
-  async #tellDetails(): Promise<void> {
+  async #reportDetails(): Promise<void> {
     if (this.#replica.details === undefined || monotonicNow() < this.#nextDetails) return
     this.#nextDetails = after(monotonicNow(), this.#interval)
     const details = await this.#replica.details().catch(() => undefined)
     if (details === undefined) return
     const text = JSON.stringify(details)
-    if (text !== this.#toldDetails) this.#tell({ kind: "details", details })
+    if (text !== this.#toldDetails) this.#report({ kind: "details", details })
     this.#toldDetails = text
   }
 
-  #tell(told: ToldInstance): void {
+  #report(told: ToldInstance): void {
     this.#options.emit({ kind: "replica-told", service: this.#context.service, told })
   }
 

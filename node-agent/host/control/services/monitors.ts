@@ -23,7 +23,7 @@ import type { ControlEvent } from "../messages.ts"
  * Stopped resources are checked too, because an operator may start them by hand. The interval is longer by
  * this factor.
  */
-const stoppedShare = 3
+const stoppedFactor = 3
 const stoppedIntervalMin = millis(10_000)
 
 /** Time in ms until a check without a clear result is repeated. */
@@ -43,7 +43,7 @@ export interface MonitorOptions {
 }
 
 /** The state of a resource whose latest checks were all inconclusive. */
-interface Doubt {
+interface Inconclusive {
   readonly failures: number
   /** When a check first found the resource in transition. */
   readonly changingSince: AdjustedInstant | undefined
@@ -58,7 +58,7 @@ export class Monitors {
   readonly #options: MonitorOptions
   readonly #timers = new Set<NodeJS.Timeout>()
   readonly #checks = new Set<AbortController>()
-  readonly #doubts = new Map<Resource, Doubt>()
+  readonly #inconclusive = new Map<Resource, Inconclusive>()
 
   constructor(options: MonitorOptions) {
     this.#options = options
@@ -66,7 +66,7 @@ export class Monitors {
 
   begin(): void {
     // A cancelled check may have left an entry.
-    this.#doubts.clear()
+    this.#inconclusive.clear()
     for (const resource of this.#options.resources) this.#checkLater(resource)
   }
 
@@ -104,9 +104,9 @@ export class Monitors {
 
   #intervalOf(resource: Resource): number {
     const { monitorInterval } = resource.config
-    if (this.#doubts.has(resource)) return Math.min(repeatInterval, monitorInterval)
+    if (this.#inconclusive.has(resource)) return Math.min(repeatInterval, monitorInterval)
     if (this.#options.expected() === "running") return monitorInterval
-    return Math.max(stoppedShare * monitorInterval, this.#options.stoppedIntervalMin ?? stoppedIntervalMin)
+    return Math.max(stoppedFactor * monitorInterval, this.#options.stoppedIntervalMin ?? stoppedIntervalMin)
   }
 
   async #check(resource: Resource): Promise<void> {
@@ -122,7 +122,7 @@ export class Monitors {
     const standing = expected() === "stopped" ? await resource.standingObstacle?.() : undefined
     if (!this.#checks.delete(check)) return
     if (standing !== undefined) emit({ kind: "service-looked-at", service, obstacle: standing })
-    if (isExpected) this.#doubts.delete(resource)
+    if (isExpected) this.#inconclusive.delete(resource)
     // The result is reported again until the service is stopped, because an earlier report may have had no
     // effect.
     this.#checkLater(resource)
@@ -140,17 +140,17 @@ export class Monitors {
     if (obstacle !== undefined || finding.kind === "stopped")
       return this.#concluded(resource, reason, obstacle)
     const { name, startTimeout, monitorFailures = defaults.monitorFailures } = resource.config
-    const before = this.#doubts.get(resource)
+    const before = this.#inconclusive.get(resource)
     if (finding.kind === "changing") {
       const changingSince = before?.changingSince ?? monotonicNow()
       if (elapsed(changingSince, monotonicNow()) >= startTimeout)
         return this.#concluded(resource, reason, undefined)
-      this.#doubts.set(resource, { failures: before?.failures ?? 0, changingSince })
+      this.#inconclusive.set(resource, { failures: before?.failures ?? 0, changingSince })
       return undefined
     }
     const failures = (before?.failures ?? 0) + 1
     if (failures >= monitorFailures) return this.#concluded(resource, reason, undefined)
-    this.#doubts.set(resource, { failures, changingSince: undefined })
+    this.#inconclusive.set(resource, { failures, changingSince: undefined })
     this.#options.printed(
       name,
       `${reason}; it is treated as failed after ${monitorFailures} failed checks in a row`,
@@ -159,7 +159,7 @@ export class Monitors {
   }
 
   #concluded(resource: Resource, reason: string, obstacle: Obstacle | undefined): Failure {
-    this.#doubts.delete(resource)
+    this.#inconclusive.delete(resource)
     return { reason, obstacle }
   }
 }

@@ -49,7 +49,7 @@ interface StartFailure {
   readonly mayStillRun?: true
 }
 
-const overtaken = "cancelled by a stop"
+const cancelledByStop = "cancelled by a stop"
 const tooLate: Obstacle = { cause: "right-ended", detail: "its right to start the service had expired" }
 
 /** The state as known here. `unknown` after a failed stop, or if the checks gave no clear result. */
@@ -124,7 +124,7 @@ export class ServiceRunner {
 
   /** `inOrder`: a primary first sends outstanding writes to its replicas (SPEC RS14). */
   stop(operation: number, inOrder = false): void {
-    this.#overtakeStart()
+    this.#cancelStarts()
     this.#enqueue(async () => {
       if (inOrder) await this.#replica?.demote()
       const failure = await this.#takeDown(this.#resources)
@@ -159,7 +159,7 @@ export class ServiceRunner {
    * `triesAgain` decides whether to retry.
    */
   async shutDown(triesAgain?: (failure: string) => Promise<boolean>): Promise<void> {
-    this.#overtakeStart()
+    this.#cancelStarts()
     this.#replica?.end()
     this.#enqueue(async () => {
       let failure: string | undefined
@@ -218,7 +218,7 @@ export class ServiceRunner {
     this.#last = this.#last.then(job)
   }
 
-  #overtakeStart(): void {
+  #cancelStarts(): void {
     this.#starts.abort()
     this.#starts = new AbortController()
   }
@@ -228,10 +228,10 @@ export class ServiceRunner {
     from: string | undefined,
     signal: AbortSignal,
   ): Promise<StartFailure | undefined> {
-    if (signal.aborted) return { reason: overtaken }
+    if (signal.aborted) return { reason: cancelledByStop }
     this.#monitors.end()
     this.#epoch = right.epoch
-    const unwritten = this.#note("starting")
+    const unwritten = this.#recordPhase("starting")
     if (unwritten !== undefined) {
       this.#monitors.begin()
       return { reason: unwritten, obstacle: { cause: "cannot-write", detail: unwritten } }
@@ -247,7 +247,7 @@ export class ServiceRunner {
       if (index < first) continue
       if (index > first) await isRenewed(until, () => signal.aborted)
       try {
-        if (signal.aborted) throw new Error(overtaken)
+        if (signal.aborted) throw new Error(cancelledByStop)
         await resource.start(right, signal)
       } catch (cause) {
         const reason = `start of ${resource.config.name}: ${reasonOf(cause)}`
@@ -258,7 +258,7 @@ export class ServiceRunner {
       }
     }
     this.#activity = "running"
-    this.#note("running")
+    this.#recordPhase("running")
     this.#monitors.begin()
     return undefined
   }
@@ -283,7 +283,7 @@ export class ServiceRunner {
   }
 
   async #nextObstacle(): Promise<Obstacle | undefined> {
-    const unwritten = this.#note("stopping")
+    const unwritten = this.#recordPhase("stopping")
     removeActivation(this.#options.runtimeDirectory, this.name)
     if (unwritten !== undefined) return { cause: "cannot-write", detail: unwritten }
     let obstacle = await this.#standingObstacle()
@@ -301,7 +301,7 @@ export class ServiceRunner {
   async #takeDown(resources: readonly Resource[]): Promise<string | undefined> {
     this.#monitors.end()
     this.#activity = "stopping"
-    this.#note("stopping")
+    this.#recordPhase("stopping")
     const failures = await this.#stopEach(resources)
     // Operations that survived the stops above may have started something again. They are killed now and
     // reported as failures, so the core stops the service once more.
@@ -341,7 +341,7 @@ export class ServiceRunner {
    * Records the phase. Only a start must not continue if that fails. In other phases the next control process
    * finds less information and checks the resources.
    */
-  #note(phase: ActivationPhase): string | undefined {
+  #recordPhase(phase: ActivationPhase): string | undefined {
     return writeActivation(this.#options.runtimeDirectory, this.name, { epoch: this.#epoch, phase })
   }
 

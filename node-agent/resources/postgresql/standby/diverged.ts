@@ -32,7 +32,7 @@ export function whatToKeep(
 }
 
 /** Number of saved WAL directories to retain. Each has at least one 16 MB segment, and most have only one. */
-const journalsMax = 10
+const savedWalMax = 10
 
 /** `from` is the LSN at which the WAL diverges. */
 export async function keepJournal(
@@ -141,12 +141,12 @@ async function keep(
 
 async function removeOldest(instance: Instance, work: Work, signal: AbortSignal): Promise<void> {
   const folder = folderOf(instance)
-  const journals = readdirSync(folder)
+  const saved = readdirSync(folder)
     .filter((name) => name.startsWith("journal-") && !name.endsWith(".part"))
     .map((name) => join(folder, name))
     .toSorted((one, other) => statSync(other).mtimeMs - statSync(one).mtimeMs)
-  for (const old of journals.slice(journalsMax)) {
+  for (const old of saved.slice(savedWalMax)) {
     await work.run("removing old saved WAL", asOwner(instance.owner, ["rm", "-r", "--", old]), signal)
-    instance.options.printed(`removed ${old}: only the last ${journalsMax} WAL copies are kept`)
+    instance.options.printed(`removed ${old}: only the last ${savedWalMax} WAL copies are kept`)
   }
 }

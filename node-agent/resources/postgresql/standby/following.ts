@@ -10,7 +10,7 @@ import { replayPatience, waitsForMore } from "./wal.ts"
 export async function follow(instance: Instance, primary: Peer, signal: AbortSignal): Promise<Relation> {
   const source = await instance.sourceAt(primary.address)
   const name = replicaName(instance.options.network.node, primary.epoch)
-  if (!instance.settings().source.includes(name)) await endReceiving(instance, signal)
+  if (!instance.settings().source.includes(name)) await stopStreaming(instance, signal)
   const relation = await compare(instance, source, signal, relationOf)
   if (relation.kind === "contained")
     instance.change({ source: connectionOf(instance, primary, source), waitsFor: [], complete: undefined })
@@ -18,7 +18,7 @@ export async function follow(instance: Instance, primary: Peer, signal: AbortSig
 }
 
 /** Stops streaming, because WAL that arrived from an old primary after the comparison would go unchecked. */
-async function endReceiving(instance: Instance, signal: AbortSignal): Promise<void> {
+async function stopStreaming(instance: Instance, signal: AbortSignal): Promise<void> {
   instance.change({ source: "" })
   await until(signal, async () => {
     const [[isReceiving] = []] = await instance.query(
@@ -48,7 +48,7 @@ export async function compare<T>(
   try {
     // Query the local server while the remote one is being promoted.
     const [own] = await Promise.all([
-      allPlayed(instance, signal).then(() => askServer(here)),
+      allReplayed(instance, signal).then(() => askServer(here)),
       until(
         signal,
         async () => (await there.query("SELECT pg_is_in_recovery()"))[0]?.[0] === "f" || undefined,
@@ -67,11 +67,11 @@ export async function compare<T>(
 }
 
 /** Resolves when a standby has replayed all received WAL, or after a timeout. */
-async function allPlayed(instance: Instance, signal: AbortSignal): Promise<void> {
+async function allReplayed(instance: Instance, signal: AbortSignal): Promise<void> {
   const patience = AbortSignal.timeout(replayPatience)
   await until(signal, async () => {
-    const [[isPlayed] = []] = await instance.query(`SELECT NOT pg_is_in_recovery() OR ${waitsForMore}`)
-    return isPlayed === "t" || patience.aborted || undefined
+    const [[isReplayed] = []] = await instance.query(`SELECT NOT pg_is_in_recovery() OR ${waitsForMore}`)
+    return isReplayed === "t" || patience.aborted || undefined
   })
 }
 

@@ -42,7 +42,7 @@ async function keepAndRewind(
   if (!instance.isRunning) await instance.start(signal)
   const { own, relation } = await compare(instance, source, signal, async (own, other) => {
     const relation = await relationOf(own, other)
-    if (relation.kind === "diverged") await showTimeline(other, signal)
+    if (relation.kind === "diverged") await checkpointSource(other, signal)
     return { own, relation }
   })
   const kept = whatToKeep(relation, instance.settings().complete, primary.name)
@@ -95,16 +95,16 @@ async function endTimeline(
  * `pg_rewind` reads the source's timeline from its last checkpoint. The checkpoint after a promotion takes
  * minutes unless an immediate one is requested.
  */
-async function showTimeline({ session, facts }: AskedServer, signal: AbortSignal): Promise<void> {
-  const present = String(facts.lineage.at(-1)?.timeline)
-  const isShown = async (): Promise<boolean> => {
+async function checkpointSource({ session, facts }: AskedServer, signal: AbortSignal): Promise<void> {
+  const current = String(facts.lineage.at(-1)?.timeline)
+  const isCheckpointed = async (): Promise<boolean> => {
     const [[timeline] = []] = await session.query("SELECT timeline_id FROM pg_control_checkpoint()")
-    return timeline === present
+    return timeline === current
   }
-  if (await isShown()) return
+  if (await isCheckpointed()) return
   // Before version 15 this needs a superuser. The checkpoint then completes later.
   await session.query("CHECKPOINT").catch(() => undefined)
-  await until(signal, async () => (await isShown()) || undefined)
+  await until(signal, async () => (await isCheckpointed()) || undefined)
 }
 
 async function rewind(instance: Instance, source: Source, work: Work, signal: AbortSignal): Promise<void> {

@@ -83,7 +83,7 @@ describe("the control process", { timeout: 20_000 }, () => {
     await eventually(() => monotonicNow() > resumeAt)
     process.kill(pid, "SIGCONT")
     expect(await first.event("service-start-failed")).toMatchObject({
-      reason: "start of daemon: not begun: the right to start has ended",
+      reason: "start of daemon: not begun: the right to start has expired",
     })
     expect(existsSync(join(directory, "runs"))).toBe(false)
   })

@@ -185,10 +185,10 @@ describe("addresses that a name resolves to", () => {
   it("are checked before a connection", async () => {
     expect(await resolved("127.0.0.1")).toEqual([{ address: "127.0.0.1", family: 4 }])
     expect(await resolved("169.254.169.254")).toMatchObject({
-      message: expect.stringContaining("no address that may be reached"),
+      message: expect.stringContaining("resolves to no allowed address"),
     })
     expect(await resolved("fe80::1")).toMatchObject({
-      message: expect.stringContaining("no address that may be reached"),
+      message: expect.stringContaining("resolves to no allowed address"),
     })
   })
 })

@@ -129,7 +129,7 @@ describe("[H18] a hook", () => {
     hooks.see(status(whole))
     // A run may be ended before it has written its process id, so another one follows.
     await eventually(() => failures.length > 0 && lines().some((pid) => Number(pid) > 0), 10_000)
-    expect(failures[0]).toBe("hook-failed: ended after its limit of 1000 ms")
+    expect(failures[0]).toBe("hook-failed: timed out after 1000 ms")
     await hooks.close(0)
     // Both get the signal at the same time and may end in any order.
     await eventually(() => lines().every((pid) => readStat(Number(pid))?.alive !== true), 10_000)

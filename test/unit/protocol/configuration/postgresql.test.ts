@@ -6,17 +6,17 @@ describe("[C17] settings of PostgreSQL", () => {
     [
       "fsync",
       "off",
-      'fsync is "off", expected "on", because otherwise a crash would lose writes that were acknowledged',
+      'fsync is "off", expected "on", because otherwise a crash would lose acknowledged writes',
     ],
-    ["FULL_PAGE_WRITES", "off", "a crash would lose writes"],
+    ["FULL_PAGE_WRITES", "off", "a crash would lose acknowledged writes"],
     ["synchronous_commit", "local", 'synchronous_commit is "local", expected "on" or "remote_apply"'],
     ["wal_level", "minimal", "there would be no replication"],
-    ["recovery_min_apply_delay", "5min", "a takeover would wait for the delay"],
-    ["restore_command", "cp /archive/%f %p", "a replica takes its data from the primary only"],
+    ["recovery_min_apply_delay", "5min", "a failover would wait for the delay"],
+    ["restore_command", "cp /archive/%f %p", "a standby could get WAL from a source other than the primary"],
     ["synchronous_standby_names", "*", "the agent sets it, from the in-sync set"],
     ["recovery_target_time", "2026-01-01", "restore a backup by hand"],
-    ["archive_mode", "always", "replicas archive nothing"],
-    ["listen_addresses", "localhost", "no replica could connect"],
+    ["archive_mode", "always", "standbys must not archive WAL"],
+    ["listen_addresses", "localhost", "no standby could connect"],
     ["port", "5433", "use the key port"],
   ])("%s = %s is refused", (name, value, reason) => {
     expect(settingProblem(name, value)).toContain(reason)

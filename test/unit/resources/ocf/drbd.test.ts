@@ -112,7 +112,7 @@ test("[DR4] incomplete data are not promoted", () => {
   const incomplete = "cs:StandAlone ro:Secondary/Unknown ds:Inconsistent/DUnknown   r-----"
   const { status, printed, told } = run({ state: copying, later: [incomplete] }, "promote")
   expect([status, told]).toEqual([1, "disconnect --force data"])
-  expect(printed).toContain("the data are not complete")
+  expect(printed).toContain("the data is not up to date")
 })
 
 test("a replica whose data have diverged says so, and then undoes its changes", () => {

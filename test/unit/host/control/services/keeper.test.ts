@@ -18,7 +18,7 @@ const config = accepted(parse({ ...oneSite(3), service: [service("db")] }))
 const resource = config.services[0]?.resources[0]
 
 /** An instance that answers at once, unless a verb is in `hanging` or in `failing`. */
-function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
+function keeperOf(more: Partial<ReplicaResource> = {}) {
   const verbs: string[] = []
   const runtimeDirectory = mkdtempSync(join(tmpdir(), "quorumbeat-keeper-"))
   const told: ToldInstance[] = []
@@ -40,7 +40,6 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
   }
   const context = contextOf(runtimeDirectory, { nodes: () => config.nodes })
   const replica: ReplicaResource = {
-    ...more,
     start: (signal) => act("start", signal, undefined, "replica"),
     stop: (signal) => act("stop", signal, undefined, "stopped"),
     monitor: async () => ({ kind: role }),
@@ -56,6 +55,7 @@ function keeperOf(more: Pick<ReplicaResource, "isDisk"> = {}) {
     demote: (signal) => act("demote", signal, undefined),
     obstacle: () => Promise.resolve(undefined),
     close: () => undefined,
+    ...more,
   }
   if (resource === undefined) throw new Error("the service has a resource")
   const keeper = new ReplicaKeeper(
@@ -109,6 +109,26 @@ test.each(["follow", "promote"] as const)(
     keeper.end()
   },
 )
+
+test("a check that finishes after the keeper has ended does not start the instance again", async () => {
+  const check = Promise.withResolvers<{ kind: "stopped" }>()
+  let checks = 0
+  const { keeper, verbs } = keeperOf({
+    monitor: () => {
+      checks += 1
+      // The second check is the one that decides on the start.
+      return checks === 2 ? check.promise : Promise.resolve({ kind: "stopped" })
+    },
+  })
+  keeper.follow(follow())
+  keeper.beReplica()
+  await eventually(() => checks === 2 || undefined)
+  keeper.end()
+  await keeper.primary.stop(right.epoch)
+  check.resolve({ kind: "stopped" })
+  await sleep(0)
+  expect(verbs).toEqual(["stop"])
+})
 
 test("[RS14] an instance that has nothing to prepare is prepared to end", async () => {
   const { keeper, told } = keeperOf()
@@ -171,7 +191,7 @@ test("[RS4] a primary that has ended tells of no replica that it has everything"
 
 test("nothing is promoted without an order whom to wait for", async () => {
   const { keeper, verbs } = keeperOf()
-  expect(await failureOf(keeper.primary.start(right, signal))).toBe("not told whom to wait for")
+  expect(await failureOf(keeper.primary.start(right, signal))).toBe("the in-sync set is not known yet")
   expect(verbs).toEqual(["start"])
   keeper.end()
 })

@@ -50,7 +50,7 @@ describe("[S10] checks of a running resource", () => {
     await moreRuns(3)
     expect(died()).toEqual([])
     expect(printed()[0]).toBe(
-      "one: monitor: exit status 1; it counts as failed after 1000 such checks in a row",
+      "one: monitor: exit status 1; it is treated as failed after 1000 failed checks in a row",
     )
     await runner.shutDown()
   })

@@ -235,7 +235,7 @@ describe("a service", () => {
     runner.start(1, "1", inMilliseconds(-1))
     expect(await outcome(1)).toMatchObject({
       kind: "service-start-failed",
-      reason: "start of one: not begun: the right to start has ended",
+      reason: "start of one: not begun: the right to start has expired",
     })
     expect(notes()).toEqual([])
   })
@@ -277,7 +277,7 @@ describe("a service", () => {
       kind: "service-start-failed",
       reason: "start of one: cancelled",
     })
-    expect(await outcome(2)).toMatchObject({ kind: "service-start-failed", reason: "overtaken by a stop" })
+    expect(await outcome(2)).toMatchObject({ kind: "service-start-failed", reason: "cancelled by a stop" })
     expect(await outcome(3)).toMatchObject({ kind: "service-stopped" })
     expect(notes()).toEqual(["stop one", "stop one"])
     expect(elapsed(began, monotonicNow())).toBeLessThan(4_000)
@@ -429,7 +429,7 @@ describe("an operation of a service that does not end", () => {
     runner.stop(1)
     expect(await outcome(1)).toMatchObject({
       kind: "service-stop-failed",
-      reason: "a start of one did not end in time",
+      reason: "a start of one did not finish in time",
     })
     const gone = "99999999 (sh) S 1 99999999 99999999 0 -1 4 1 2 3 4 5 6 7 8 20 0 1 0 1 rest\n"
     writeFileSync(pidPath(operations, "left"), gone)
