@@ -60,7 +60,7 @@ describe("[S10] checks of a running resource", () => {
     answer(1)
     await eventually(() => died().length > 1)
     expect(died()[0]).toMatchObject({ resource: "one", reason: "one: monitor: exit status 1" })
-    expect(printed()[0]).toContain("after 2 such checks")
+    expect(printed()[0]).toContain("after 2 failed checks")
     await runner.shutDown()
   })
 
