@@ -10,6 +10,7 @@ import type { CloneConfig, ResourceConfig } from "../../protocol/configuration/c
 import { reasonOf } from "../../protocol/result.ts"
 import type { NodeStatus } from "../core/status.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
+import { NotBegun } from "../host/programs/outcome.ts"
 import type { DriverContext, Right } from "./context.ts"
 import type { ReplicaResource } from "./replica.ts"
 
@@ -80,6 +81,7 @@ export function failedCheck(cause: unknown): Finding & { readonly kind: "failed"
 /** For `catch`: prefixes the failure reason with the name of a step. */
 export function failedIn(step: string): (cause: unknown) => never {
   return (cause) => {
-    throw new Error(`${step}: ${reasonOf(cause)}`)
+    const message = `${step}: ${reasonOf(cause)}`
+    throw cause instanceof NotBegun ? Object.assign(cause, { message }) : new Error(message)
   }
 }

@@ -56,8 +56,8 @@ const revokedStatus = 213
 const lateStatus = 214
 const unwrittenStatus = 215
 /**
- * $1 is the PID file, $2 the deadline in milliseconds of uptime, or 0. Only a start has a deadline. Other
- * operations run even if the file cannot be written.
+ * $1 is the PID file, $2 the deadline in milliseconds of uptime, or 0, and $3 the action. Only a stop runs
+ * if the file cannot be written, because the next control process could not find the program.
  */
 const wrapper = `
 set -C
@@ -65,10 +65,10 @@ read -r stat < /proc/self/stat
 if true > "$1"; then printf '%s\\n' "$stat" >| "$1"
 elif [ -e "$1" ]; then exit ${revokedStatus}
 else false
-fi || [ "$2" -eq 0 ] || exit ${unwrittenStatus}
+fi || [ "$3" = stop ] || exit ${unwrittenStatus}
 read -r up idle < /proc/uptime
 [ "$2" -eq 0 ] || [ "\${up%.*}\${up#*.}0" -lt "$2" ] || exit ${lateStatus}
-shift 2
+shift 3
 exec "$@"`
 
 /** Spawns the program before it returns. A timeout or an abort kills the whole process group. */
@@ -122,7 +122,8 @@ export function revokeOperation(directory: string, id: string): boolean {
 /** The command line that records its PID, checks its deadline and execs the program. */
 function wrapped({ directory, record, deadline, program }: OperationOptions): readonly string[] {
   const latest = String(uptimeDeadline(deadline))
-  return ["/bin/sh", "-c", wrapper, "quorumbeat", pidPath(directory, record.id), latest, ...program]
+  const pidFile = pidPath(directory, record.id)
+  return ["/bin/sh", "-c", wrapper, "quorumbeat", pidFile, latest, record.action, ...program]
 }
 
 /** Returns the reason if the record cannot be written, otherwise `undefined`. */

@@ -122,7 +122,8 @@ export class CommandReplica implements ReplicaResource {
     const { status, stdout } = await this.#context
       .ask({ verb, program: [...replica, verb], timeLimit, environment, logged: "stderr" })
       .catch(failedIn(verb))
-    const told = status === 0 ? toldIn(stdout) : undefined
+    if (status !== 0) throw new Error(`position: exit status ${status}`)
+    const told = toldIn(stdout)
     if (told === undefined) throw new Error("position: no line EPOCH OFFSET")
     return told
   }

@@ -1,8 +1,10 @@
 /** The operator's program of a resource with replicas: how it is called, and what its answers mean. */
 import { expect, test } from "vitest"
+import { NotBegun } from "../../../node-agent/host/programs/outcome.ts"
 import type { CommandResource } from "../../../node-agent/resources/command/description.ts"
 import { CommandReplica } from "../../../node-agent/resources/command/replica.ts"
-import { millis } from "../../../protocol/units.ts"
+import { failedIn } from "../../../node-agent/resources/resource.ts"
+import { adjustedInstant, millis } from "../../../protocol/units.ts"
 import { contextOf, signal } from "../../support/driver-context.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
@@ -49,6 +51,17 @@ test("[RS10] what a new primary has of an earlier epoch is no measure for its re
 
 test.each(["", "700", "none 700", "0.0.1.2 much"])("position: %j is no position", async (text) => {
   await expect(replicaOf(`echo '${text}'`).position()).rejects.toThrow("no line EPOCH OFFSET")
+})
+
+test("position: a failing program is reported with its exit status", async () => {
+  await expect(replicaOf("exit 5").position()).rejects.toThrow("position: exit status 5")
+})
+
+test("a promotion that is refused as too late is still recognized under the name of its step", async () => {
+  const late = { epoch: "0.0.1.2", deadline: adjustedInstant(0) }
+  const promotion = replicaOf("true").promote(late, signal).catch(failedIn("promote"))
+  await expect(promotion).rejects.toBeInstanceOf(NotBegun)
+  await expect(promotion).rejects.toThrow("promote: not begun")
 })
 
 test("[RS15] follow gets the primary, and exit status 3 means that the data have diverged", async () => {

@@ -24,11 +24,14 @@ export async function promote(
 ): Promise<void> {
   const problems = await problemsOf(instance)
   if (problems.length > 0) throw new Error(problems.join("; "))
-  // On a busy machine the right may lapse briefly. If it is not renewed, the core stops the service.
-  await until(signal, () => monotonicNow() < rightUntil() || undefined)
   // Connect before the promotion, because clients have to wait for this session's first write.
   const session = instance.connect()
   try {
+    const isStandby = await isReplica(instance)
+    // On a busy machine the right may lapse briefly. If it is not renewed, the core stops the service.
+    await until(signal, () => monotonicNow() < rightUntil() || undefined)
+    if (isStandby) await endRecovery(instance, signal)
+    else instance.change({ phase: "held" })
     await open(instance, epoch, session, signal)
   } finally {
     session.close()
@@ -36,8 +39,6 @@ export async function promote(
 }
 
 async function open(instance: Instance, epoch: string, session: Session, signal: AbortSignal): Promise<void> {
-  if (await isReplica(instance)) await endRecovery(instance, signal)
-  else instance.change({ phase: "held" })
   await instance.admitNodes()
   // Promotion has removed `standby.signal`. After a crash the server must restart as a standby, not as a
   // primary that exposes writes which no other node has.

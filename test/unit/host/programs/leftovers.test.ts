@@ -61,6 +61,18 @@ describe("operations that a previous control process left behind", () => {
     expect(readStat(child)?.alive ?? false).toBe(false)
   })
 
+  it.each([
+    ["start", false],
+    ["change", false],
+    ["stop", true],
+  ] as const)("[H6] without a PID file, a %s runs: %s", async (action, runs) => {
+    const { directory, begin } = operations()
+    mkdirSync(directory)
+    symlinkSync("/nowhere/one.pid", pidPath(directory, "one"))
+    const outcome = await begin("one", `touch ${directory}/ran`, action)
+    expect([outcome.kind, existsSync(join(directory, "ran"))]).toEqual([runs ? "exited" : "not-begun", runs])
+  })
+
   it("never begin if they had not begun", async () => {
     const { directory, begin } = operations()
     mkdirSync(directory)
@@ -180,9 +192,9 @@ function operations() {
   const directory = join(temporaryDirectory(), "operations")
   const output = openSync("/dev/null", "w")
   onTestFinished(() => closeSync(output))
-  const begin = (id: string, script: string) =>
+  const begin = (id: string, script: string, action: OperationRecord["action"] = "start") =>
     runOperation({
-      record: recordOf(id, bootId()),
+      record: { ...recordOf(id, bootId()), action },
       directory,
       program: ["/bin/sh", "-c", script],
       environment: {},
