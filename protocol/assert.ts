@@ -1,12 +1,11 @@
 /**
- * Broken invariants. `assert` throws if this program is wrong. Bad input and failures of the outside world
+ * Broken invariants. `assert` throws on a bug in this program. Bad input and failures of the outside world
  * are values (`result.ts`), never exceptions. Assertions stay on in production, because a stopped node is
  * safe.
  */
 
 /**
- * Thrown by `assert` and `never`. No code catches this error: the process ends, and its leases end by
- * themselves.
+ * Thrown by `assert` and `never`. No code catches this error: the process exits, and its leases expire.
  */
 export class BrokenInvariant extends Error {
   override readonly name = "BrokenInvariant"
@@ -25,7 +24,7 @@ export function broken(truth: string): never {
   throw new BrokenInvariant(truth)
 }
 
-/** Closes a `switch` over a union: a new case fails to compile wherever it is missed. */
+/** Closes a `switch` over a union: a new case fails to compile wherever it is not handled. */
 export function never(value: never): never {
   throw new BrokenInvariant(`unexpected case: ${JSON.stringify(value)}`)
 }

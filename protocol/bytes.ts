@@ -6,7 +6,7 @@
  * - The writer asserts its input, because that input comes from this program.
  * - Written by hand, because a frame then takes less than half a microsecond, and 4 to 7 with generic codecs
  *   (measured).
- * - No DataView, because making one moves a short array out of the heap, which costs more than reading
+ * - No DataView, because creating one moves a short array out of the heap, which costs more than reading
  *   through it.
  */
 import { assert, broken } from "./assert.ts"
@@ -24,7 +24,7 @@ export interface ParseFault {
     /** A number, a count or a length beyond its bound. */
     | "out-of-range"
     | "not-ascii"
-    /** An entry twice in a list that is a set. */
+    /** A duplicate entry in a list that is a set. */
     | "duplicate"
   readonly at: number
 }
@@ -116,7 +116,7 @@ export class ByteReader {
     return 0
   }
 
-  /** Notes a fault that only the caller can see. The first fault stays. */
+  /** Records a fault that only the caller can detect. The first fault is kept. */
   refuse(kind: ParseFault["kind"]): void {
     this.#fault ??= { kind, at: this.#at }
   }
@@ -281,8 +281,8 @@ let shared = new Uint8Array(sharedBytes)
 let used = 0
 
 /**
- * New zeros. Small arrays share an allocation, because V8 takes three times as long to allocate a datagram as
- * to fill it (measured).
+ * Allocates zeroed bytes. Small arrays share an allocation, because V8 takes three times as long to allocate
+ * a datagram as to fill it (measured).
  */
 export function room(length: number): Uint8Array {
   if (length > sharedBytes / 4) return new Uint8Array(length)

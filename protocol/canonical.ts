@@ -1,5 +1,5 @@
 /**
- * Gives one text for one value: JSON with the keys of every object sorted by UTF-16 code units, without white
+ * Canonical serialisation: JSON with the keys of every object sorted by UTF-16 code units, without white
  * space (RFC 8785, JSON Canonicalization Scheme, for the values used here). Members that are `undefined` are
  * left out, so that "not configured" and "absent" are the same. Arrays keep their order, so sort an array
  * that stands for a set.
@@ -27,7 +27,7 @@ export function canonicalJson(value: unknown): string {
   return `{${text}}`
 }
 
-/** Whether two values have the same canonical text, without the cost of making it. */
+/** Whether two values have the same canonical text, without the cost of building it. */
 export function isSameData(a: unknown, b: unknown): boolean {
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b
   if (Array.isArray(a) || Array.isArray(b)) {

@@ -1,11 +1,11 @@
 /**
- * The text format of Prometheus (version 0.0.4), which `GET /metrics` answers. Pure.
+ * The text format of Prometheus (version 0.0.4), as returned by `GET /metrics`. Pure.
  */
 
 export interface Sample {
   readonly labels?: Readonly<Record<string, string | number>>
   readonly value: number
-  /** Of a histogram: `_bucket`, `_sum` or `_count`. */
+  /** For histograms: `_bucket`, `_sum` or `_count`. */
   readonly suffix?: string
 }
 

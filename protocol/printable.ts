@@ -1,6 +1,6 @@
 /**
  * Texts from users, nodes and other programs, made safe to show: they cannot move the cursor of a terminal,
- * begin a line of their own or change the direction of what follows.
+ * start a new line or change the direction of what follows.
  */
 
 const unsafe = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu

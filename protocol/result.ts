@@ -13,7 +13,7 @@ export function err<E>(error: E): Result<never, E> {
   return { kind: "error", error }
 }
 
-/** The message of a thrown value, as a reason for people. */
+/** The message of a thrown value, as a human-readable reason. */
 export function reasonOf(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause)
 }

@@ -4,7 +4,7 @@ import type { CloneOrder, NodeEffect } from "../core/step/effects.ts"
 import type { Environment } from "./environment.ts"
 import type { Host } from "./machine.ts"
 
-/** Time in ms that a start takes, and until one is repeated. */
+/** Duration of a start in ms, and the delay before a retry. */
 const startTime = 100
 const repeatAfter = 1_000
 
@@ -34,14 +34,14 @@ export class WorldClones {
     else this.#become(host, service, runs, "not running")
   }
 
-  /** The clone ends by itself, and is started again. */
+  /** The clone crashes, and is restarted. */
   die(host: Host, service: ServiceName): void {
     if (this.#clones.get(`${host.id}:${service}`)?.runs !== true) return
     this.#become(host, service, false, "not running")
     this.#startAfter(host, service, repeatAfter)
   }
 
-  /** The agent ended, and its clones with it. */
+  /** The agent exited, and its clones with it. */
   ended(host: Host): void {
     for (const { name } of host.config.clones ?? []) this.#clones.delete(`${host.id}:${name}`)
   }

@@ -1,4 +1,4 @@
-/** What the parts of a world use: its time, its random numbers, and the way to its nodes. */
+/** The environment of the simulated components: time, random numbers and access to the nodes. */
 
 import type { ServiceName } from "../../protocol/units.ts"
 import type { Reply } from "../../protocol/witness/summaries.ts"
@@ -11,7 +11,7 @@ export interface Environment {
   now(): number
   /** Calls `run` after `delay` ms of true time. */
   at(delay: number, run: () => void): void
-  /** The same, unless the process of the agent has ended by then. */
+  /** The same, but cancelled if the agent's process has exited by then. */
   after(host: Host, delay: number, run: () => void): void
   tell(host: Host, event: NodeEvent): void
   /** A delay with random jitter. */

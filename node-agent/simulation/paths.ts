@@ -1,6 +1,6 @@
 /**
- * Over which link a datagram arrives. Two nodes may have different addresses for a link while a live change
- * is under way (SPEC LC9). The sender goes by its own configuration, and the receiver by its own.
+ * Determines the link on which a datagram arrives. Two nodes may have different addresses for a link while a
+ * live change is under way (SPEC LC9). Sender and receiver each use their own configuration.
  */
 import { formatUdpAddress } from "../../protocol/configuration/address.ts"
 import { linksBetween } from "../../protocol/configuration/change/paths.ts"
@@ -16,7 +16,7 @@ export interface Journey {
   readonly by: ClusterConfig | undefined
 }
 
-/** Undefined if the receiver does not listen at the address, or knows no peer at that of the sender. */
+/** Undefined if the receiver does not listen at the address, or knows no peer at the sender's address. */
 export function arrivalLink(
   { from, to, link, by }: Journey,
   config: ClusterConfig | undefined,

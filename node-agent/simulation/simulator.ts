@@ -121,7 +121,8 @@ export class Simulator {
     if (process === undefined) return false
     const { node, effects } = process
     host.node = node
-    // A starting agent closes the lease files of the former one. What still runs uses what it read before.
+    // A starting agent closes the lease files of the previous one. A service that still runs uses what it
+    // read before.
     for (const service of host.leases.keys()) if (!host.running.has(service)) host.leases.delete(service)
     this.stepped(host, effects, { kind: "started" })
     this.#after(host, 20, () => {
@@ -130,7 +131,7 @@ export class Simulator {
     return true
   }
 
-  /** Switches the machine off, which ends everything on it. */
+  /** Powers the machine off, which stops everything on it. */
   powerOff(...ids: readonly number[]): void {
     for (const id of ids) this.endAgent(this.host(id))
     for (const id of ids) {

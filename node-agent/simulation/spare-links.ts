@@ -2,11 +2,11 @@
 import type { SpareLink } from "../../protocol/configuration/cluster.ts"
 import { draw, type Random } from "../core/step/random.ts"
 
-/** What a serial line adds to a frame, and to each piece of it. */
+/** Overhead of a serial line per frame, and per fragment. */
 const framing = 4
 const pieceBytes = 128
 const lineDelay = 1
-/** Writing a block and reading it, and the time between two looks: while the ring needs the disk, or not. */
+/** Time to write and read a block, and the poll intervals when the ring does and does not need the disk. */
 const diskTime = 4
 const diskLooks = { busy: 10, idle: 50 } as const
 const diskBusyFor = 1_000
@@ -24,7 +24,7 @@ interface Surroundings {
 }
 
 export class SpareLinks {
-  /** What waits for each line. No entry: the line is free. */
+  /** The queue of each line. No entry: the line is free. */
   readonly #lines = new Map<string, readonly Waiting[]>()
   readonly #random: Random
   readonly #around: Surroundings
@@ -35,7 +35,7 @@ export class SpareLinks {
     this.#around = around
   }
 
-  /** Calls `deliver` when the frame has arrived, unless a newer one takes its place before. */
+  /** Calls `deliver` when the frame has arrived, unless a newer one replaces it first. */
   carry(
     spare: SpareLink,
     way: string,

@@ -1,4 +1,4 @@
-/** The parts of a cluster that can fail, and what becomes of a service, in words. */
+/** Text for the parts of a cluster that can fail, and for the outcome for a service. */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../protocol/units.ts"
 import type { Part, ServiceOutcome } from "./what-if.ts"
@@ -32,7 +32,7 @@ function nodeName(config: ClusterConfig, id: NodeId): string {
   return config.nodes.find((node) => node.id === id)?.name ?? String(id)
 }
 
-/** Who runs the service afterwards, and the longest time without it. */
+/** Where the service runs afterwards, and its longest downtime. */
 export function outcomeWords(
   config: ClusterConfig,
   { before, after, isBlocked, longest, stoppedAfter = 0 }: ServiceOutcome,

@@ -1,9 +1,9 @@
 /**
- * UDP addresses as the configuration writes them: `10.0.0.1`, `10.0.0.1:5405`, `[fe80::1%eth1]:5405`. Only
+ * UDP addresses as written in the configuration: `10.0.0.1`, `10.0.0.1:5405`, `[fe80::1%eth1]:5405`. Only
  * literal addresses are accepted, because each heartbeat would otherwise depend on a name server, and two
- * nodes could mean different machines by the same file.
+ * nodes could resolve the same file to different machines.
  *
- * An address that was read has one spelling (RFC 5952 for IPv6: lower case, no leading zeros, the longest run
+ * A parsed address is in canonical form (RFC 5952 for IPv6: lower case, no leading zeros, the longest run
  * of zero groups as `::`). So comparing texts compares addresses, and the checksum does not depend on
  * spelling.
  */
@@ -12,7 +12,7 @@ import type { UdpAddress } from "./cluster.ts"
 export type AddressFamily = "ipv4" | "ipv6"
 
 /**
- * Reads an address; `defaultPort` counts if the text has no port. Returns `undefined` if the text is no
+ * Reads an address; `defaultPort` applies if the text has no port. Returns `undefined` if the text is not a
  * literal address with a valid port.
  */
 export function parseUdpAddress(text: string, defaultPort: number): UdpAddress | undefined {
@@ -24,15 +24,15 @@ export function parseUdpAddress(text: string, defaultPort: number): UdpAddress |
 }
 
 /**
- * Reads an address without port, brackets or zone into its one spelling. Returns `undefined` if the text is
- * no address.
+ * Reads an address without port, brackets or zone into canonical form. Returns `undefined` if the text is not
+ * an address.
  */
 export function parseAddress(text: string): string | undefined {
   if (text.includes("%")) return undefined
   return text.includes(":") ? canonicalIpv6(text) : canonicalIpv4(text)
 }
 
-/** The one spelling of an address, with its port. */
+/** The canonical form of an address, with its port. */
 export function formatUdpAddress(address: UdpAddress): string {
   return addressFamily(address) === "ipv6"
     ? `[${address.host}]:${address.port}`
@@ -90,7 +90,7 @@ function canonicalIpv6(text: string): string | undefined {
 
 /**
  * The eight groups of an IPv6 address without its zone, in any spelling. Returns `undefined` if the text is
- * no such address.
+ * not such an address.
  */
 export function ipv6Groups(text: string): readonly number[] | undefined {
   const halves = text.split("::")
@@ -110,7 +110,7 @@ export function addressBytes(text: string): Uint8Array {
   return Uint8Array.from(text.split(".").map(Number))
 }
 
-/** The one spelling of an address of 4 or 16 bytes. */
+/** The canonical form of an address of 4 or 16 bytes. */
 export function addressText(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join(".")
   return formatGroups(

@@ -1,6 +1,6 @@
 import { linksMax } from "../frames/frame.ts"
 
-/** How much a cluster can have: enough for its purpose, and little enough for one token and one row. */
+/** Size limits of a cluster: large enough for its purpose, small enough for one token and one row. */
 export const bounds = {
   /** Two full sites, or fifteen of four. */
   nodes: 64,
@@ -18,12 +18,12 @@ export const bounds = {
   links: linksMax,
   /** The largest jitter that a frame can carry. */
   linkFigure: 4_000,
-  /** One minute, because a clock that is off by more is not kept by any program. */
+  /** One minute, because a clock that is off by more is not synchronised at all. */
   clockLimit: 60_000,
   resources: 16,
   fences: 64,
   fenceLevels: 9,
-  /** A file of the greatest length that cannot be compressed at all. The witness takes less. */
+  /** Enough for an incompressible file of the maximum length. The witness accepts less. */
   documentCharacters: 400_000,
   arguments: 64,
   variables: 64,
@@ -31,12 +31,12 @@ export const bounds = {
   /** Fits 32 bits on the wire. */
   version: 2 ** 32 - 1,
   nodeId: 65_535,
-  /** Ten minutes. A takeover waits for three timeouts, so for half an hour. */
+  /** Ten minutes. A takeover waits for three timeouts, which is then half an hour. */
   watchdogSeconds: 600,
   /** An hour and a day, because a longer time is a mistyped unit. */
   resourceTimeout: 3_600_000,
   monitorInterval: 86_400_000,
   failures: 1_000,
-  /** A month, because a longer time is as good as never. */
+  /** A month, because a longer time effectively means never. */
   placementSeconds: 2_592_000,
 } as const

@@ -1,4 +1,4 @@
-/** Errors of a configuration file: their places, and the words that they share. */
+/** Configuration errors: their locations, and helpers for their messages. */
 
 /** Keys and array indices from the top of the file, spelt as in the file. */
 export type ConfigPath = readonly (string | number)[]
@@ -9,7 +9,7 @@ export interface ConfigError {
   readonly message: string
 }
 
-/** A value as an error shows it; long ones are cut. */
+/** Formats a value for an error message. Long strings are truncated. */
 export function describe(value: unknown): string {
   if (value === undefined || value === null) return "nothing"
   if (typeof value === "string") return JSON.stringify(value.length > 60 ? `${value.slice(0, 57)}...` : value)
@@ -19,7 +19,7 @@ export function describe(value: unknown): string {
   return isTable(value) ? "a table" : "a date or time"
 }
 
-/** Arrays, dates and times are objects too, but no tables. */
+/** Arrays, dates and times are objects too, but not tables. */
 export function isTable(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== "object" || value === null) return false
   const prototype: unknown = Object.getPrototypeOf(value)
@@ -27,8 +27,8 @@ export function isTable(value: unknown): value is Readonly<Record<string, unknow
 }
 
 /**
- * A path as people write it: `node[2].links[0]`, counted from 0; a key that needs quotes in the file has them
- * here.
+ * Formats a path, for example `node[2].links[0]`, with indices from 0. A key that needs quotes in the file is
+ * quoted here too.
  */
 export function dotted(path: ConfigPath): string {
   const part = (key: string) => (/^[A-Za-z0-9_-]+$/.test(key) ? key : JSON.stringify(key))
@@ -38,7 +38,7 @@ export function dotted(path: ConfigPath): string {
 }
 
 /**
- * The text among `known` that differs from `text` in the fewest letters, if in at most a third of them.
+ * Returns the entry of `known` that is closest to `text`, if at most a third of its letters differ.
  * A forgotten unit, for example `lease` for `lease_ms`, counts as one letter.
  */
 export function nearest(text: string, known: readonly string[]): string | undefined {
@@ -50,7 +50,7 @@ export function nearest(text: string, known: readonly string[]): string | undefi
   return best !== undefined && best.distance <= Math.max(2, best.word.length / 3) ? best.word : undefined
 }
 
-/** Levenshtein distance, row by row. Only the first 40 letters count, so that a long text costs little. */
+/** Levenshtein distance, row by row. Only the first 40 letters are compared, to bound the cost. */
 function editDistance(a: string, b: string): number {
   const from = a.slice(0, 40)
   let row = Array.from({ length: b.length + 1 }, (_, index) => index)

@@ -1,13 +1,13 @@
 /**
- * Every table and key of `cluster.toml`, each described once: its name, the values that it takes, its
- * default, and one line for people. `services.ts` has those of services. The parser, its errors and the
+ * Every table and key of `cluster.toml`, each described once: its name, the values it accepts, its
+ * default, and one line of documentation. Service keys are in `services.ts`. The parser, its errors and the
  * tables of docs/configuration.md come from here.
  *
  * A new key is one description here. Its field in `cluster.ts` and the comparison of two configurations
  * follow from it. It must be `optional` or `withOmittedDefault`, because existing files must keep their
- * checksum (SPEC C10), and it needs a `since`. `Traits` in `schema.ts` has what else it can say.
+ * checksum (SPEC C10), and it needs a `since`. `Traits` in `schema.ts` lists the other options.
  *
- * `profiles.ts` has the defaults and `bounds.ts` the bounds that have a reason.
+ * `profiles.ts` has the defaults and `bounds.ts` the limits, with their reasons.
  */
 
 import { lossMax } from "../frames/frame.ts"
@@ -57,7 +57,7 @@ import {
 const siteName = name(siteId)
 
 /**
- * Below 10 ms a timer is not exact (under load p99.9 is 7.6 ms late, with SCHED_FIFO); an hour is a mistyped
+ * Below 10 ms a timer is inaccurate (under load p99.9 is 7.6 ms late, with SCHED_FIFO); an hour is a mistyped
  * unit.
  */
 const ofRing = milliseconds(10, 60_000)
@@ -79,63 +79,63 @@ export const timingKeys = {
   heartbeat: timing(
     "heartbeat_ms",
     ofRing,
-    "Time between two rounds of the token. A round proves that all members are alive.",
+    "Interval between token rounds. Each round proves that all members are alive.",
   ),
   retransmit: timing(
     "retransmit_ms",
     ofRing,
-    "Time after which a frame is sent again if no answer has come.",
+    "Time to wait for a reply before a frame is retransmitted.",
   ),
-  // One lost datagram must not make a node suspected, so at least two.
-  misses: timing("misses", integer(2, 10), "Sendings without an answer after which a node is suspected."),
-  /** Measured from the first sending of the token that proved it. */
+  // One lost datagram must not be enough to suspect a node, so the minimum is two.
+  misses: timing("misses", integer(2, 10), "Unanswered transmissions before a node is suspected."),
+  /** Measured from the first transmission of the token that proved it. */
   lease: timing(
     "lease_ms",
     ofRing,
     "Ring lease L: how long a node may act after the last round that proved its membership.",
   ),
   pass: timing("pass_ms", ofBudget, "Time allowed for the token to visit all nodes of a site once."),
-  lateness: timing("lateness_ms", ofBudget, "Time allowed for a node to react late because it is busy."),
+  lateness: timing("lateness_ms", ofBudget, "Allowance for scheduling delay on a busy node."),
   /** A fraction in the code: 0.001 is 1000 ppm. It bounds the RATE; offsets do not matter. */
   rho: timing(
     "rho_ppm",
     clockRate,
-    "Largest error of the rate of a machine's clock, in millionths. Every right to act rests on it.",
+    "Maximum clock drift of any machine, in parts per million. Every lease depends on it.",
   ),
-  /** Only for a node that no node accuses. */
+  /** Applies only to a node that no peer has declared failed. */
   gatherWait: timing(
     "gather_wait_ms",
     ofRing,
-    "How long a new membership waits for a node that was heard a moment ago.",
+    "How long a new membership waits for a node that was seen recently.",
   ),
   voiceTtl: timing(
     "voice_ttl_ms",
     betweenSites,
-    "How long a vote of the witness lasts, for the quorum of a site or for a ticket.",
+    "How long the witness's vote for a site's quorum or for a ticket is valid.",
   ),
-  mandateTtl: timing("mandate_ttl_ms", betweenSites, "How long the vote of a site for a ticket lasts."),
+  mandateTtl: timing("mandate_ttl_ms", betweenSites, "How long a site's vote for a ticket is valid."),
   /** `voteRenewal` and `leaseRenewal` of `checks/timings.ts` derive the actual intervals. */
   renewal: timing(
     "renewal_ms",
     betweenSites,
-    "Longest time between two renewals of a site's vote, shortest time between two of the witness's vote.",
+    "Maximum renewal interval for a site's vote, and minimum renewal interval for the witness's vote.",
   ),
-  wanHeartbeat: timing("wan_heartbeat_ms", betweenSites, "Time between two heartbeats to the other sites."),
-  /** For people only: a silent site loses no right. */
+  wanHeartbeat: timing("wan_heartbeat_ms", betweenSites, "Interval between heartbeats to the other sites."),
+  /** For reporting only: a silent site loses no right. */
   wanSilent: timing(
     "wan_silent_ms",
     betweenSites,
-    "Time after which a site that is not heard is reported as silent.",
+    "Time without a heartbeat after which a site is reported as silent.",
   ),
   claimStagger: timing(
     "claim_stagger_ms",
     betweenSites,
-    "How long a site leaves a free ticket to each site before it in the ticket's list.",
+    "Delay before a site claims a free ticket, per site ahead of it in the ticket's list.",
   ),
   summaryInterval: timing(
     "summary_interval_ms",
     betweenSites,
-    "Longest time until news of a site reaches the witness.",
+    "Maximum delay before a site's status reaches the witness.",
   ),
 }
 
@@ -146,25 +146,25 @@ export const linkKeys = {
     "jitter_ms",
     linkFigure,
     linkThresholds.jitter,
-    "Jitter beyond which a link is suspect.",
+    "Jitter above which a link is suspect.",
   ).with({ liveSince: firstRelease }),
   jitterCritical: withDefault(
     "jitter_critical_ms",
     linkFigure,
     linkThresholds.jitterCritical,
-    "Jitter beyond which the alert is critical. Not below `jitter_ms`.",
+    "Jitter above which the alert is critical. Must be at least `jitter_ms`.",
   ).with({ liveSince: firstRelease }),
   lossPpm: withDefault(
     "loss_ppm",
     integer(1, lossMax),
     linkThresholds.lossPpm,
-    "Lost frames, in millionths, beyond which a link is suspect. 1000 are 0.1 %.",
+    "Frame loss, in parts per million, above which a link is suspect. 1000 is 0.1 %.",
   ).with({ liveSince: firstRelease }),
   rtt: withDefault(
     "rtt_ms",
     linkFigure,
     linkThresholds.rtt,
-    "Round-trip time beyond which a link is suspect.",
+    "Round-trip time above which a link is suspect.",
   ).with({ liveSince: firstRelease }),
 }
 
@@ -173,16 +173,16 @@ export const clockKeys = {
     "limit_ms",
     milliseconds(1, bounds.clockLimit),
     clockLimit,
-    "Error of the wall clock beyond which a node reports it, after a minute.",
+    "Wall clock error above which a node reports its clock, after one minute.",
   ).with({ liveSince: firstRelease }),
 }
 
 export const witnessKeys = {
-  url: required("url", witnessUrl, "Where the witness answers.").with({ liveSince: changesServices }),
+  url: required("url", witnessUrl, "URL of the witness.").with({ liveSince: changesServices }),
   publicKey: required(
     "public_key",
     publicKey,
-    "The witness's key, as `quorumbeat keygen --witness` prints it.",
+    "The witness's public key, as printed by `quorumbeat keygen --witness`.",
   ).with({ liveSince: changesServices }),
 }
 
@@ -192,17 +192,17 @@ export const siteKeys = {
     "policy",
     oneOf("split", "last-man-standing"),
     defaults.policy,
-    "Which nodes have quorum when the site splits, as the table below says.",
+    "Which nodes have quorum when the site is partitioned. See the table below.",
   ).with({ liveSince: firstRelease }),
   tieBreaker: optional(
     "tie_breaker",
     plainName,
-    "Node with one vote more, for a site with an even number of votes in a cluster without a witness.",
+    "Node that gets one extra vote, for a site with an even number of votes in a cluster without a witness.",
   ).with({ liveSince: firstRelease }),
   witnessUrl: optional(
     "witness_url",
     witnessUrl,
-    "The site's own way to the witness, for example through a proxy.",
+    "URL at which this site reaches the witness, for example through a proxy.",
     "`url` of `[witness]`",
   ).with({ liveSince: changesServices }),
 }
@@ -215,7 +215,7 @@ export const watchdogKeys = {
   timeout: required(
     "timeout_s",
     seconds(2, bounds.watchdogSeconds),
-    "Time without a sign of life after which the watchdog resets the machine.",
+    "Time without a keepalive after which the watchdog resets the machine.",
   ).with({ liveSince: changesServices }),
 }
 
@@ -223,40 +223,40 @@ export const nodeKeys = {
   id: required(
     "id",
     whole(1, bounds.nodeId, nodeId),
-    "Unique number of the node. Never use it again for another node.",
+    "Unique numeric ID of the node. Never reuse it for another node.",
   ),
   name: required("name", plainName, "Unique name of the node."),
-  site: required("site", siteName, "Site that the node is in."),
+  site: required("site", siteName, "Site that the node belongs to."),
   votes: withDefault(
     "votes",
     integer(1, bounds.votes),
     defaults.votes,
-    "Weight of the node in the quorum of its site.",
+    "Number of votes that the node has in its site's quorum.",
   ).with({ liveSince: firstRelease }),
   links: required(
     "links",
     list("addresses", { min: 1, max: bounds.links }, (index) => link(defaults.firstLinkPort + index)),
-    "Address of the node on each network of the site. The default port is 5405 for the first one, then 5406, and so on. Serial lines and shared disks may follow, as below.",
+    "Address of the node on each network of the site. The default port is 5405 for the first link, then 5406, and so on. Serial lines and shared disks may follow the networks; see below.",
   ).with({ liveSince: changesServices }),
   wan: optional(
     "wan",
     address(defaults.wanPort),
-    "Address where the other sites reach the node. Required with two sites or more. The default port is 5407.",
+    "Address at which other sites reach the node. Required with two or more sites. The default port is 5407.",
   ).with({ liveSince: changesServices }),
   wanBind: optional(
     "wan_bind",
     listenAddress(defaults.wanPort),
-    "Address where the node listens for the other sites, if address translation changes it on the way.",
+    "Local address on which the node listens for other sites, if it is behind NAT.",
     "`wan`",
   ).with({ liveSince: changesServices }),
-  publicKey: required("public_key", publicKey, "The node's key, as `quorumbeat init` prints it.").with({
+  publicKey: required("public_key", publicKey, "The node's public key, printed by `quorumbeat init`.").with({
     liveSince: changesServices,
   }),
-  /** Set if the agent arms the machine's watchdog. Other nodes then count on it. */
+  /** Set if the agent arms the machine's watchdog. Other nodes then rely on it. */
   watchdog: optional(
     "watchdog",
     table("[node.watchdog]", shape(watchdogKeys)),
-    "The machine's watchdog, for the agent to feed.",
+    "The machine's watchdog, which the agent feeds.",
   ),
 }
 
@@ -265,86 +265,86 @@ export const ticketKeys = {
   sites: required(
     "sites",
     list("names of sites", { min: 1, max: bounds.sites }, () => siteName),
-    "Sites that may hold the ticket, first choice first.",
+    "Sites that may hold the ticket, in order of preference.",
   ).with({ liveSince: changesServices }),
 }
 
 export const fenceKeys = {
   name: required("name", plainName, "Unique name of the fence device."),
-  agent: required("agent", fenceAgent, "Agent of Debian's `fence-agents`."),
+  agent: required("agent", fenceAgent, "Fence agent from Debian's `fence-agents`."),
   nodes: required(
     "nodes",
     list("names of nodes", { min: 1, max: bounds.nodes }, () => plainName),
-    "Nodes that the device turns off.",
+    "Nodes that the device can power off.",
   ),
   plugs: withDefault(
     "plugs",
     entries(bounds.nodes, plainName, argument),
     {},
-    "Outlet, port or domain of each node, for a device with several.",
+    "Outlet, port or domain of each node, if the device controls several.",
   ),
   /** A level can have several devices, because a node may have two power supplies. */
   level: withDefault(
     "level",
     integer(1, bounds.fenceLevels),
     1,
-    "Devices of a lower level are tried first. All devices of one level must succeed.",
+    "Fencing level. Lower levels are tried first, and all devices of a level must succeed.",
   ),
   action: withDefault(
     "action",
     oneOf("off", "reboot"),
     "off",
-    "`reboot`: the device turns the node on again.",
+    "`reboot`: the device also powers the node back on.",
   ),
   /** The agent gets them on its standard input, together with those in `secretsFile`. */
-  parameters: withDefault("parameters", variables(parameterValue), {}, "Options of the agent.").with({
+  parameters: withDefault("parameters", variables(parameterValue), {}, "Fence agent options.").with({
     isSecret: true,
   }),
   secretsFile: optional(
     "secrets_file",
     filePath,
-    "File of mode 0400 with options that are secret, one `name=value` a line.",
+    "File with mode 0400 that contains secret options, one `name=value` per line.",
   ),
   delay: withDefault(
     "delay_ms",
     milliseconds(0, bounds.resourceTimeout),
     millis(0),
-    "Time to wait before the node is turned off.",
+    "Delay before the node is powered off.",
   ),
-  timeout: withDefault("timeout_ms", timeLimit, defaults.fenceTimeout, "Time limit of the agent."),
+  timeout: withDefault("timeout_ms", timeLimit, defaults.fenceTimeout, "Timeout of the fence agent."),
   monitorInterval: withDefault(
     "monitor_interval_ms",
     checkInterval,
     defaults.fenceMonitorInterval,
-    "Time between two checks of the device.",
+    "Interval between checks of the device.",
   ),
 }
 
-/** The top of the file, without its arrays of tables. */
+/** The top level of the file, without its arrays of tables. */
 export const clusterKeys = {
-  name: required("cluster", clusterName, "Name of the cluster, which cannot be changed later."),
+  name: required("cluster", clusterName, "Name of the cluster. It cannot be changed later."),
   version: required(
     "version",
     integer(1, bounds.version),
-    "Version of the file. Raise it by one with each change.",
+    "Version of the file. Increase it by one with each change.",
   ),
   profile: withDefault(
     "profile",
     oneOf("industrial", "energy", "relaxed"),
     defaults.profile,
-    "Set of timings that fit each other, as the table below says.",
+    "Predefined set of consistent timings. See the table below.",
   ).with({ liveSince: changesServices }),
   timings: optional(
     "timings",
     table("[timings]", shape(timingKeys)),
-    "Single timings that differ from those of the profile.",
+    "Overrides for individual timings of the profile.",
   ),
   links: optional(
     "links",
     table("[links]", shape(linkKeys)),
-    "When a link between two nodes is reported as suspect.",
+    "Thresholds for reporting a link between two nodes as suspect.",
   ),
-  clock: optional("clock", table("[clock]", shape(clockKeys)), "When the wall clock of a node is reported."),
+  clock: optional("clock", table("[clock]", shape(clockKeys)), "Threshold for reporting a wrong wall clock."),
   witness: optional(
     "witness",
     table("[witness]", shape(witnessKeys)),
@@ -370,7 +370,7 @@ export const fileOf = (kinds: Kinds) =>
       "ticket",
       tables("[[ticket]]", { min: 0, max: bounds.tickets }, shape(ticketKeys)),
       [],
-      "Rights to run services, each held by one site at a time.",
+      "Tickets: the right to run services, held by one site at a time.",
     ),
     services: withDefault(
       "service",
@@ -382,11 +382,11 @@ export const fileOf = (kinds: Kinds) =>
       "fence",
       tables("[[fence]]", { min: 0, max: bounds.fences }, shape(fenceKeys)),
       [],
-      "Devices that turn nodes off.",
+      "Fence devices, which power nodes off.",
     ),
   })
 
-/** What could be read of a file, with the errors noted. */
+/** The readable part of a file, with its errors recorded. */
 export type Draft = ReturnType<typeof fileOf> extends Shape<unknown, infer Read> ? Read : never
-/** A file without errors in a single value. */
+/** A file in which every individual value is valid. */
 export type ConfigFile = ReturnType<typeof fileOf> extends Shape<infer Sound, unknown> ? Sound : never

@@ -3,7 +3,7 @@
  * and the commands have about a resource. No field has a default, so the compiler asks each question of each
  * kind.
  *
- * `protocol/` and the core know no kind. They get the descriptions as an argument, from
+ * `protocol/` and the core know no specific kind. They get the descriptions as an argument, from
  * `node-agent/resources/kinds.ts`. A configuration stays plain data, because it is stored and sent.
  */
 
@@ -77,14 +77,14 @@ type Answers<Config, Draft> = Ending<Config> & {
   storage(config: Config): Storage
   /** Directories whose free space `quorumbeat doctor` checks. */
   dataDirectories(config: Config): readonly string[]
-  /** Rules between its keys, and between these and its service. Notes errors with `refuse`. */
+  /** Rules between its keys, and between these and its service. Records errors with `refuse`. */
   check(draft: Draft, service: ServiceContext): void
   /** Settings that are valid but probably not intended, one line each. */
   warnings(config: Config): readonly string[]
 }
 
 /**
- * What ends the resource on a node that is lost. The default proof of a service is `gate` only if all its
+ * What stops the resource on a lost node. The default proof of a service is `gate` only if all its
  * resources end with the gate.
  */
 type Ending<Config> =

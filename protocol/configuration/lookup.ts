@@ -32,7 +32,7 @@ export function additionsIn(groups: readonly KeyGroup[], found: unknown): readon
   ])
 }
 
-/** A table as people look it up: its heading, and its keys in the order of their description. */
+/** A table as the reference shows it: its heading, and its keys in the order of their description. */
 export interface DescribedTable extends KeyGroup {
   readonly heading: string
 }

@@ -1,4 +1,4 @@
-/** Where connections of the cluster's nodes come from: databases let replicas in by these addresses. */
+/** Source addresses of the cluster's nodes. Databases use them to authorise replicas. */
 import type { NodeConfig } from "./cluster.ts"
 
 export function addressesOf(nodes: readonly NodeConfig[]): readonly string[] {

@@ -1,7 +1,7 @@
 /**
  * The defaults of the configuration with their reasons: the timings of the three profiles, the ports, and
- * what counts for a service that does not say otherwise. `timings.ts` has the inequalities between the
- * timings (SPEC T). The figures on lateness were measured on a loaded guest with two processors.
+ * the defaults of services. `timings.ts` has the inequalities between the
+ * timings (SPEC T). The figures on lateness were measured on a loaded guest with two CPUs.
  */
 
 import { millis } from "../units.ts"
@@ -160,7 +160,7 @@ export const defaults = {
   wanPort: 5407,
   ticket: "main",
   mode: "automatic",
-  /** Nothing proves that an absent owner has stopped, so a person has to confirm it. */
+  /** Nothing proves that an absent owner has stopped, so an operator has to confirm it. */
   proof: "operator",
   /** The kernel's own name for the first watchdog. */
   watchdogDevice: "/dev/watchdog",
@@ -170,19 +170,19 @@ export const defaults = {
   /** 5 s, because a check should not have to wait for anything. */
   monitorTimeout: millis(5_000),
   monitorInterval: millis(10_000),
-  /** One failure may be chance, but a third failure on the same node is hardly chance. */
+  /** One failure may be chance, but a third failure on the same node is unlikely to be. */
   migrationThreshold: 3,
   /**
    * 1 h: a service that fails every few minutes leaves the node, and what happened an hour ago says little. A
    * node that fails each time interrupts a service with `failback_after_s` once an hour at most.
    */
   failureTimeout: millis(3_600_000),
-  /** A busy machine or a restart of systemd makes one check fail, and hardly a second one right after it. */
+  /** A busy machine or a restart of systemd makes one check fail, but rarely two in a row. */
   monitorFailures: 2,
   /** 60 s: power switches take seconds, and fence-agents wait up to 20 s until the power is off. */
   fenceTimeout: millis(60_000),
   /**
-   * 5 min: an agent is a Python program that takes some 100 ms of processor time, which is 0.03 % of a core.
+   * 5 min: an agent is a Python program that takes about 100 ms of CPU time, which is 0.03 % of a core.
    */
   fenceMonitorInterval: millis(300_000),
 } as const

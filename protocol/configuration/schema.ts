@@ -4,9 +4,9 @@
  * A description is written once, in `keys.ts`. It gives the parser, the errors, the tables of
  * docs/configuration.md and the types of what was read.
  *
- * Reading has two steps, so that ONE run reports every error of a file, those between tables too:
+ * Reading has two steps, so that ONE run reports every error of a file, including those across tables:
  *
- * 1. `read` makes a draft. A field that is missing or wrong is `undefined` there, and has an error. The
+ * 1. `read` creates a draft. A field that is missing or wrong is `undefined` there, and has an error. The
  *    checks between tables (`checks.ts`) look at drafts and skip such fields.
  * 2. `settle` turns the draft of a file without errors into its final form, where each required field has its
  *    value.
@@ -17,7 +17,7 @@
 import { assert } from "../assert.ts"
 import { type ConfigError, type ConfigPath, describe, isTable, nearest } from "./errors.ts"
 
-/** A place in the file that is being read. All places of one file share the list of errors. */
+/** A location in the file being read. All locations of one file share the list of errors. */
 interface Place {
   readonly path: ConfigPath
   readonly errors: ConfigError[]
@@ -63,13 +63,13 @@ export interface Traits {
 
 /** A key of a table. It has methods, not functions, so that keys of different types can be in one `Keys`. */
 export interface Key<Sound, Draft> extends Traits {
-  /** As the file spells it. */
+  /** As spelt in the file. */
   readonly name: string
-  /** One line for people. */
+  /** One line of documentation. */
   readonly about: string
   readonly value: Pick<Value<Sound, Draft>, "expected" | "type" | "tables" | "show">
   readonly isRequired: boolean
-  /** What counts if the key is left out, for people. */
+  /** The default, as shown in the documentation. */
   readonly default: string | undefined
   /** The default, if the configuration has `undefined` in its place. */
   readonly omitted?: unknown
@@ -78,7 +78,7 @@ export interface Key<Sound, Draft> extends Traits {
   with<const T extends Traits>(traits: T): Key<Sound, Draft> & T
 }
 
-/** By the name that the code uses for the value. */
+/** Indexed by the field name that the code uses. */
 export type Keys = Readonly<Record<string, Key<unknown, unknown>>>
 
 export type DraftOf<K extends Keys> = { readonly table: Table } & {
@@ -109,7 +109,7 @@ export function required<Sound, Draft>(name: string, value: Value<Sound, Draft>,
   })
 }
 
-/** A key that reads as `undefined` where it is left out; `otherwise` says for people what counts then. */
+/** A key that reads as `undefined` if it is omitted. `otherwise` documents what applies in that case. */
 export function optional<Sound, Draft>(
   name: string,
   value: Value<Sound, Draft>,
@@ -200,8 +200,8 @@ export function oneOf<T extends string>(...words: readonly T[]): Value<T> {
 }
 
 /**
- * A single value. `parse` returns `undefined` if it does not accept the value. `meant` may then find out what
- * a text was meant to be, and returns it as it has to be written.
+ * A single value. `parse` returns `undefined` if it does not accept the value. `meant` may then guess what
+ * the user intended, and returns the correct spelling.
  */
 export function single<T>(
   expected: string,
@@ -223,7 +223,7 @@ export function single<T>(
   }
 }
 
-/** A value of one of two kinds. `isOther` tells by the text alone which of the two it is meant to be. */
+/** A value of one of two kinds. `isOther` decides from the text alone which one is intended. */
 export function either<A, B>(
   value: Value<A>,
   other: Value<B>,
@@ -242,7 +242,7 @@ interface Count {
 }
 
 /**
- * An array of single values, whose kind may depend on their place in it. An element that is wrong reads as
+ * An array of single values, whose kind may depend on their position in it. An invalid element reads as
  * `undefined`.
  */
 export function list<T>(
@@ -262,7 +262,7 @@ export function list<T>(
   }
 }
 
-/** A table with keys of the operator's choice. An entry that is wrong is left out. */
+/** A table with keys of the operator's choice. Invalid entries are omitted. */
 export function entries<T>(
   max: number,
   name: Value<string>,
@@ -297,7 +297,7 @@ export interface KeyGroup {
 }
 
 export interface TableGroups {
-  /** As the file spells it: `[[node]]`. */
+  /** As spelt in the file: `[[node]]`. */
   readonly heading: string
   readonly groups: readonly KeyGroup[]
 }
@@ -358,7 +358,7 @@ export function table<Sound, Draft>(
   }
 }
 
-/** An array of tables. An element that is no table is left out of the draft. */
+/** An array of tables. An element that is not a table is omitted from the draft. */
 export function tables<Sound, Draft>(
   heading: string,
   count: Count,
@@ -382,7 +382,7 @@ export function tables<Sound, Draft>(
 }
 
 /**
- * Reads a table with all its keys. Each key that it may not have is an error that names the nearest known
+ * Reads a table with all its keys. Each unknown key is an error that names the nearest known
  * one.
  */
 export function readTable<Draft>(
@@ -401,7 +401,7 @@ export function readTable<Draft>(
   return content.read({ ...at, fields: found })
 }
 
-/** Unknown keys of one table that are named. A table with more of them is something else. */
+/** How many unknown keys are listed per table. A table with more is probably not meant for this file. */
 const unknownShown = 50
 
 function unknownKey(name: string, known: readonly string[]): string {
@@ -453,12 +453,12 @@ function note({ path, errors }: Place, message: string): void {
   errors.push({ path, message })
 }
 
-/** Whether the file has the key, with a right or a wrong value. */
+/** Whether the file has the key, whether or not its value is valid. */
 export function has(table: Table, key: string): boolean {
   return Object.hasOwn(table.fields, key)
 }
 
-/** Notes an error at `key` of the table, or further in. */
+/** Records an error at `key` of the table, or at a path below it. */
 export function refuse(table: Table, key: string | ConfigPath, message: string): void {
   table.errors.push({ path: [...table.path, ...(typeof key === "string" ? [key] : key)], message })
 }

@@ -1,16 +1,16 @@
 /**
- * Spare links (SPEC SL): serial lines and disks, as the configuration writes them, and how long a frame takes
+ * Spare links (SPEC SL): serial lines and disks, as written in the configuration, and how long a frame takes
  * over each.
  *
  * A ring whose networks have all failed continues over them with timings of its own, which follow from the
- * slowest spare link of the site. So a lease has to last as long as these timings ask (SPEC T18).
+ * slowest spare link of the site. So a lease has to last as long as these timings require (SPEC T18).
  */
 import { type Millis, millis } from "../units.ts"
 import { formatUdpAddress } from "./address.ts"
 import { figure } from "./checks/timings.ts"
 import type { LinkThresholds, NodeConfig, SpareLink, Timings, UdpAddress } from "./cluster.ts"
 
-/** Places on a shared disk. A node writes to the one of its id, counted round. */
+/** Slots on a shared disk. A node writes to the slot given by its id modulo this number. */
 export const diskSlots = 64
 
 /** The speeds of a serial line that every driver offers, in bits per second. */
@@ -18,7 +18,7 @@ const baudRates = [9_600, 19_200, 38_400, 57_600, 115_200, 230_400, 460_800, 921
 
 const baudDefault = 115_200
 
-/** What stands for a node that has no spare link where others of its site have one. */
+/** Placeholder for a node that has no spare link where others of its site have one. */
 const nothing = "none"
 
 export function isSpareText(found: unknown): found is string {
@@ -86,7 +86,7 @@ interface Carriage {
   readonly perByte: number
   /** One way, for an acknowledgement and the token behind it. */
   readonly hop: number
-  /** From sending the token until its acknowledgement has come. */
+  /** From sending the token until its acknowledgement arrives. */
   readonly roundTrip: number
 }
 
@@ -103,7 +103,7 @@ export interface SpareTimings {
   readonly perByte: number
   /** Those of the configuration, with what the spare link changes. */
   readonly timings: Timings
-  /** The shortest `lease_ms` with which a ring lives on this link alone. */
+  /** The shortest `lease_ms` with which a ring survives on this link alone. */
   readonly leaseMin: Millis
 }
 
@@ -153,7 +153,7 @@ export function leaseTooShort(
   return `[T18] lease_ms >= 3 * pass + misses * retransmit + lateness_ms over ${formatSpareLink(spare)} alone: ${figures} is false; set lease_ms = ${leaseMin}${faster}`
 }
 
-/** Few frames go over a spare link, so a smaller share of lost ones is chance. */
+/** Few frames go over a spare link, so a lower loss rate is not significant. */
 const spareLossMin = 20_000
 
 /** How long frames take over a spare link depends on what else it carries, so only their loss is judged. */

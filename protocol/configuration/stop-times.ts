@@ -1,4 +1,4 @@
-/** How long the stops of services may take by their `stop_timeout_ms` (SPEC R13). */
+/** How long services may take to stop, according to their `stop_timeout_ms` (SPEC R13). */
 import { type Millis, millis, type ServiceName } from "../units.ts"
 import type { ServiceConfig } from "./cluster.ts"
 

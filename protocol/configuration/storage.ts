@@ -4,7 +4,7 @@ export type Storage =
   | "none"
   /** Data that another node could use as well, for example those of a database. */
   | "data"
-  /** The same, on a disk that is destroyed if two nodes use it at once. */
+  /** Such data on a disk that is destroyed if two nodes use it at once. */
   | "exclusive-disk"
 
 export function storageByName(name: string): Storage {
@@ -14,7 +14,7 @@ export function storageByName(name: string): Storage {
   return beginsWith(dataNames) ? "data" : "none"
 }
 
-/** Software that takes a disk for itself. */
+/** Software that needs exclusive use of a disk. */
 const diskNames = [
   ...["filesystem", "mount", "lvm", "zfs", "zpool", "raid1", "mdraid", "drbd", "crypt", "vdo-vol"],
   "virtualdomain",

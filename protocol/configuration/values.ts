@@ -16,13 +16,13 @@ export const truth: Value<boolean> = single("true or false", (found) =>
   typeof found === "boolean" ? found : undefined,
 )
 
-/** Names stand in file names, lease names and command lines: no character has a meaning in any of these. */
+/** Names appear in file names, lease names and command lines, so no character may be special there. */
 const nameShape = /^[A-Za-z0-9][A-Za-z0-9._-]{0,30}$/
 const nameText = "a name of 1 to 31 of A-Z, a-z, 0-9, ., _ and -, beginning with a letter or digit"
 
 export const plainName = name((text) => text)
 
-/** A name that becomes an identity of its own kind. */
+/** A name that is converted to a branded type. */
 export function name<T>(identity: (text: string) => T): Value<T> {
   return single(
     nameText,
@@ -31,14 +31,14 @@ export function name<T>(identity: (text: string) => T): Value<T> {
   )
 }
 
-/** 32 bytes in base64url without padding: the last of the 43 characters has only four bits to carry. */
+/** 32 bytes in base64url without padding: the last of the 43 characters carries only four bits. */
 export const publicKey = pattern(
   /^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$/,
   "an Ed25519 public key: 32 bytes as 43 characters of base64url",
   "public key",
 )
 
-/** What `execve` takes: no NUL, at most 4 KB. */
+/** A valid argument for `execve`: no NUL, at most 4 KB. */
 function isArgument(found: unknown): found is string {
   return typeof found === "string" && found.length <= 4096 && !found.includes("\0")
 }
@@ -84,7 +84,7 @@ export const watchdogDevice = pattern(
 )
 
 /**
- * The kernel's bound on names of interfaces, and no character that means something in a path or to nftables.
+ * The kernel's length limit for interface names, and no character that is special in a path or to nftables.
  */
 export const deviceName = pattern(
   /^[A-Za-z0-9][A-Za-z0-9._-]{0,14}$/,
@@ -92,11 +92,11 @@ export const deviceName = pattern(
 )
 
 /**
- * `http` only to the machine itself, to try things out. No user, query or fragment: requests are signed, and
- * a secret would be in a file that is the same on all nodes. A slash at the end has no meaning.
+ * `http` only to localhost, for testing. No user, query or fragment: requests are signed, and
+ * a secret would be in a file that is the same on all nodes. A trailing slash is ignored.
  */
 export const witnessUrl: Value<string> = single(
-  "an https:// address of at most 1024 characters without user, query or fragment (http:// only to the machine itself)",
+  "an https:// address of at most 1024 characters without user, query or fragment (http:// only for localhost)",
   (found) => {
     if (typeof found !== "string" || found.length > 1024) return undefined
     const parts =
@@ -113,7 +113,7 @@ export const witnessUrl: Value<string> = single(
   meantIpv6Url,
 )
 
-/** Where other nodes reach one node. */
+/** The address at which other nodes reach a node. */
 export function address(defaultPort: number): Value<UdpAddress> {
   const value = single(
     `a literal IPv4 or IPv6 address of one host, for example 10.0.0.1:${defaultPort} or [fd00::1]:${defaultPort}`,
@@ -128,11 +128,11 @@ export function address(defaultPort: number): Value<UdpAddress> {
 }
 
 const spareLink: Value<SpareLink> = single(
-  'a serial line with one of the usual speeds, for example "serial:/dev/ttyS0,115200", a shared disk, for example "disk:/dev/disk/by-id/wwn-0x5000c500a1b2c3d4", or "none"',
+  'a serial line with a standard baud rate, for example "serial:/dev/ttyS0,115200", a shared disk, for example "disk:/dev/disk/by-id/wwn-0x5000c500a1b2c3d4", or "none"',
   (found) => (typeof found === "string" ? parseSpareLink(found) : undefined),
 )
 
-/** What `links` has: networks, and spare links after them. */
+/** An entry of `links`: a network address or, after those, a spare link. */
 export function link(defaultPort: number): Value<UdpAddress | SpareLink> {
   return { ...either(address(defaultPort), spareLink, isSpareText), show: formatLink }
 }
@@ -145,13 +145,13 @@ function meantIpv6Url(found: string): string | undefined {
   return parseAddress(rest) === undefined ? undefined : `${scheme}[${rest}]${path}`
 }
 
-/** IPv6 addresses need brackets, because a colon also begins the port. */
+/** IPv6 addresses need brackets, because a colon also introduces the port. */
 function meantIpv6(found: string): string | undefined {
   const address = found.includes(":") ? parseAddress(found.trim()) : undefined
   return address === undefined ? undefined : `[${address}]`
 }
 
-/** Where a node listens. May be all addresses of the host (0.0.0.0, ::). */
+/** The address that a node listens on. May be a wildcard (0.0.0.0, ::). */
 export function listenAddress(defaultPort: number): Value<UdpAddress> {
   const value = single(
     `a literal IPv4 or IPv6 address, for example 10.0.0.1:${defaultPort} or 0.0.0.0:${defaultPort}`,
@@ -194,10 +194,10 @@ export function seconds(min: number, max: number): Value<Millis> {
 
 /** For the actions of a resource or a fence device. */
 export const timeLimit = milliseconds(1, bounds.resourceTimeout)
-/** Between two checks of a resource or a fence device. */
+/** Interval between checks of a resource or a fence device. */
 export const checkInterval = milliseconds(1, bounds.monitorInterval)
 
-/** A whole number in the unit that its key names, and what it becomes. */
+/** A whole number in the unit that its key names, converted by `become`. */
 export function whole<T>(min: number, max: number, become: (count: number) => T): Value<T> {
   return single(`a whole number from ${min} to ${max}`, (found) =>
     typeof found === "number" && Number.isInteger(found) && found >= min && found <= max

@@ -30,7 +30,7 @@ export type ViewStanding =
 
 /**
  * Whether the membership of `members` can have quorum at `site`. Members of other sites, unknown members and
- * repetitions count nothing.
+ * duplicates are ignored.
  */
 export function viewStanding(config: VotingConfig, site: SiteId, members: readonly NodeId[]): ViewStanding {
   return standingOf(votesOf(config, site, members), siteLayout(config, site))
@@ -96,7 +96,7 @@ export function siteLayout(config: VotingConfig, site: SiteId): VoteLayout {
 /**
  * Two disjoint sets of nodes that could have quorum at the same time without a choice by the witness: both
  * alone, or the first alone and the second with the witness. Returns `undefined` if there are none. By the
- * proof above there are none for any layout of `siteLayout`. `read.ts` checks it all the same, so that a
+ * proof above there are none for any layout of `siteLayout`. `read.ts` checks it anyway, so that a
  * mistake in w or m cannot go unnoticed.
  */
 export function rivalQuorums(

@@ -1,7 +1,7 @@
 /**
- * The clear header of every datagram between nodes: sender, receiver, key, the incarnations of both, and a
- * counter. The header is not secret, but the seal of the body covers it, so any changed bit is found (SPEC
- * K).
+ * The cleartext header of every datagram between nodes: sender, receiver, key, the incarnations of both, and
+ * a counter. The header is not secret, but the seal of the body covers it, so any changed bit is detected
+ * (SPEC K).
  *
  *   offset  bytes
  *        0      2  magic "QB"
@@ -63,7 +63,7 @@ export function encodeHeader(header: DatagramHeader, clusterTag: Uint8Array): Ui
 }
 
 /**
- * Reads the header of a received datagram and makes the checks that need no key and no peer, the cheapest
+ * Reads the header of a received datagram and runs the checks that need no key and no peer, the cheapest
  * first. Changes no state; the caller counts the reason and drops the datagram.
  */
 export function parseHeader(bytes: Uint8Array, clusterTag: Uint8Array): Result<DatagramHeader, DropReason> {
@@ -90,7 +90,7 @@ export function parseHeader(bytes: Uint8Array, clusterTag: Uint8Array): Result<D
 }
 
 /**
- * Sorts out datagrams of other clusters on the same network. Keys are the real protection, because they
+ * Filters out datagrams from other clusters on the same network. Keys are the real protection, because they
  * depend on the cluster's name.
  */
 export function clusterTagOf(name: string): Uint8Array {

@@ -71,7 +71,7 @@ export function limit<T>(count: number, bytes: number, size: (entry: T) => numbe
   return { count, bytes, size }
 }
 
-/** The longest beginning of `entries` that one token can carry. Use it for every list of a token. */
+/** The longest prefix of `entries` that one token can carry. Use it for every list of a token. */
 export function fitting<T>(entries: readonly T[], bound: ListLimit<T>): readonly T[] {
   let bytes = 0
   let count = 0
@@ -84,7 +84,7 @@ export function fitting<T>(entries: readonly T[], bound: ListLimit<T>): readonly
 }
 
 /**
- * `entries` from number `turn` on, and then those before it. If `turn` rises by one with each visit, each
+ * `entries` from number `turn` on, and then those before it. If `turn` increases by one with each visit, each
  * entry gets its turn.
  */
 export function inTurn<T>(entries: readonly T[], turn: number): readonly T[] {

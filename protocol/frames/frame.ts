@@ -1,5 +1,5 @@
 /**
- * What nodes send to each other, before it is bytes. The core works only on these records, and `frames.ts`
+ * The frames that nodes exchange, in decoded form. The core works only on these records, and `frames.ts`
  * gives each kind its fixed binary layout. `frameLimits` bounds each list, `datagramBytesMax` a whole
  * datagram.
  */
@@ -17,7 +17,7 @@ export const linksMax = 8
 /** Characters of a configuration that a witness keeps, and sends to nodes that missed it (SPEC LC1). */
 export const documentCharactersMax = 16_000
 
-/** Millionths: the share of a link that loses every frame. */
+/** 100 % loss, in parts per million. */
 export const lossMax = 1_000_000
 
 /**
@@ -95,7 +95,7 @@ export interface WatchEntry {
   readonly seq: number
 }
 
-/** What a member reports about itself. The ring does not look into it; `health.ts` has the layout. */
+/** What a member reports about itself. It is opaque to the ring; `health.ts` has the layout. */
 export interface HealthSlot {
   readonly owner: NodeId
   readonly bytes: Uint8Array
@@ -105,8 +105,8 @@ export interface TokenFrame {
   readonly kind: "token"
   readonly ring: RingId
   /**
-   * Rises by one each time a member handles the token. A member handles only a higher number than before on
-   * this ring.
+   * Increases by one each time a member handles the token. A member handles only a higher number than before
+   * on this ring.
    */
   readonly number: number
   /** The last sequence number given to an ordered message on this ring. */
@@ -131,7 +131,7 @@ export interface TokenAckFrame {
   readonly number: number
 }
 
-/** A member with something to send asks the representative to release the token at once. */
+/** A member with something to send asks the representative to release the token immediately. */
 export interface TokenWantedFrame {
   readonly kind: "token-wanted"
   readonly ring: RingId
@@ -147,8 +147,8 @@ export interface ProbeFrame {
 }
 
 /**
- * "Does this link carry both ways, and how well?" The answer uses the same link. Each side also sends how
- * many frames it has sent there, and how well frames reach it from the other side (SPEC LN).
+ * "Does this link work in both directions, and how well?" The answer uses the same link. Each side also sends
+ * how many frames it has sent there, and how well frames reach it from the other side (SPEC LN).
  */
 export interface LinkProbeFrame {
   readonly kind: "link-probe" | "link-answer"
@@ -163,7 +163,7 @@ export interface LinkProbeFrame {
   readonly report: LinkReport
 }
 
-/** What a node measures of the frames that reach it over one link. */
+/** A node's measurements of the frames that reach it over one link. */
 export interface LinkReport {
   readonly state: LinkState
   /** Share of frames lost, in millionths. */
@@ -195,8 +195,8 @@ export interface PingFrame {
 export const pingBytesMin = datagramBytesMax - bodyBytesMax + 18
 
 /**
- * An operator's agent asks another one (SPEC LN13). The answer may have many parts, and the asking node wants
- * each of them by itself.
+ * An operator's agent asks another one (SPEC LN13). The answer may have many parts, and the asking node
+ * requests each of them separately.
  */
 export interface QuestionFrame {
   readonly kind: "question"
@@ -259,11 +259,11 @@ export interface JoinFrame {
   readonly kind: "join"
   /** The highest ring sequence the sender has stored or seen. */
   readonly sequence: number
-  /** Peers whose frames arrive from their present incarnation, and the sender itself. */
+  /** Peers whose frames arrive from their current incarnation, and the sender itself. */
   readonly hears: readonly PeerIncarnation[]
-  /** Peers that left `misses` sendings in a row without an answer. */
+  /** Peers that left `misses` consecutive transmissions unanswered. */
   readonly accuses: readonly NodeId[]
-  /** The nodes with which the sender would form a ring, by what it knows now. */
+  /** The nodes with which the sender would form a ring, given what it knows now. */
   readonly proposal: readonly NodeId[]
   /** The sender runs at least one service. Of two equal halves, the one with an owner wins. */
   readonly owner: boolean

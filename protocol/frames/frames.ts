@@ -1,7 +1,7 @@
 /**
- * Frames as bytes and back: one fixed layout for each kind, big-endian, without padding and without optional
- * fields (SPEC F). The same frame always gives the same bytes. Any bytes give a frame or a `FrameError`,
- * never an exception. Bytes that are left over are an error.
+ * Encodes and decodes frames: one fixed layout for each kind, big-endian, without padding and without
+ * optional fields (SPEC F). The same frame always gives the same bytes. Any input yields a frame or a
+ * `FrameError`, never an exception. Trailing bytes are an error.
  *
  *   u8 kind, then:
  *   1 token          ring, number u48, seq u48, aru u48, aruBy u16 (0: no member), then four lists
@@ -72,8 +72,8 @@ import { readToken, writeToken } from "./token.ts"
 export type FrameError = ParseFault
 
 /**
- * Gives at most `bodyBytesMax` bytes. Asserts every bound of `frameLimits`, because the frame comes from this
- * program.
+ * Returns at most `bodyBytesMax` bytes. Asserts every bound of `frameLimits`, because the frame comes from
+ * this program.
  */
 export function encodeFrame(frame: Frame): Uint8Array {
   const writer = new ByteWriter(bodyBytesMax)

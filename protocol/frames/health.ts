@@ -1,7 +1,7 @@
 /**
- * What a member reports about itself on the token: 15 bytes, and two for each service. It serves people,
- * alerts and the choice of nodes; no right depends on it. A measurement beyond its field is cut to the
- * field's end, because a node in trouble must still be able to report.
+ * What a member reports about itself on the token: 15 bytes, and two for each service. It is used for status,
+ * alerts and placement; no right depends on it. A measurement that is out of range is clamped,
+ * because a node in trouble must still be able to report.
  *
  *   cpu load u8 (percent), memory pressure u8 (percent), clock deviation i32 (microseconds), clock source u8,
  *   lateness u16 (sixteenths of a millisecond, up to 4.1 s), uplink u8, checksum u32,
@@ -17,10 +17,10 @@ export const uplinkStates = ["ok", "failing", "unknown"] as const
 const serviceStates = ["stopped", "starting", "running", "stopping", "failed", "blocked"] as const
 
 /**
- * `none`: no program keeps the clock. `unsynchronised`: a program keeps the clock and has not succeeded yet.
+ * `none`: no time daemon is running. `unsynchronised`: one is running but has not synchronised yet.
  */
 export type ClockSource = (typeof clockSources)[number]
-/** The node's own way to the witness. */
+/** The node's own connection to the witness. */
 export type UplinkState = (typeof uplinkStates)[number]
 export type ServiceHealthState = (typeof serviceStates)[number]
 
@@ -78,7 +78,7 @@ export function encodeHealth(entry: HealthEntry): Uint8Array {
   return writer.finish()
 }
 
-/** Any bytes give an entry or an error, never an exception. */
+/** Any input yields an entry or an error, never an exception. */
 export function decodeHealth(bytes: Uint8Array): Result<HealthEntry, HealthError> {
   const reader = new ByteReader(bytes)
   const entry: HealthEntry = {

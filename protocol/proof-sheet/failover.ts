@@ -1,5 +1,5 @@
 /**
- * The longest time without a service after one fault, computed from the timings: for each kind of fault what
+ * The maximum downtime of a service after one fault, computed from the timings: for each kind of fault what
  * happens, the bound, and how it adds up.
  *
  * The bounds hold while nothing else fails, while passes and event loops keep within their budgets
@@ -33,7 +33,7 @@ export const assumed = {
 export interface FaultBound {
   readonly fault: string
   readonly outcome: string
-  /** The longest time without the service; `undefined` if it stays away until something is repaired. */
+  /** The maximum downtime; `undefined` if the service stays down until something is repaired. */
   readonly worst: Millis | undefined
   /** How the bound adds up; empty if there is nothing to add. */
   readonly figures: string
@@ -60,10 +60,10 @@ const formingPasses = 6
  * Passes until an ordered message is delivered everywhere: one to pick it up, two until all members have it.
  */
 const orderPasses = 3
-/** Heartbeats that must be missing before another site counts the holder as gone (SPEC M10). */
+/** Heartbeats that must be missing before another site treats the holder as gone (SPEC M10). */
 const heartbeatsMissing = 3
 
-/** Every kind of fault that the service can meet in this cluster. */
+/** Every kind of fault that the service can encounter in this cluster. */
 export function faultBounds(config: ClusterConfig, service: ServiceConfig): readonly FaultBound[] {
   const ticket = config.tickets.find(({ name }) => name === service.ticket)
   const sites = config.sites.filter(({ name }) => ticket?.sites.includes(name))
@@ -96,7 +96,7 @@ interface Scene {
 
 /** The parts that bounds are made of. */
 interface Times {
-  /** From the death of a node until it is accused (as T1 counts). */
+  /** From the death of a node until it is declared failed (as in T1). */
   readonly detect: number
   readonly form: number
   /** From the death until activateAt. A survivor may have handled the token one pass later (SPEC L4). */
@@ -105,8 +105,8 @@ interface Times {
   /** How long the owner's lease file still lets the owner act when another node dies (SPEC Q6). */
   readonly leaseLeft: number
   /**
-   * From the end of its rights until a lost owner surely no longer acts; `undefined` if a person has to say
-   * so.
+   * From the end of its rights until a lost owner is guaranteed to have stopped; `undefined` if an operator
+   * has to confirm it.
    */
   readonly margin: number | undefined
   /**
@@ -227,7 +227,7 @@ function ownerDies({ times }: Scene, who: string, standing: string): FaultBound 
 }
 
 /**
- * Until a new membership may act: the old leases of absent members have ended, the membership is installed,
+ * Until a new membership may act: the old leases of absent members have expired, the membership is installed,
  * and it has the witness's vote if it needs that.
  */
 function newView(times: Times, standing: string): { readonly total: number; readonly figures: string } {
@@ -257,7 +257,7 @@ function bystanderDies({ times }: Scene, who: string, standing: string): FaultBo
 function noHeir(scene: Scene, site: SiteConfig, who: string): FaultBound {
   const { config, service, times } = scene
   const fault = `${who} dies, running the service`
-  // The site lets the ticket end, once it has a membership without the node (SPEC RS21).
+  // The site lets the ticket expire, once it has a membership without the node (SPEC RS21).
   if (siteLossLimit(config, service) === undefined && othersOnTicket(config, service).length === 0) {
     const { worst, figures, ...lost } = siteLost(scene, fault)
     const { total } = newView(times, "needs-witness")
@@ -308,7 +308,7 @@ function siteFaults(scene: Scene): readonly FaultBound[] {
     siteLost(scene, "the site that holds the ticket is lost"),
     {
       fault: "another site is lost",
-      ...unless("stops, because one of two sites is no majority", "stays"),
+      ...unless("stops, because one of two sites is not a majority", "stays"),
     },
     {
       fault: sites.length > 2 ? "a site without the ticket is cut off from the others" : "the WAN is cut",
@@ -334,7 +334,7 @@ function siteLost({ config, sites, service, times }: Scene, fault: string): Faul
   const t = config.timings
   const voters = mandateVoters(config, service.ticket)
   if (sites.length === 2 && voters.length === 2)
-    return { fault, outcome: "stops, because one of two sites is no majority", worst: undefined, figures: "" }
+    return { fault, outcome: "stops, because one of two sites is not a majority", worst: undefined, figures: "" }
   if (service.replicas === true && service.otherSites === undefined)
     return {
       fault,
@@ -344,7 +344,7 @@ function siteLost({ config, sites, service, times }: Scene, fault: string): Faul
     }
   if (times.margin === undefined) return blocked(fault)
   const ttl = stretched(t.mandateTtl, t.rho)
-  // A vote binds from its delivery. The vote of the witness rests, unless the sites did not hear each other
+  // A vote binds from its delivery. The witness's vote is idle, unless the sites did not hear each other
   // just before (SPEC M12).
   const seen = assumed.wanDelay + times.order + assumed.write
   const turn = Math.max(heartbeatsMissing * t.wanHeartbeat, t.wanSilent) + assumed.wanDelay
@@ -369,7 +369,7 @@ function leavingOf({ order }: Times): number {
   return Math.max(assumed.witnessAnswer, 2 * assumed.wanDelay + order) + 2 * (assumed.write + order)
 }
 
-/** What a primary does that loses the replicas of another site. */
+/** What happens when a primary loses the replicas of another site. */
 function withoutOtherSite(
   { config, service, sites, times }: Scene,
   stays: string,
@@ -405,7 +405,7 @@ function witnessFaults({ config, sites }: Scene): readonly FaultBound[] {
 }
 
 /**
- * The service ends by itself. Its monitor finds that, the service is stopped, and it starts where it has
+ * The service exits or crashes. Its monitor detects that, the service is stopped, and it starts where it has
  * failed least.
  */
 function serviceFault({ service, times }: Scene): FaultBound {

@@ -15,7 +15,7 @@ export type GradeWord =
   | "watchdog"
   | "fence-device"
   | "self-lease"
-  /** Nothing proves it, so a takeover waits for a person. */
+  /** Nothing proves it, so a takeover waits for an operator. */
   | "operator-only"
   /** Only one node can run the service, so no takeover happens and nothing has to be proved. */
   | "one-node"
@@ -28,7 +28,7 @@ export interface Grade {
 }
 
 /**
- * Each status asks for each service, every second. A configuration is never changed but replaced as a whole.
+ * Cached, because the status needs it for each service every second. Configurations are immutable.
  */
 const known = new WeakMap<ClusterConfig, Map<ServiceConfig, Grade>>()
 

@@ -6,14 +6,14 @@ import type { ClusterConfig, ServiceConfig } from "../configuration/cluster.ts"
 import { mandateVoters } from "../configuration/votes.ts"
 import type { SiteId } from "../units.ts"
 
-/** Why no other site takes over by itself, however well all nodes are. */
+/** Why no other site takes over automatically, even if all nodes are healthy. */
 export type SiteLossLimit = "one-site" | "asynchronous" | "two-voters" | "needs-confirmation"
 
 export const limitTexts: Readonly<Record<SiteLossLimit, string>> = {
   "one-site": "the service has nodes at one site only",
   asynchronous: "replicas at other sites are asynchronous, so a takeover there needs accept-loss",
-  "two-voters": "its ticket has only two voters, and one of them is no majority",
-  "needs-confirmation": "a person has to confirm that the primary has stopped",
+  "two-voters": "its ticket has only two voters, and one of them is not a majority",
+  "needs-confirmation": "an operator has to confirm that the primary has stopped",
 }
 
 export function siteLossLimit(config: ClusterConfig, service: ServiceConfig): SiteLossLimit | undefined {
@@ -23,7 +23,7 @@ export function siteLossLimit(config: ClusterConfig, service: ServiceConfig): Si
   return service.proof.kind === "operator" ? "needs-confirmation" : undefined
 }
 
-/** The sites of its ticket at which the service has nodes, first choice first. */
+/** The sites of its ticket at which the service has nodes, in order of preference. */
 export function sitesWithNodes({ tickets, nodes }: ClusterConfig, service: ServiceConfig): readonly SiteId[] {
   const sites = tickets.find(({ name }) => name === service.ticket)?.sites ?? []
   return sites.filter((site) => nodes.some((node) => node.site === site && service.nodes.includes(node.id)))

@@ -1,7 +1,7 @@
 /**
- * What a witness uses of Cloudflare, and what that costs (Workers and Durable Objects pricing, as of November
- * 2026). The witness object keeps within the free plan's day by itself (SPEC A5), and `config check` prints
- * the figures. Check the prices before each release.
+ * A witness's usage of Cloudflare, and its cost (Workers and Durable Objects pricing, as of November
+ * 2026). The witness object keeps itself within the free plan's daily limits (SPEC A5), and `config check`
+ * prints the figures. Check the prices before each release.
  */
 
 import { leaseRenewal } from "../configuration/checks/timings.ts"
@@ -9,8 +9,8 @@ import type { ClusterConfig } from "../configuration/cluster.ts"
 import { siteLayout } from "../configuration/votes.ts"
 
 /**
- * A day of the free plan, for the whole account. What is beyond it fails until midnight UTC. `requests` holds
- * for the Worker and for its objects, for each of them.
+ * Daily limits of the free plan, for the whole account. Anything beyond them fails until midnight UTC.
+ * `requests` applies separately to the Worker and to its objects.
  */
 export const freePlan = { rowsWritten: 100_000, requests: 100_000, gigabyteSeconds: 13_000 } as const
 
@@ -31,11 +31,11 @@ const paidPlan = {
 type Charged = Exclude<keyof typeof paidPlan, "base">
 
 /**
- * Processor time, with that of the object, and rows that an object reads when it wakes: both measured in the
+ * CPU time, including the object's, and rows that an object reads when it wakes: both measured in the
  * local runtime. The time that an object is awake is assumed.
  */
 const perPost = { workerMillis: 2.1, objectSeconds: 0.01, rowsRead: 40 } as const
-/** How long an object waits until its copies have confirmed a write. A local witness has no copies. */
+/** How long an object waits until its replicas confirm a write. A local witness has no replicas. */
 const secondsPerWrite = 0.1
 /** An object has 128 MB. */
 const gigabytes = 0.128
@@ -60,7 +60,7 @@ const overdueMs = 60_000
  */
 export const cronUse = { workerRequests: 1_440, objectRequests: 2_880, rowsWritten: 1_440 } as const
 
-/** Use of one cluster in one day. */
+/** Daily usage of one cluster. */
 export interface WitnessUse {
   /** Posted summaries. Each is one request to the Worker and one to the object. */
   readonly posts: number
@@ -73,7 +73,7 @@ export interface WitnessUse {
 export interface WitnessCost {
   /** Each site has a majority alone and hears the other sites, so sites post only signs of life. */
   readonly healthy: WitnessUse
-  /** Each site that can need the witness lives on its vote. */
+  /** Each site that can need the witness depends on its vote. */
   readonly degraded: WitnessUse
   /** Healthy clusters like this one that fit one free account. */
   readonly healthyOnFreePlan: number

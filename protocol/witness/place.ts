@@ -1,6 +1,6 @@
 /** Where Cloudflare can create the witness of a cluster. */
 
-/** Regions. Cloudflare does its best, and never moves an object afterwards. */
+/** Regions. Placement is best effort, and Cloudflare never moves an object afterwards. */
 export const locations = {
   wnam: "western North America",
   enam: "eastern North America",
@@ -14,7 +14,7 @@ export const locations = {
 } as const
 export type Location = keyof typeof locations
 
-/** Where data stays by law. Part of an object's identity. */
+/** Data residency jurisdictions. Part of an object's identity. */
 export const jurisdictions = ["eu", "fedramp", "fedramp-high", "us"] as const
 export type Jurisdiction = (typeof jurisdictions)[number]
 

@@ -21,7 +21,7 @@ const fileSchema = v.object({
   agreed: v.optional(v.array(v.number())),
 })
 
-/** The configuration is the newer one of the stored one and the token's. */
+/** The configuration is the stored one or the token's, whichever is newer. */
 export function readAgreement(place: AgreementPlace): Agreement {
   const { enrolment } = place
   const file = storedIn(pathOf(place))

@@ -1,4 +1,4 @@
-/** One connection of a corosync-qdevice: bytes in, bytes out. `session/` decides what is said. */
+/** One connection of a corosync-qdevice: bytes in, bytes out. `session/` decides what is sent. */
 import type { Socket } from "node:net"
 import type { TLSSocket } from "node:tls"
 import { tls } from "../../host/http/node-http.ts"
@@ -20,7 +20,7 @@ import {
 export interface ServerCertificate {
   readonly certificate: string
   readonly key: string
-  /** Issued the certificates that clients have to show. Undefined if they need none. */
+  /** The CA for client certificates. Undefined if clients need no certificate. */
   readonly clientAuthority: string | undefined
 }
 
@@ -42,16 +42,16 @@ export type ClosedReason =
   | "state-not-stored"
   | `failed: ${string}`
 
-/** Time limit in milliseconds for a client to introduce itself. */
+/** Timeout in milliseconds for a client to introduce itself. */
 const introductionMax = 15_000
-/** A client is gone if it says nothing for this many of its heartbeats. */
+/** A client is dropped if it sends nothing for this many of its heartbeats. */
 const heartbeatsMax = 1.5
-/** A client that does not read is gone as well. An answer has some 50 bytes. */
+/** A client that does not read is dropped as well. A reply is about 50 bytes. */
 const unsentBytesMax = 65_536
 
 export class Connection {
   readonly peer: string
-  /** The port of this service that the client has called. */
+  /** The port of this service that the client connected to. */
   readonly port: number
   readonly #options: ConnectionOptions
   readonly #frames = new FrameReader()
@@ -70,7 +70,7 @@ export class Connection {
     this.#heard()
   }
 
-  /** What the client has said; `undefined` before it has introduced itself. */
+  /** The state that the client has reported; `undefined` before it has introduced itself. */
   get device(): Device | undefined {
     return this.#session.phase === "ready" ? this.#session.device : undefined
   }
@@ -133,7 +133,7 @@ export class Connection {
     }
   }
 
-  /** The client begins TLS at once, perhaps in the same packet as its last message. */
+  /** The client starts TLS immediately, perhaps in the same packet as its last message. */
   #secure(): void {
     const raw = this.#socket
     raw.removeAllListeners("data")

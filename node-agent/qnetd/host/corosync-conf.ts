@@ -90,11 +90,11 @@ export interface DeviceSection {
  */
 export function withDevice(text: string, { algorithm, witness }: DeviceSection): Result<string, string> {
   const quorum = sectionIn(text, "quorum")
-  if (quorum === undefined) return err("there is no section quorum")
+  if (quorum === undefined) return err("there is no quorum section")
   if (deviceIn(text) !== undefined) return err("quorum has a device already; remove it first")
   const nodes = text.match(/^\s*node\s*\{/gm)?.length ?? 0
   const conflict = conflictIn(text.slice(quorum.from, quorum.to), nodes, algorithm)
-  if (conflict !== undefined) return err(`${conflict}; remove that line from the section quorum first`)
+  if (conflict !== undefined) return err(`${conflict}; remove that line from the quorum section first`)
   // With lms, one node and the device have a majority, so the device has one vote less than the nodes.
   const votes = algorithm === "ffsplit" ? "    votes: 1\n" : ""
   const named = witness === undefined ? [] : [`${witnessKey}: ${witness}`]
@@ -116,15 +116,15 @@ function conflictIn(
   if (key !== undefined) return `Corosync does not start with both ${key} and a quorum device`
   const expected = Number(/^\s*expected_votes\s*:\s*(\d+)/m.exec(quorum)?.[1] ?? 0)
   if (expected > 0 && (algorithm === "lms" || expected <= nodes))
-    return "expected_votes does not fit the votes of the device, and Corosync can count them itself"
+    return "expected_votes does not match the votes of the device, and Corosync can calculate it"
   if (algorithm === "lms" && isSet("wait_for_all"))
     return "with lms and wait_for_all, no node takes over the vote from a holder that has failed"
   return undefined
 }
 
 /**
- * Makes an existing device safe: it names the witness, leaves the port of corosync-qnetd, and has `ffsplit`
- * instead of `2nodelms`. Everything else stays. `config_version` rises if something changes.
+ * Makes an existing device safe: it names the witness, moves off the port of corosync-qnetd, and has
+ * `ffsplit` instead of `2nodelms`. Everything else stays. `config_version` rises if something changes.
  */
 export function withUpdatedDevice(
   text: string,
@@ -161,7 +161,7 @@ export function withUpdatedDevice(
   return ok(raisedVersion(`${head.slice(0, start)}${votes}${head.slice(start)}${body}${text.slice(to)}`))
 }
 
-/** Takes back what `withDevice` has done, and raises `config_version` again. */
+/** Reverts `withDevice`, and raises `config_version` again. */
 export function withoutDevice(text: string): Result<string, string> {
   const device = deviceIn(text)
   if (device === undefined) return err("quorum has no device")

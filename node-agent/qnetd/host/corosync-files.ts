@@ -1,4 +1,4 @@
-/** The corosync.conf of each cluster that the service has, read again whenever it is needed. */
+/** The corosync.conf of each cluster that the service knows, reread whenever it is needed. */
 import { readFileSync } from "node:fs"
 import { type CorosyncConfiguration, readCorosyncConf } from "./corosync-conf.ts"
 

@@ -1,9 +1,10 @@
 /**
- * What a node needs to get the vote of one Corosync cluster from a witness. `quorumbeat qnetd register` makes
- * it on one node, and a token carries it to the others. Each cluster has a file, which only root can read.
+ * The credentials with which a node gets the vote of one Corosync cluster from a witness. `quorumbeat qnetd
+ * register` creates them on one node, and a token carries them to the others. Each cluster has a file, which
+ * only root can read.
  *
- * All nodes share a secret, as they share Corosync's `authkey`. The key of each node follows from it, so the
- * witness knows the keys of all nodes after one registration.
+ * All nodes share a secret, as they share Corosync's `authkey`. The key of each node is derived from it, so
+ * the witness knows the keys of all nodes after one registration.
  */
 import { createHash, createPrivateKey, hkdfSync } from "node:crypto"
 import { mkdirSync, readdirSync, rmSync } from "node:fs"
@@ -25,7 +26,7 @@ const enrolmentSchema = v.object({
   public_key: v.pipe(v.string(), v.regex(/^[\w-]{43}$/)),
   /** Incarnation of the witness's object. Another object would not know who has the vote. */
   witness: v.pipe(v.string(), v.minLength(1), v.maxLength(128)),
-  /** The configuration that the witness knew when the file was made. Its replies name newer ones. */
+  /** The configuration that the witness knew when the file was created. Its replies name newer ones. */
   version: wholeSchema,
   checksum: v.pipe(v.string(), v.minLength(1), v.maxLength(128)),
   /** 32 bytes in base64url. */
@@ -93,7 +94,7 @@ function parse(text: string): Enrolment | undefined {
 const prefix = "qbq1"
 const sumBytes = 3
 
-/** What an operator copies to the other nodes. It contains the secret. */
+/** The token that an operator copies to the other nodes. It contains the secret. */
 export function writeToken(enrolment: Enrolment): string {
   const body = Buffer.from(JSON.stringify(enrolment))
   return prefix + Buffer.concat([sumOf(body), body]).toString("base64url")
@@ -109,7 +110,7 @@ export function readToken(text: string): Result<Enrolment, string> {
   const [sum, body] = [bytes.subarray(0, sumBytes), bytes.subarray(sumBytes)]
   const enrolment = sum.equals(sumOf(body)) ? parse(body.toString("utf8")) : undefined
   return enrolment === undefined
-    ? err("a part of the token is missing or differs; copy it again")
+    ? err("the token is incomplete or corrupted; copy it again")
     : ok(enrolment)
 }
 

@@ -1,4 +1,4 @@
-/** Counts the starts of this program, so that the witness tells a later one from an earlier one. */
+/** Counts the starts of this program, so that the witness can tell which one is later. */
 import { mkdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { codeOf } from "../../../protocol/result.ts"

@@ -1,4 +1,4 @@
-/** Registers a Corosync cluster with a witness: its nodes, each with the key that follows from the secret. */
+/** Registers a Corosync cluster with a witness: its nodes, each with the key derived from the secret. */
 import { randomBytes } from "node:crypto"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
@@ -15,7 +15,7 @@ import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 
 /** All nodes are in one site, because one partition of them may have the vote. */
 export const site = siteId("main")
-/** Largest error of a clock's rate, as for other clusters. */
+/** Maximum clock drift, as for other clusters. */
 export const rho = 0.001
 
 export interface CorosyncRegistration {
@@ -23,15 +23,15 @@ export interface CorosyncRegistration {
   readonly corosync: Pick<CorosyncConfiguration, "cluster" | "nodes" | "version">
   /** Wall time in seconds. It is the lowest version of the registration. */
   readonly version: number
-  /** What `lookUp` has found. */
+  /** The result of `lookUp`. */
   readonly present: Registered | undefined
-  /** The file of the present registration, whose secret the other nodes know. */
+  /** The file of the current registration, whose secret the other nodes know. */
   readonly known: Enrolment | undefined
 }
 
 const answerSchema = v.object({ witness: v.string(), public_key: v.string() })
 
-/** The error is one line that says what to do. Nothing was registered then. */
+/** The error is one line that says what to do. After an error, nothing is registered. */
 export async function registerCorosync(
   registration: CorosyncRegistration,
 ): Promise<Result<Enrolment, string>> {
@@ -75,7 +75,7 @@ const registeredSchema = v.object({
 
 export type Registered = v.InferOutput<typeof registeredSchema>
 
-/** What the witness has under the cluster's name; undefined if the name is free. */
+/** The witness's registration under the cluster's name; undefined if the name is free. */
 export async function lookUp(api: WitnessApi): Promise<Result<Registered | undefined, string>> {
   const answer = await askWitness(api, { method: "GET", path: "" })
   if (answer.kind === "error") return answer
@@ -102,7 +102,10 @@ function idsOf({ nodes }: CorosyncRegistration["corosync"]): readonly number[] {
   return nodes.map(({ id }) => id)
 }
 
-/** What a node registers by itself (SPEC QD10). `named` are the nodes of its corosync.conf, if it has one. */
+/**
+ * A node's automatic registration (SPEC QD10). `named` are the nodes of its corosync.conf,
+ * if it has one.
+ */
 export function registrationFor(
   enrolment: Enrolment,
   { version, checksum, nodes: ids, changesNodes, majorityAlone }: Proposal,
@@ -118,7 +121,7 @@ export function registrationFor(
 function entriesOf(keys: Pick<Enrolment, "secret" | "cluster">, nodes: readonly CorosyncNode[]): object[] {
   return nodes.map(({ id, name }) => ({
     node: id,
-    // An IPv6 address is no name for the witness. Alerts have the node's id then.
+    // An IPv6 address is not a valid name at the witness. Alerts then use the node's id.
     name: v.is(nameSchema, name) ? name : undefined,
     site,
     public_key: nodeKeyOf(keys, id).publicKey,

@@ -1,5 +1,5 @@
 /**
- * What the service tells people: the JSON of `quorumbeat qnetd status`, the line of `systemctl status`, and
+ * Status output: the JSON of `quorumbeat qnetd status`, the line of `systemctl status`, and
  * the problems that it logs. Pure.
  */
 import { elapsed, type Instant } from "../../../protocol/units.ts"
@@ -144,5 +144,5 @@ export function summaryOf(reports: readonly ClusterReport[]): string {
     }),
   )
   const texts = new Set(reports.flatMap((report) => report.problems.map(({ text }) => text)))
-  return [...(votes.length === 0 ? ["waits for corosync-qdevice"] : votes), ...texts].join("; ")
+  return [...(votes.length === 0 ? ["waiting for corosync-qdevice"] : votes), ...texts].join("; ")
 }

@@ -1,5 +1,5 @@
 /**
- * `quorumbeat qnetd`: listens for the corosync-qdevice of this node, which takes it for a corosync-qnetd, and
+ * `quorumbeat qnetd`: listens for the corosync-qdevice of this node, which treats it as a corosync-qnetd, and
  * gets the votes from the witness.
  */
 import { once } from "node:events"
@@ -29,13 +29,13 @@ export interface ServerOptions {
   readonly authorityFile: string | undefined
   readonly clock: RightsClock
   readonly log: Log
-  /** Something changed that people may want to see. */
+  /** Something changed that may affect the status. */
   readonly changed: () => void
 }
 
 /** A node has one corosync-qdevice. More are for several clusters in containers. */
 const connectionsMax = 64
-/** Time between two readings of corosync.conf, in milliseconds. */
+/** Interval for rereading corosync.conf, in milliseconds. */
 const readingPeriod = 2_000
 
 export class QuorumServer {
@@ -45,7 +45,7 @@ export class QuorumServer {
   #isStockPortTaken = false
   readonly #files: CorosyncFiles
   #timer: NodeJS.Timeout | undefined
-  /** The problems that were logged and have not ended, by cluster and kind. */
+  /** The problems that were logged and are not resolved, by cluster and kind. */
   #logged: ReadonlySet<string> = new Set()
   readonly #connections = new Set<Connection>()
   /** By cluster and node. */
@@ -118,7 +118,7 @@ export class QuorumServer {
     })
   }
 
-  /** Follows corosync.conf, whose device section can change without a message of corosync-qdevice. */
+  /** Polls corosync.conf, whose device section can change without a message from corosync-qdevice. */
   async #follow(): Promise<void> {
     this.#files.read()
     for (const seat of this.#seats.values()) seat.reconsider()

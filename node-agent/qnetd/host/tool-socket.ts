@@ -18,7 +18,7 @@ export async function openToolSocket(path: string, answer: (query: string) => st
     let query = ""
     socket.setEncoding("utf8")
     socket.setTimeout(patience, () => socket.destroy())
-    // The tool may end before it has read the answer, which changes nothing here.
+    // The tool may exit before it has read the answer, which changes nothing here.
     socket.on("error", () => socket.destroy())
     socket.on("end", () => socket.end())
     socket.on("data", (text: string) => {

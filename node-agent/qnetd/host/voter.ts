@@ -1,6 +1,6 @@
 /**
  * Runs the decision about the vote for one node of a Corosync cluster: posts to the witness, keeps the timer
- * and says the vote. `vote/` decides, and this class only carries out.
+ * and announces the vote. `vote/` decides, and this class only executes its effects.
  */
 import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed, incarnation, type Millis, millis, nodeId } from "../../../protocol/units.ts"
@@ -29,19 +29,19 @@ export interface VoterOptions {
   readonly log: Log
   /** The cluster's corosync.conf as it is now; undefined if this service has none. */
   readonly corosync: () => CorosyncConfiguration | undefined
-  /** Something changed that people may want to see. */
+  /** Something changed that may affect the status. */
   readonly changed: () => void
-  /** Corosync has to hear this at once. */
+  /** Must reach Corosync immediately. */
   readonly answer: (ring: CorosyncRing, vote: "ack" | "nack") => void
 }
 
-/** In milliseconds. Timers count on a clock that time daemons change, so no timer is long (SPEC Q6). */
+/** In milliseconds. Timers use a clock that time daemons adjust, so no timer is long (SPEC Q6). */
 const timerMin = 1
 const timerMax = 1_000
 
 /**
  * In seconds: an hour, a day, a month, a year, and more. The number of a start is a time, and an earlier
- * start may have had a clock that was so far ahead (SPEC QD15).
+ * start may have had a clock that was that far ahead (SPEC QD15).
  */
 const leaps = [3_600, 86_400, 2_700_000, 32_000_000, 1_000_000_000, 300_000_000_000]
 
@@ -131,7 +131,7 @@ export class Voter {
 
   /**
    * Only a start that the witness has never answered overtakes other starts. Otherwise two copies of a node
-   * would overtake each other without end, and both would renew the lease.
+   * would overtake each other forever, and both would renew the lease.
    */
   #leap(): void {
     const { enrolment, node, stateDirectory, log } = this.#options

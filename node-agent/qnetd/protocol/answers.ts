@@ -11,7 +11,7 @@ import {
 } from "./options.ts"
 import { type ErrorCode, knownMessages, messageNumbers } from "./requests.ts"
 
-/** Clients refuse a server that takes less. */
+/** Clients refuse a server with a lower limit. */
 export const messageBytesMax = 32_768
 
 export type Vote = "ack" | "nack" | "ask-later" | "wait-for-reply" | "no-change"

@@ -1,4 +1,4 @@
-/** Cuts the bytes of a connection into messages. They arrive in pieces of any size. */
+/** Splits the byte stream of a connection into messages. Bytes arrive in chunks of any size. */
 import { joinBytes } from "../../../protocol/bytes.ts"
 import { messageBytesMax } from "./answers.ts"
 

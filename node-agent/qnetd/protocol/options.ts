@@ -21,7 +21,7 @@ export interface NodeEntry {
   readonly state: "member" | "dead" | "leaving" | undefined
 }
 
-/** What a message says. A missing option is `undefined`. */
+/** The options of a message. A missing option is `undefined`. */
 export interface Options {
   sequence?: number
   clusterName?: string
@@ -77,7 +77,7 @@ export const optionNumbers = {
   keepsActivePartition: 23,
 } as const
 
-/** All numbers of the protocol's present version, which the server says that it knows. */
+/** All options of the current protocol version. The server advertises them as supported. */
 export const knownOptions: readonly number[] = Array.from({ length: 24 }, (_, number) => number)
 
 /** Returns `undefined` if any option is malformed, or if there is none. */

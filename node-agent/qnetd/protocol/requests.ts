@@ -23,7 +23,7 @@ export const messageNumbers = {
   heuristicsChangeReply: 17,
 } as const
 
-/** All numbers of the protocol's present version, which the server says that it knows. */
+/** All messages of the current protocol version. The server advertises them as supported. */
 export const knownMessages: readonly number[] = Object.values(messageNumbers)
 
 /** Why a message is answered by an error, as its number on the wire. */
@@ -78,7 +78,7 @@ export interface Refusal {
   readonly sequence: number | undefined
 }
 
-/** Reads one message. Any bytes give a request or a refusal. */
+/** Reads one message. Any input yields a request or a refusal. */
 export function readRequest(type: number, body: Uint8Array): Request | Refusal {
   if (!knownMessages.includes(type)) return refused(errorCodes.unsupportedMessage)
   const options = readOptions(body)

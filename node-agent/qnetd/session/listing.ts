@@ -1,5 +1,5 @@
 /**
- * Answers to corosync-qnetd-tool, in the words of the original server, because scripts read them. A query is
+ * Answers to corosync-qnetd-tool, in the original server's format, because scripts parse them. A query is
  * a line of words: `status`, or `list`, then perhaps `verbose` and `cluster "NAME"`. Pure.
  */
 import type { Device } from "./session.ts"
@@ -31,7 +31,7 @@ export function answerQuery(query: string, listing: Listing): string {
     case "list":
       return `OK\n${list(listing.devices, isVerbose, cluster)}`
     case "shutdown":
-      return "Error\nThis is quorumbeat-qnetd; end it with: systemctl stop quorumbeat-qnetd\n"
+      return "Error\nThis is quorumbeat-qnetd; stop it with: systemctl stop quorumbeat-qnetd\n"
     default:
       return command === "" ? "Error\nNo command specified\n" : `Error\nUnknown command '${command}'\n`
   }

@@ -6,8 +6,8 @@
  * Votes are always pushed, so a list is answered by `no-change`, which leaves corosync-qdevice waiting. If it
  * repeats the list of a ring that has a vote already, the answer has that vote.
  *
- * A client that gets an error ends, and systemd stops starting it after some attempts. So errors answer only
- * messages that no corosync-qdevice sends. Everything else that is wrong closes the connection, and the
+ * A client that gets an error exits, and systemd stops restarting it after a few attempts. So errors answer
+ * only messages that no corosync-qdevice sends. Everything else that is wrong closes the connection, and the
  * client connects again.
  */
 import { never } from "../../../protocol/assert.ts"
@@ -29,7 +29,7 @@ export interface SessionOptions {
   readonly isCertificateRequired: boolean
 }
 
-/** What a corosync-qdevice has said about itself and its cluster. */
+/** What a corosync-qdevice has reported about itself and its cluster. */
 export interface Device {
   readonly cluster: string
   readonly node: number
@@ -101,7 +101,7 @@ export function step(session: Session, event: SessionEvent, options: SessionOpti
   }
 }
 
-/** Pushes the vote, unless the client has gone on to another ring meanwhile. */
+/** Pushes the vote, unless the client has moved to another ring meanwhile. */
 function decided(session: Session, { ring, vote }: Extract<SessionEvent, { kind: "decided" }>): SessionStep {
   if (session.phase !== "ready" || !sameRing(session.device.ring, ring)) return { session, effects: [] }
   const pushes = session.pushes + 1
@@ -243,7 +243,7 @@ function report(device: Device): readonly SessionEffect[] {
   return isComplete ? [{ kind: "partition-reported", device }] : []
 }
 
-/** The vote that corosync-qdevice was told for its present ring. */
+/** The vote that was sent to corosync-qdevice for its current ring. */
 function knownVote({ answered, ring }: Device): Vote | undefined {
   return answered !== undefined && sameRing(answered.ring, ring) ? answered.vote : undefined
 }

@@ -22,12 +22,12 @@ export function isHolding({ leaseUntil }: VoteState, now: Instant): boolean {
   return leaseUntil !== undefined && now < leaseUntil
 }
 
-/** A node that was cut off has said nack by then, if its ring changed at the same time as this one. */
+/** A node that was cut off has sent nack by then, if its ring changed at the same time as this one. */
 function mayActFrom({ ringSince, options }: VoteState): Instant {
   return after(ringSince, stretched(patience, options.rho))
 }
 
-/** When the decision changes by itself. */
+/** When the decision changes without a new event. */
 export function decisionFrom(state: VoteState): Instant | undefined {
   const { partition, decision, ringSince, leaseUntil } = state
   if (partition === undefined || standingIn(state, partition) !== "rival") return undefined

@@ -8,7 +8,7 @@ import { isWhole, type Partition, type Standing, standingOf } from "./partition.
 import { ringIdOf, type VoteState } from "./state.ts"
 
 export interface Nodelist {
-  /** The ids in rising order, with commas between them. */
+  /** The ids in ascending order, separated by commas. */
   readonly ids: string
   readonly version: bigint | undefined
 }
@@ -39,7 +39,7 @@ export function nodelistIn(checksum: string): Nodelist | undefined {
   return ids === undefined ? undefined : { ids, version: version === undefined ? undefined : BigInt(version) }
 }
 
-/** This node's list, compared with that of the witness. `unknown`: the witness has none yet. */
+/** This node's list, compared with the witness's. `unknown`: the witness has none yet. */
 export type Age = "same" | "newer" | "older" | "unknown"
 
 export function ageOf(state: VoteState, { configured, version }: Partition): Age {
@@ -65,7 +65,7 @@ export function standingIn(state: VoteState, partition: Partition): Standing {
     : "rival"
 }
 
-/** Whether the partition is a majority by its own list, and by the list that the witness goes by. */
+/** Whether the partition is a majority by its own list, and by the list that the witness uses. */
 function isJointMajority(state: VoteState, partition: Partition): boolean {
   const age = ageOf(state, partition)
   if (standingOf(partition) !== "majority" || age === "older" || state.isUnregistered) return false
@@ -88,7 +88,7 @@ export interface Proposal {
   readonly nodes: readonly number[]
   /** The witness is known to have other nodes. */
   readonly changesNodes: boolean
-  /** Otherwise the witness takes the proposal only from the holder of the lease (SPEC W15). */
+  /** Otherwise the witness accepts the proposal only from the holder of the lease (SPEC W15). */
   readonly majorityAlone: boolean
 }
 

@@ -16,7 +16,7 @@ export interface Partition {
   readonly configured: readonly number[]
   /** `totem.config_version`, if corosync.conf has one. */
   readonly version?: bigint | undefined
-  /** corosync.conf names another witness than the one that this node asks (SPEC QD13). */
+  /** corosync.conf names a different witness from the one that this node uses (SPEC QD13). */
   readonly isOtherWitness?: boolean
   /** corosync.conf has `wait_for_all`. */
   readonly waitsForAll?: boolean

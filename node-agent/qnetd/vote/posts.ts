@@ -44,7 +44,7 @@ const usualTimeout = millis(5_000)
 const retryFirst = millis(500)
 /** Documents that may still be answered. */
 const sentMax = 8
-/** By then a partition that gets the vote has said so to the witness. */
+/** By then a partition that gets the vote has reported that to the witness. */
 const speakingAfter = millis(10_000)
 
 /** When the next post is due. */
@@ -132,7 +132,7 @@ function noteLease(state: VoteState, document: SentDocument, reply: Reply, now: 
   const isKnown = seen !== undefined && lease !== undefined && sameTag(seen, lease)
   if (lease === undefined || (isKnown && sameHolder(seen.holder, lease.holder))) return state
   if (seen === undefined || isOlderTag(seen, lease)) return { ...state, seen: { ...lease, since: now } }
-  // An answer that overtook a later one says nothing about the witness.
+  // An answer that arrives out of order says nothing about the witness.
   if (document.at < seen.since) return state
   return { ...state, seen: { ...lease, since: now }, claimFrom: after(now, outlasting(state, seen)) }
 }
@@ -144,7 +144,8 @@ function noteAnswer(state: VoteState, document: SentDocument, answer: LeaseAnswe
   if (answer === undefined || !isForThisRing) return state
   if (answer.kind === "refused") return isFinal(answer.reason) ? { ...state, isRefused: true } : state
   if (answer.kind === "released") return state
-  // The lease counts from the first sending of the claim that the witness names, whichever answer brings it.
+  // The lease counts from the first transmission of the claim that the witness names, whichever answer brings
+  // it.
   const { node, incarnation, counter } = answer.claim
   const claim = state.sent.get(counter)
   const isOwn = node === options.node && incarnation === options.incarnation
@@ -202,8 +203,8 @@ function waitedFor(partition: Partition, since: Instant, now: Instant): Millis {
 }
 
 /**
- * A partition that needs no vote gives back what a former ring of this node has (SPEC VL7), and what its own
- * ring has taken to register its `nodelist`.
+ * A partition that needs no vote releases the lease of a previous ring of this node (SPEC VL7), and the lease
+ * that its own ring took to register its `nodelist`.
  */
 function releaseOf(state: VoteState): LeaseClaim | undefined {
   const { partition, seen, options } = state
@@ -250,7 +251,7 @@ function summaryOf(state: VoteState, counter: number, { claim, proposal }: Conte
   }
 }
 
-/** Of two parts of a ring, the one that gets the vote tells people first which nodes are down. */
+/** Of two parts of a ring, the one that gets the vote reports first which nodes are down. */
 function maySpeak({ decision, ringSince }: VoteState, now: Instant): boolean {
   return decision === "ack" || elapsed(ringSince, now) >= speakingAfter
 }

@@ -8,20 +8,20 @@ import type { Partition } from "./partition.ts"
 
 export type Decision = "ack" | "nack" | "undecided"
 
-/** What `quorumbeat` wrote down when it registered the cluster, and what the host knows. */
+/** Settings stored when the cluster was registered, and settings from the host. */
 export interface VoteOptions {
   /** The name at the witness, not the `cluster_name` of corosync.conf. */
   readonly cluster: string
   readonly site: SiteId
   readonly node: NodeId
-  /** Rises with each start of the service. It must be stored before the first post. */
+  /** Increases with each start of the service. It must be stored before the first post. */
   readonly incarnation: Incarnation
-  /** Incarnation of the witness object. No other object is believed. */
+  /** Incarnation of the witness object. No other object is trusted. */
   readonly witness: string
   readonly configuration: RegisteredConfiguration
-  /** As an earlier start has stored it. */
+  /** As stored by an earlier run. */
   readonly agreed?: VoteState["agreed"]
-  /** Largest error of a clock's rate, as a fraction. */
+  /** Maximum clock drift, as a fraction. */
   readonly rho: number
   /**
    * How long corosync may count a vote after this service, or corosync-qdevice, has stopped: twice the
@@ -30,16 +30,16 @@ export interface VoteOptions {
   readonly unheard: Millis
 }
 
-/** A node without an answer says nack this long after its ring changed (SPEC QD5). */
+/** A node without an answer sends nack this long after its ring changed (SPEC QD5). */
 export const patience = millis(2_000)
 /**
  * Duration of the witness's lease. Longer ones cost fewer posts, and outlast longer failures of the witness.
  */
 export const voteTtl = millis(45_000)
 /**
- * What a cluster registers at the witness beside its nodes. Two parts of a ring may notice up to 600 ms apart
- * that it broke, so claims wait that long for a rival, and for its way to the witness. A cluster that has not
- * posted for five minutes is silent.
+ * The settings that a cluster registers at the witness besides its nodes. Two parts of a ring may notice up
+ * to 600 ms apart that it broke, so claims wait that long for a rival, and for its claim to reach the
+ * witness. A cluster that has not posted for five minutes is silent.
  */
 export const registeredSettings = {
   voice_ttl_ms: voteTtl,
@@ -71,11 +71,11 @@ export interface VoteState {
   readonly leaseUntil: Instant | undefined
   /** The witness gave the vote to another partition since `ring` formed. */
   readonly isRefused: boolean
-  /** The lease at the witness, and when its present tag was first seen (SPEC W11). */
+  /** The lease at the witness, and when its current tag was first seen (SPEC W11). */
   readonly seen: (LeaseSummary & { readonly since: Instant }) | undefined
-  /** The witness has forgotten leases. They end before this instant, and nothing is claimed until then. */
+  /** The witness has forgotten leases. They expire before this instant, and nothing is claimed until then. */
   readonly claimFrom: Instant | undefined
-  /** What the witness has. Its checksum names the registered `nodelist`. */
+  /** The witness's configuration. Its checksum names the registered `nodelist`. */
   readonly configuration: RegisteredConfiguration
   /** The last `nodelist` that this node and the witness both had (SPEC QD11). The host stores it. */
   readonly agreed: readonly number[] | undefined
@@ -84,13 +84,13 @@ export interface VoteState {
   /** When the witness last answered this start of the service. */
   readonly answeredAt: Instant | undefined
   readonly counter: number
-  /** First sending of each document that may still be answered. */
+  /** First transmission of each document that may still be answered. */
   readonly sent: ReadonlyMap<number, SentDocument>
   readonly outstanding: { readonly post: number; readonly timeout: Instant } | undefined
   readonly nextPost: Instant
-  /** Posts without an answer in a row. */
+  /** Consecutive unanswered posts. */
   readonly failures: number
-  /** Why the last post failed, for people; `undefined` if it was answered. */
+  /** Why the last post failed, for display; `undefined` if it was answered. */
   readonly trouble: string | undefined
   readonly quiet: Millis
 }
@@ -131,7 +131,7 @@ export const postingNow = (state: VoteState, now: Instant): VoteState => ({
 export const sameCorosyncRing = (a: Partition["ring"], b: Partition["ring"]): boolean =>
   a.node === b.node && a.sequence === b.sequence
 
-/** Corosync's ring id as the witness takes it. Corosync counts no incarnations. */
+/** Corosync's ring id in the witness's format. Corosync has no incarnations. */
 export const ringIdOf = ({ node, sequence }: Partition["ring"]): RingId => ({
   sequence: Number(sequence),
   representative: nodeId(node),

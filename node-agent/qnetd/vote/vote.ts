@@ -8,7 +8,7 @@
  *   ack       -- the lease ends ----------------------------> nack
  *   nack      -- the witness's lease -----------------------> ack
  *   any       -- a new ring that needs the witness ---------> undecided
- *   any       -- any other new ring ------------------------> ack or nack, at once
+ *   any       -- any other new ring ------------------------> ack or nack, immediately
  */
 import { assert, never } from "../../../protocol/assert.ts"
 import type { Incarnation, Instant } from "../../../protocol/units.ts"
@@ -28,9 +28,9 @@ export type VoteEvent =
    * heuristics. The first event needs both lists.
    */
   | { readonly kind: "partition-reported"; readonly partition: Partition }
-  /** Corosync said whether this node is quorate. Only people need to know. */
+  /** Corosync reported whether this node is quorate. Used only for status. */
   | { readonly kind: "quorum-reported"; readonly quorate: boolean }
-  /** The connection of corosync-qdevice ended. Corosync stops counting the vote by itself. */
+  /** The connection of corosync-qdevice ended. Corosync stops counting the vote automatically. */
   | { readonly kind: "device-lost" }
   | { readonly kind: "witness-replied"; readonly post: number; readonly reply: Reply }
   | { readonly kind: "witness-failed"; readonly post: number; readonly reason: string }
@@ -41,7 +41,7 @@ export type VoteEvent =
 export type VoteEffect =
   /** Exactly one event has to follow: `witness-replied` or `witness-failed`, at the latest at `timeout`. */
   | ({ readonly kind: "post-summary" } & Post)
-  /** Corosync has to hear this at once. It follows each new ring, and each later change. */
+  /** Must reach Corosync immediately. It follows each new ring, and each later change. */
   | { readonly kind: "answer"; readonly ring: Partition["ring"]; readonly vote: "ack" | "nack" }
 
 export interface VoteStep {
@@ -55,7 +55,7 @@ export function startVote(options: VoteOptions, now: Instant): VoteState {
 
 export function step(before: VoteState, event: VoteEvent, now: Instant): VoteStep {
   const decided = decide(withoutSpareLease(noted(before, event, now)), now)
-  // People are told at once which partition continues.
+  // Operators are notified immediately which partition continues.
   const isWinner = decided.decision === "ack" && before.decision !== "ack"
   const state = isWinner ? postingNow(decided, now) : decided
   const effects: VoteEffect[] = []
@@ -106,7 +106,7 @@ function notePartition(state: VoteState, partition: Partition, now: Instant): Vo
   const reported = { ...state, partition }
   if (state.ring !== undefined && sameCorosyncRing(state.ring, partition.ring))
     return state.partition && isSameSetup(state.partition, partition) ? reported : postingNow(reported, now)
-  // A new ring has no lease yet, and nothing that was said about the former one counts for it.
+  // A new ring has no lease yet, and nothing known about the previous ring applies to it.
   const { ring } = partition
   const renewed = { ring, ringSince: now, leaseUntil: undefined, isRefused: false, failures: 0 }
   return postingNow({ ...reported, ...renewed }, now)

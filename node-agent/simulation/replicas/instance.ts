@@ -7,7 +7,7 @@ import { contains, type Data, lengthOf, type Write, written } from "./writes.ts"
 export class Instance {
   role: "off" | "replica" | "primary" = "off"
   data: Data = undefined
-  /** Rises when the instance ends, so that what it had begun does not continue. */
+  /** Increases when the instance stops, which cancels its pending work. */
   life = 0
   source: Primary | undefined
   /** As primary: it takes no more writes. */
@@ -44,7 +44,7 @@ export class Instance {
     this.set = "0"
   }
 
-  /** An order that was overtaken by a newer one must not come true (SPEC RS6). */
+  /** An order that was overtaken by a newer one must not take effect (SPEC RS6). */
   waitFor(set: string, nodes: readonly NodeId[], missing: number): boolean {
     if (compareActivations(set, this.set) < 0) return false
     this.set = set
@@ -71,12 +71,12 @@ export class Instance {
     this.data = written(this.data, this.epoch)
   }
 
-  /** Whether all that it waits for have this much. */
+  /** Whether all replicas that it waits for have this much data. */
   isWith(length: number): boolean {
     return this.waitsFor.every((node) => (this.confirmed.get(node)?.length ?? 0) >= length)
   }
 
-  /** Returns the last write that clients are told of now; undefined if there is nothing new. */
+  /** Returns the last write that is now acknowledged to clients; undefined if there is nothing new. */
   acknowledge(): Write | undefined {
     if (this.isHeld) return undefined
     let latest = this.data
@@ -87,7 +87,7 @@ export class Instance {
     return latest
   }
 
-  /** As replica: whether it can follow these data from where it is. */
+  /** As replica: whether it can follow this data from its current position. */
   canFollow(data: Data): boolean {
     return contains(data, this.data)
   }

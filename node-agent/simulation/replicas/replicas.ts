@@ -1,9 +1,9 @@
 /**
- * Services with replicas, as a register that is replicated (SPEC RS). Instances outlive the agent. They have
- * the network of the agents or one of their own, and clients on each machine, which no gate keeps away.
+ * Services with replicas, as a replicated register (SPEC RS). Instances outlive the agent. They have
+ * the network of the agents or one of their own, and clients on each machine, which no gate blocks.
  *
- * An order of the agent takes time, and one that is under way when the control process ends may still come
- * true.
+ * An order of the agent takes time, and one that is under way when the control process exits may still take
+ * effect.
  */
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
@@ -16,11 +16,11 @@ import { common, type Data, lengthOf } from "./writes.ts"
 type Follow = ReplicaOrder & { readonly kind: "follow" }
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 
-/** Time in ms between two looks at all instances, at which they write, send and confirm. */
+/** Interval in ms at which all instances write, send and confirm. */
 const period = 20
 /** Time in ms between two reports of a primary. */
 const progressEvery = 200
-/** A replica counts as connected for this long in ms after it was heard. */
+/** A replica is treated as connected for this long in ms after it was heard. */
 const connectedFor = 150
 const rejoinTime = 400
 const handoverTime = 500
@@ -28,7 +28,7 @@ const preparationTime = 100
 
 interface Surroundings {
   readonly hosts: ReadonlyMap<NodeId, Host>
-  /** Whether the agents' network is cut on the way that replication takes. */
+  /** Whether the agents' network is cut on the replication path. */
   isCut(from: Host, to: Host): boolean
 }
 
@@ -43,7 +43,7 @@ export class WorldReplicas {
   readonly unpromotable = new Set<string>()
   /** Keys `node:service`: a promoted instance makes no write. */
   readonly unopened = new Set<string>()
-  /** How late in ms a program ends that has outlived its control process. */
+  /** Delay in ms until a command that has outlived its control process finishes. */
   lateBy = 1_000
   readonly #instances = new Map<string, Instance>()
   readonly #followed = new Map<Instance, Follow>()
@@ -94,7 +94,7 @@ export class WorldReplicas {
     if (host.control) this.#around.tell(host, { kind: "replica-told", service, told })
   }
 
-  /** Again and again until there is a newer order, because the primary may open later. */
+  /** Retries until there is a newer order, because the primary may open later. */
   #follow(host: Host, service: ServiceName, order: Follow): void {
     const instance = this.instance(host.id, service)
     if (this.#followed.get(instance) !== order || instance.role === "primary") return
@@ -110,7 +110,7 @@ export class WorldReplicas {
     this.#byControl(host, () => this.#follow(host, service, order), 300)
   }
 
-  /** What the primary does not have is put aside. */
+  /** Writes that the primary does not have are set aside. */
   #rejoin(host: Host, service: ServiceName, order: Follow): void {
     const instance = this.instance(host.id, service)
     if (this.#followed.get(instance) !== order || instance.role !== "replica") return
@@ -126,7 +126,7 @@ export class WorldReplicas {
     this.#tell(host, service, { kind: "position", set, position })
   }
 
-  /** The program that carries it out may outlive the control process, and comes to its end late. */
+  /** The command that executes it may outlive the control process and finish late. */
   #orderToWait(host: Host, service: ServiceName, order: WaitFor): void {
     const { controlLife } = host
     this.#around.at(this.#around.varied(30), () => {
@@ -140,7 +140,7 @@ export class WorldReplicas {
     if (!instance.waitFor(set, nodes, missing)) return
     const length = instance.role === "primary" ? lengthOf(instance.data) : 0
     const look = (): void => {
-      // What was the primary of this activation has ended, and only a primary can tell what others have.
+      // The primary of this activation has stopped, and only a primary can tell what others have.
       const isOver = instance.epoch === epoch && instance.role !== "primary"
       if (instance.set !== set || isOver) return
       if (instance.isWith(length)) this.#tell(host, service, { kind: "in-force", set })
@@ -199,7 +199,7 @@ export class WorldReplicas {
     look()
   }
 
-  /** As primary, and again until it ends or the control process does. */
+  /** Runs on a primary, and repeats until the primary or the control process stops. */
   #report(host: Host, service: ServiceName, instance: Instance, life: number): void {
     if (instance.role !== "primary" || instance.life !== life) return
     const now = this.#around.now()
@@ -218,7 +218,7 @@ export class WorldReplicas {
     }
   }
 
-  /** Ends the primary once its replicas have all that it has, or after a while. */
+  /** Stops the primary once its replicas have caught up, or after a timeout. */
   demote(host: Host, service: ServiceName, answer: () => void): void {
     const instance = this.instance(host.id, service)
     const { life } = instance
@@ -234,7 +234,7 @@ export class WorldReplicas {
     look()
   }
 
-  /** The instance ends. What comes next starts it as a replica, whatever it was (SPEC RS2). */
+  /** Stops the instance. It always restarts as a replica, whatever its role was (SPEC RS2). */
   end(host: Host, service: ServiceName): void {
     this.instance(host.id, service).end()
   }

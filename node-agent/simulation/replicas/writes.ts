@@ -20,7 +20,7 @@ export function contains(data: Data, part: Data): boolean {
   return cutTo(data, lengthOf(part)) === part
 }
 
-/** What both have. */
+/** The common prefix of both. */
 export function common(a: Data, b: Data): Data {
   const length = Math.min(lengthOf(a), lengthOf(b))
   let [left, right] = [cutTo(a, length), cutTo(b, length)]

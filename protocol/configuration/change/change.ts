@@ -1,11 +1,11 @@
 /**
- * Decides from the differences between the configuration of a running cluster and a changed one whether the
- * change can be made while agents run (SPEC LC). A live change has the next version. It adds or removes one
+ * Compares the configuration of a running cluster with a new one, and decides whether the change can be
+ * applied while the agents are running (SPEC LC). A live change has the next version. It adds or removes one
  * node or site at most, and changes the votes of one site at most, because the ring of that site orders the
  * change. Each key says with `liveSince` whether it can change as well.
  *
- * Names of nodes and sites change only with all agents stopped, because proofs and processes rest on them
- * from their start.
+ * Names of nodes and sites change only with all agents stopped, because proofs and processes depend on them
+ * from startup.
  */
 import { isSameData } from "../../canonical.ts"
 import type { NodeId, ServiceName, SiteId } from "../../units.ts"
@@ -23,29 +23,29 @@ import { isResetLater } from "./watchdogs.ts"
 
 export interface ConfigChange {
   readonly added: NodeConfig | undefined
-  /** From a site that stays. */
+  /** A node removed from a site that remains. */
   readonly removed: NodeConfig | undefined
-  /** Services that are removed or become different ones. They must have stopped everywhere (SPEC LC8). */
+  /** Services that are removed or redefined. They must have stopped everywhere (SPEC LC8). */
   readonly replacedServices: readonly ServiceName[]
   /** The site whose ring has to order the change; undefined if any site can. */
   readonly site: SiteId | undefined
-  /** Two nodes that stay lose a path that they have (SPEC LC9). */
+  /** Two remaining nodes lose an existing network path (SPEC LC9). */
   readonly losesPaths: boolean
-  /** The same, or they lose a serial line or a disk. */
+  /** Like `losesPaths`, but also true if they lose a serial line or a disk. */
   readonly losesLinks: boolean
-  /** Sites lose each other, and learn their new addresses from the witness (SPEC LC13). */
+  /** Sites lose contact, and learn each other's new addresses from the witness (SPEC LC13). */
   readonly movesSites: boolean
   /** Every other site has to be known to have the active configuration (SPEC LC18). */
   readonly needsAllSites: boolean
-  /** First protocol version whose agents follow the change while they run. */
+  /** First protocol version whose agents can apply the change live. */
   readonly neededVersion: number
-  /** Without those that have no effect of their own. */
+  /** Excludes differences that have no effect of their own. */
   readonly differences: readonly Difference[]
   /** Why the change cannot be made while agents run; empty if it can. */
   readonly refusals: readonly string[]
 }
 
-/** `destroyed`: sites whose nodes never run again, as an operator has confirmed (SPEC LC21). */
+/** `destroyed`: sites whose nodes will never run again, as confirmed by an operator (SPEC LC21). */
 export function configChange(
   from: ClusterConfig,
   to: ClusterConfig,
@@ -84,7 +84,7 @@ export function configChange(
           ]
         : []),
       ...(ordering.length > 1
-        ? [`votes or links of ${ordering.join(" and ")} change, expected those of one site at a time [LC1]`]
+        ? [`votes or links of ${ordering.join(" and ")} change, but only one site can change at a time [LC1]`]
         : []),
       ...sites.flatMap((site) => [...rivalRefusals(from, to, site), ...pathRefusals(from, to, site)]),
     ],
@@ -97,7 +97,7 @@ interface Comparison {
   readonly otherServices: ReadonlySet<string>
 }
 
-/** While a change is under way, the real-time process asks for each service in each step. */
+/** While a change is under way, the real-time process calls this for each service in each step. */
 const comparisons = new WeakMap<ClusterConfig, WeakMap<ClusterConfig, Comparison>>()
 
 function comparisonOf(from: ClusterConfig, to: ClusterConfig): Comparison {
@@ -144,7 +144,7 @@ function isLive(difference: Difference): boolean {
   )
 }
 
-/** 0.1.0 follows only what its core handles, and nothing that its other parts took at their start. */
+/** 0.1.0 applies only what its core handles, not settings that its other parts read at startup. */
 function neededVersion(difference: Difference): number {
   if (difference.kind !== "changed") return difference.table === "node" ? firstRelease : changesServices
   return (isLive(difference) ? difference.key?.liveSince : undefined) ?? changesServices
@@ -156,7 +156,7 @@ function isOfWan(difference: Difference): boolean {
   )
 }
 
-/** From sites that stay. */
+/** Nodes removed from sites that remain. */
 export function removedNodes(from: ClusterConfig, to: ClusterConfig): readonly NodeConfig[] {
   const gone = sitesGone(from, to)
   return from.nodes.filter(({ id, site }) => nodeOf(to, id) === undefined && !gone.includes(site))
@@ -181,11 +181,11 @@ function fixedRefusals(difference: Difference): readonly string[] {
   if (table === "service" || table === "clone" || table === "fence device") return []
   if (key === clusterKeys.name)
     return [
-      "the name of the cluster may not change, because the records of its nodes and the witness know the cluster by it [LC2]",
+      "the name of the cluster may not change, because the nodes' records and the witness identify the cluster by it [LC2]",
     ]
   if (key === nodeKeys.name || key === nodeKeys.site)
     return [
-      `node ${name}: its name and site may not change while agents run; for that remove the node and add it with another id [LC2]`,
+      `node ${name}: its name and site may not change while agents run; remove the node and add it again with a different id [LC2]`,
     ]
   return [
     `${table} ${name}: ${path.join(".")} cannot change while agents run; stop all agents to change it [LC2]`,
@@ -205,7 +205,9 @@ export function changesWitnessKey(
   return before !== undefined && after !== undefined && before.publicKey !== after.publicKey
 }
 
-/** Whether another witness follows the present one. Behind the same URLs it is the same one (SPEC LC20). */
+/**
+ * Whether the witness is replaced. With unchanged URLs it is the same witness (SPEC LC20).
+ */
 export function exchangesWitness(from: ClusterConfig, to: ClusterConfig): boolean {
   return movesWitness(from, to) && changesWitnessKey(from, to)
 }
@@ -219,7 +221,7 @@ function movesWitness(from: ClusterConfig, to: ClusterConfig): boolean {
 function witnessRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[] {
   if (exchangesWitness(from, to))
     return [
-      "one witness cannot follow another at once: apply a version without [witness], then one with the new witness [LC14]",
+      "the witness cannot be replaced in one step: apply a version without [witness], then one with the new witness [LC14]",
     ]
   if (from.witness === undefined || to.witness !== undefined) return []
   const depending = from.sites.filter(({ name }) => (layoutOf(from, name)?.weight ?? 0) > 0)
@@ -229,12 +231,12 @@ function witnessRefusals(from: ClusterConfig, to: ClusterConfig): readonly strin
   ]
 }
 
-/** Where a site reaches the witness. */
+/** The URL at which a site reaches the witness. */
 export function urlAt({ sites, witness }: ClusterConfig, site: SiteId): string {
   return sites.find(({ name }) => name === site)?.witnessUrl ?? witness?.url ?? ""
 }
 
-/** A clone needs no right, so on a node that misses the change it runs on beside the one owner. */
+/** A clone needs no lease, so on a node that misses the change it would keep running beside the owner. */
 function cloneRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[] {
   const both = (from.clones ?? []).filter(({ name }) => serviceOf(to, name) !== undefined)
   return both.map(
@@ -244,12 +246,12 @@ function cloneRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[
 }
 
 /**
- * Sites that lose each other learn the new addresses from the witness. Its vote keeps the tickets meanwhile.
+ * Sites that lose contact learn the new addresses from the witness. Its vote keeps the tickets meanwhile.
  */
 function wanRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[] {
   if (from.sites.some(({ name }) => urlAt(from, name) !== urlAt(to, name)))
     return [
-      "a site that loses the others learns their new addresses from the witness, whose URL may not change at the same time: apply one change after the other [LC13]",
+      "a site that loses contact with the others learns their new addresses from the witness, whose URL may not change at the same time: apply one change after the other [LC13]",
     ]
   const isKept = ({ name }: ClusterConfig["tickets"][number]) =>
     mandateVoters(from, name).some(({ kind }) => kind === "witness")
@@ -259,14 +261,14 @@ function wanRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[] 
   ]
 }
 
-/** Whether a service runs on through the change, or is in neither configuration. */
+/** Whether a service keeps running through the change, or is in neither configuration. */
 export function isSameService(from: ClusterConfig, to: ClusterConfig, name: ServiceName): boolean {
   return !comparisonOf(from, to).otherServices.has(name)
 }
 
 /**
- * Services that sites which miss the change could take over by their former ticket, proof or watchdogs. They
- * are removed first, and come back in a later version (SPEC LC8, LC16).
+ * Services that sites which miss the change could take over under their old ticket, proof or watchdogs. They
+ * are removed first, and added again in a later version (SPEC LC8, LC16).
  */
 export function servicesOnOtherTerms(from: ClusterConfig, to: ClusterConfig): readonly ServiceName[] {
   if (from.sites.length === 1) return []

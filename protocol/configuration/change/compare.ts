@@ -1,8 +1,8 @@
 /**
- * The one comparison of two configurations. `change.ts` decides by its result, and `texts.ts` words it.
+ * Compares two configurations. `change.ts` acts on the result, and `texts.ts` formats it.
  *
  * It visits every field of both configurations and looks up the key that describes it. A field without a
- * description is still a difference. It counts as secret, and as a key that cannot change live.
+ * description is still a difference. It is treated as secret, and as a key that cannot change live.
  */
 import { isSameData } from "../../canonical.ts"
 import type { NodeId } from "../../units.ts"
@@ -21,7 +21,7 @@ export type Difference = Subject & ({ readonly kind: "added" | "removed" } | Cha
 interface Subject {
   /** `cluster` is the top of the file, with the tables that exist once, for example `[timings]`. */
   readonly table: "cluster" | "site" | "node" | "ticket" | "service" | "clone" | "fence device"
-  /** A table that both configurations have goes by its name in `from`. */
+  /** A table that is in both configurations uses its name in `from`. */
   readonly name: string
 }
 
@@ -36,7 +36,7 @@ export interface ChangedKey {
   readonly values?: readonly [from: string | undefined, to: string | undefined]
 }
 
-/** All differences but that of the version. */
+/** All differences except the version. */
 export function compare(from: ClusterConfig, to: ClusterConfig, kinds: Kinds): readonly Difference[] {
   const ofServices = serviceKeys(kinds)
   const [before, after] = [tablesOf(from, ofServices), tablesOf(to, ofServices)]

@@ -1,17 +1,17 @@
 /**
  * What a live change does to sites and tickets (SPEC LC18, LC19). Two majorities of a ticket's voters always
  * share a voter. That holds only as long as all sites count the same voters. So a ticket that gets other
- * sites is removed first, with its services, and added again once no site knows the former one.
+ * sites is removed first, with its services, and added again once no site knows the old one.
  *
- * A ticket may lose sites that are destroyed at once, because they vote no more (SPEC LC21).
+ * Destroyed sites may be removed from a ticket in one step, because they no longer vote (SPEC LC21).
  */
 import type { SiteId, Ticket } from "../../units.ts"
 import type { ClusterConfig, TicketConfig } from "../cluster.ts"
 import type { Difference } from "./compare.ts"
 
 /**
- * Tickets that both configurations have, with other sites. Their order is no difference, and neither is a
- * site that is missing because it is destroyed.
+ * Tickets that are in both configurations but with different sites. The order of sites is ignored, and so is
+ * a site that is missing because it was destroyed.
  */
 export function ticketsWithOtherSites(
   from: ClusterConfig,
@@ -27,7 +27,7 @@ export function ticketsWithOtherSites(
   return changed.map(({ name }) => name)
 }
 
-/** Whether every site has to be known to have the present configuration before the change (SPEC LC18). */
+/** Whether every site has to be known to have the current configuration before the change (SPEC LC18). */
 export function needsAllSites(
   from: ClusterConfig,
   to: ClusterConfig,
@@ -48,11 +48,11 @@ export function ticketRefusals(
 ): readonly string[] {
   return ticketsWithOtherSites(from, to, destroyed).map(
     (ticket) =>
-      `ticket ${ticket} gets other sites: first apply a version without the ticket and its services, and then this one [LC18]`,
+      `the sites of ticket ${ticket} change: first apply a version without the ticket and its services, and then this one [LC18]`,
   )
 }
 
-/** Sites that the cluster loses, with all their nodes. */
+/** Sites that are removed from the cluster, with all their nodes. */
 export function sitesGone(from: ClusterConfig, to: ClusterConfig): readonly SiteId[] {
   return from.sites.map(({ name }) => name).filter((name) => !to.sites.some((site) => site.name === name))
 }

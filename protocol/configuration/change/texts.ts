@@ -1,4 +1,4 @@
-/** The differences between two configurations, in words for people. No text has the value of a secret key. */
+/** Human-readable differences between two configurations. The values of secret keys are never shown. */
 import type { ClusterConfig } from "../cluster.ts"
 import { nodeKeys, witnessKeys } from "../keys.ts"
 import type { Kinds } from "../kind.ts"
@@ -85,7 +85,7 @@ function detailsOf({ table, name }: Difference, { nodes, tickets }: ClusterConfi
   return ` (id ${node.id}, site ${node.site}, ${hosts}, votes ${node.votes})`
 }
 
-/** The majority of a site is no key. It follows from several. */
+/** The majority of a site is not a key. It is derived from several keys. */
 function majorityLines(from: ClusterConfig, to: ClusterConfig): readonly string[] {
   return from.sites.flatMap(({ name }) => {
     const [before, after] = [layoutOf(from, name), layoutOf(to, name)]

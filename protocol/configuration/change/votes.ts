@@ -1,6 +1,6 @@
 /**
- * What a live change does to the votes of a site (SPEC LC3). If a set of nodes has a majority by the former
- * configuration, no set without any of these nodes may have one by the new configuration.
+ * What a live change does to the votes of a site (SPEC LC3). If a set of nodes has a majority under the old
+ * configuration, no disjoint set may have one under the new configuration.
  */
 import { canonicalJson } from "../../canonical.ts"
 import type { NodeId, SiteId } from "../../units.ts"
@@ -21,7 +21,7 @@ export function rivalRefusals(from: ClusterConfig, to: ClusterConfig, site: Site
   const [before, after] = [layoutOf(from, site), layoutOf(to, site)]
   if (before === undefined || after === undefined || !disjointMajorities(before, after)) return []
   return [
-    `at ${site} two sets of nodes that share no node could both have a majority, one by the old configuration and one by the new: change fewer votes at a time [LC3]`,
+    `at ${site} two sets of nodes that share no node could both have a majority, one under the old configuration and one under the new: change fewer votes at a time [LC3]`,
   ]
 }
 

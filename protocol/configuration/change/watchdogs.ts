@@ -1,6 +1,6 @@
 /**
- * Changes of watchdogs while agents run (SPEC LC16). Others wait for the configured timeout before they take
- * a service over, so a device must never have a longer one than they wait for.
+ * Live changes of watchdogs (SPEC LC16). Other nodes wait for the configured timeout before they take over a
+ * service, so a device's actual timeout must never be longer than that.
  */
 import type { ServiceName } from "../../units.ts"
 import type { ClusterConfig } from "../cluster.ts"

@@ -1,5 +1,5 @@
 /**
- * What must hold between the keys and tables of a cluster configuration (SPEC C, T, V, WD). Each check notes
+ * Consistency checks across the keys and tables of a configuration (SPEC C, T, V, WD). Each check records
  * its errors and looks only at fields that could be read, so that one mistake is reported once.
  */
 
@@ -59,7 +59,7 @@ function checkSites(draft: Draft): void {
 function checkVotes(draft: Draft, site: SiteDraft, nodes: readonly NodeDraft[]): void {
   const witness = has(draft.table, "witness")
   if (has(site.table, "witness_url") && !witness) {
-    refuse(site.table, "witness_url", "found without a [witness] table, expected one beside it")
+    refuse(site.table, "witness_url", "found without a [witness] table, expected only together with one")
   }
   if (site.policy === "last-man-standing" && !witness) {
     refuse(
@@ -100,7 +100,7 @@ function checkProof({ table, proof, resources }: ServiceDraft, kinds: Kinds): vo
     refuse(
       table,
       "self_lease_margin_ms",
-      'missing, expected with proof = "self-lease": the time after the end of the lease when the service has surely stopped to act',
+      'missing, expected with proof = "self-lease": how long after the lease expires the service is guaranteed to have stopped',
     )
   }
   if (proof !== undefined && proof !== "self-lease" && declared) {
@@ -117,7 +117,7 @@ function checkProof({ table, proof, resources }: ServiceDraft, kinds: Kinds): vo
     refuse(
       table,
       "proof",
-      `found "gate" without a resource of kind ${gated}, expected one, because the gate is for floating addresses`,
+      `found "gate" without a resource of kind ${gated}, expected one, because the gate only blocks virtual IPs`,
     )
   }
 }
@@ -140,7 +140,7 @@ function checkIdentities({ services }: Draft, kinds: Kinds): void {
   }
 }
 
-/** A node without a watchdog cannot prove by a reset that the service has ended there. */
+/** A node without a watchdog cannot prove by a reset that the service has stopped there. */
 function checkWatchdogs(draft: Draft, { table, proof, nodes, ticket }: ServiceDraft): void {
   if (proof !== "watchdog") return
   const able = nodes ?? nodesOfTicket(draft, ticket).map(({ name }) => name)
@@ -155,8 +155,8 @@ function checkWatchdogs(draft: Draft, { table, proof, nodes, ticket }: ServiceDr
 }
 
 /**
- * A node on which the service is to be restarted must not be a node that the service has left because of its
- * failures.
+ * The restart limit must be reached before the migration threshold, or the service would be restarted on a
+ * node that it has to leave.
  */
 function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
   if (migrationThreshold === undefined) return
@@ -167,7 +167,7 @@ function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
   }
 }
 
-/** The first resource has the data. The others, for example an address, go with the primary. */
+/** The first resource has the data. The others, for example an address, follow the primary. */
 function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kinds: Kinds): void {
   const [first, ...others] = resources
   const ownKeys = new Set(Object.values(kinds).flatMap((kind) => kind.replicas?.ownKeys ?? []))
@@ -191,7 +191,7 @@ function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kind
   refuse(table, "replicas", `[C16] found true, expected a first resource of kind ${replicatedKinds(kinds)}`)
 }
 
-/** The general kinds stand first in `kinds`, and are suggested last. */
+/** The generic kinds come first in `kinds`, and are suggested last. */
 function replicatedKinds(kinds: Kinds): string {
   const [last, ...others] = Object.entries(kinds).flatMap(([name, { replicas }]) =>
     replicas === undefined ? [] : [`"${name}" ${replicas.condition?.text ?? ""}`.trimEnd()],
@@ -199,7 +199,7 @@ function replicatedKinds(kinds: Kinds): string {
   return [...others.reverse(), `or ${last}`].join(", ")
 }
 
-/** Other software gets no order to hold writes, and at a site with too few nodes they would wait for ever. */
+/** Other software cannot be made to block writes, and a site with too few nodes would block forever. */
 function checkAlone(draft: Draft, { table, replicas, alone, ...service }: ServiceDraft, kinds: Kinds): void {
   if (replicas !== true || alone !== "wait") return
   const { nodes, ticket, synchronous: needed = 1, resources } = service
@@ -249,7 +249,7 @@ function checkClone({ table, clone, resources }: ServiceDraft, kinds: Kinds): vo
   }
 }
 
-/** A service that could go nowhere. */
+/** Rejects a service that `only_with` leaves no node to run on. */
 function checkCompanions(draft: Draft, service: ServiceDraft): void {
   const nodesOf = ({ nodes, ticket, clone }: ServiceDraft) =>
     nodes ?? (clone === true ? draft.nodes : nodesOfTicket(draft, ticket)).map(({ name }) => name)
@@ -260,7 +260,7 @@ function checkCompanions(draft: Draft, service: ServiceDraft): void {
     const isApart =
       service.antiAffinity?.includes(name) || companion.antiAffinity?.some((each) => each === service.name)
     if (isApart)
-      refuse(service.table, "only_with", `[C19] found ${name}, which anti_affinity keeps apart from it`)
+      refuse(service.table, "only_with", `[C19] found ${name}, which anti_affinity keeps apart from this service`)
     if (!nodesOf(companion).some((node) => own.includes(node)))
       refuse(
         service.table,
@@ -281,8 +281,8 @@ function checkLinkThresholds({ links }: Draft): void {
 }
 
 /**
- * An error stands at the first key of its rule that the file sets, or at `[timings]` if the profile alone
- * breaks the rule.
+ * An error is reported at the first key of its rule that the file sets, or at `[timings]` if the profile
+ * alone breaks the rule.
  */
 function checkTimings(draft: Draft): void {
   if (draft.profile === undefined) return

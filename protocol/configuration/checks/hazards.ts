@@ -15,16 +15,16 @@ import { unfencingHazards } from "./unfencing.ts"
 
 export interface Hazard {
   /**
-   * Where it is, what is wrong and what to do. Two configurations have the same hazard if this text is the
-   * same, so it names the values that cause the hazard and no others.
+   * Says where the hazard is, what is wrong and what to do. Two configurations have the same hazard if this
+   * text is the same, so it names the values that cause the hazard and no others.
    */
   readonly message: string
-  /** Left out if the hazard is only a warning. */
+  /** Omitted if the hazard is only a warning. */
   readonly disables?: Disabled
 }
 
 export interface Disabled {
-  /** Clones are services here. */
+  /** "service" includes clones. */
   readonly kind: "service" | "fence device"
   readonly name: string
   /** For the status, which shows 80 characters. */

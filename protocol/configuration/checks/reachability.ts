@@ -13,7 +13,7 @@ import { checkSpares, networksOf } from "./spare-checks.ts"
 
 type NodeDraft = Draft["nodes"][number]
 
-/** An address and where it stands in the file. */
+/** An address and its location in the file. */
 interface Placed {
   readonly table: Table
   readonly path: ConfigPath
@@ -62,7 +62,7 @@ function checkWan(node: NodeDraft, sites: number): void {
     refuse(
       node.table,
       "wan",
-      `missing, expected an address where the other sites reach this node, for example 198.51.100.7:${defaults.wanPort}`,
+      `missing, expected the address at which the other sites reach this node, for example 198.51.100.7:${defaults.wanPort}`,
     )
   }
   if (node.wanBind === undefined) return
@@ -79,12 +79,12 @@ function checkWan(node: NodeDraft, sites: number): void {
     refuse(
       node.table,
       "wan_bind",
-      `found ${formatUdpAddress(node.wanBind)}, which takes the port of link ${formatUdpAddress(clash)} too, expected another port`,
+      `found ${formatUdpAddress(node.wanBind)}, which also binds the port of link ${formatUdpAddress(clash)}, expected another port`,
     )
   }
 }
 
-/** What a node listens on. */
+/** The addresses that a node listens on. */
 function sockets(node: NodeDraft): readonly Placed[] {
   const links = (node.links ?? []).flatMap((_, index) =>
     placed(node.table, ["links", index], networkAt(node, index)),
@@ -124,7 +124,7 @@ function refuseOtherFamilies(addresses: readonly Placed[], which: string): void 
     refuse(
       table,
       path,
-      `found ${formatUdpAddress(address)}, expected ${family === "ipv4" ? "IPv4" : "IPv6"} like ${where}, because ${which} are of one family`,
+      `found ${formatUdpAddress(address)}, expected ${family === "ipv4" ? "IPv4" : "IPv6"} like ${where}, because ${which} must use the same address family`,
     )
   }
 }

@@ -6,7 +6,7 @@ import type { Draft } from "../keys.ts"
 import { defaults } from "../profiles.ts"
 import { refuse, type Table } from "../schema.ts"
 
-/** Where a value stands that may be in the file once. `undefined` was not written and repeats nothing. */
+/** The location of a value that must be unique. `undefined` means not set, and is never a duplicate. */
 export interface Occurrence {
   readonly table: Table
   readonly path: ConfigPath
@@ -28,7 +28,7 @@ export function refuseRepeated(occurrences: readonly Occurrence[]): void {
     refuse(
       each.table,
       each.path,
-      `found ${describe(each.value)}, which ${where} has too, expected one that ${each.others} has`,
+      `found ${describe(each.value)}, which is already used by ${where}, expected one that ${each.others} has`,
     )
   }
 }
@@ -80,7 +80,7 @@ export function checkReferences(draft: Draft): void {
 }
 
 /**
- * Services that wait for each other would never start. Each circle is refused at its first service. The
+ * Services that wait for each other would never start. Each cycle is reported at its first service. The
  * real-time process runs this check, so it visits each service once from each start, and not each path.
  */
 function checkOrder(services: Draft["services"]): void {
@@ -96,7 +96,7 @@ function checkOrder(services: Draft["services"]): void {
     if (circle === undefined) continue
     for (const member of circle) reported.add(member)
     const key = after?.some((other) => other === circle[1]) ? "after" : "only_with"
-    refuse(table, key, `[C18] found a circle: ${circle.join(" waits for ")}`)
+    refuse(table, key, `[C18] found a dependency cycle: ${circle.join(" waits for ")}`)
   }
 }
 
@@ -133,7 +133,7 @@ export function namesOf<Name extends string>(
   return drafts.flatMap(({ name }) => (name === undefined ? [] : [name]))
 }
 
-/** A list of names: each is known, and none is in it twice. */
+/** Checks that each name in a list is known and appears only once. */
 function checkNames(
   table: Table,
   key: string,
@@ -154,7 +154,7 @@ function refuseUnknown(
   name: string | undefined,
   known: readonly string[],
 ): void {
-  // Without a single known name, the missing tables are the error.
+  // If no names are known at all, the missing tables are the error.
   if (name === undefined || known.length === 0 || known.includes(name)) return
   const near = nearest(name, known)
   const hint = near === undefined ? "" : `; did you mean ${near}?`

@@ -1,6 +1,6 @@
 /**
- * Addresses that cannot be virtual IPs (SPEC C21): those of the nodes, and those that stand for a whole
- * network. Multicast, loopback, link-local and unspecified addresses are errors of `values.ts`.
+ * Addresses that cannot be virtual IPs (SPEC C21): node addresses, and network or broadcast addresses.
+ * Multicast, loopback, link-local and unspecified addresses are rejected by `values.ts`.
  */
 
 import type { NodeId } from "../../units.ts"
@@ -26,7 +26,7 @@ export function virtualIpsOf(service: Pick<ServiceConfig, "resources">, kinds: K
   return gatedOf(service, kinds).flatMap((gated) => ("virtualIp" in gated ? [gated.virtualIp] : []))
 }
 
-/** Those of the services that may run at the site. */
+/** The virtual IPs of the services that may run at the site. */
 export function virtualIpsAt(
   { nodes, services }: ClusterConfig,
   site: string,
@@ -38,7 +38,7 @@ export function virtualIpsAt(
     .flatMap((service) => virtualIpsOf(service, kinds))
 }
 
-/** Whether the configuration gives the address to one of these nodes, as a link or between sites. */
+/** Whether the configuration assigns the address to one of these nodes, as a link or WAN address. */
 export function isAddressOf(nodes: readonly NodeConfig[], address: string): boolean {
   return nodes.some((node) => usesOf(node).some((use) => use.address === address))
 }
@@ -65,7 +65,7 @@ function usesOf(node: NodeConfig): readonly Use[] {
   ]
 }
 
-/** The address as an interface has it: without a zone, and an IPv4-mapped one as IPv4. */
+/** The address as it appears on an interface: without a zone, and an IPv4-mapped one as IPv4. */
 function onInterface(host: string): string {
   const [address = host] = host.split("%")
   return isMapped(address) ? addressBytes(address).slice(12).join(".") : address
@@ -75,7 +75,7 @@ function isMapped(address: string): boolean {
   return /^::ffff:[^:]+:[^:]+$/.test(address)
 }
 
-/** Two sites may have the same private network, so only `wan` counts where the service never runs. */
+/** Two sites may have the same private network, so only `wan` conflicts where the service never runs. */
 function useByNode({ nodes }: ClusterConfig, service: ServiceConfig, uses: readonly Use[] = []) {
   if (uses.length === 0) return undefined
   const sites = new Set(nodes.filter(({ id }) => service.nodes.includes(id)).map(({ site }) => site))
@@ -84,8 +84,8 @@ function useByNode({ nodes }: ClusterConfig, service: ServiceConfig, uses: reado
 }
 
 /**
- * What the address stands for in the network of `member`, if it cannot be that of a host. Networks of one or
- * two addresses have only hosts (RFC 3021, RFC 6164), and IPv6 has no broadcast.
+ * The special role of the address in the network of `member`, if it cannot be a host address. Networks of one
+ * or two addresses have only hosts (RFC 3021, RFC 6164), and IPv6 has no broadcast.
  */
 export function useInNetwork(
   address: string,

@@ -1,4 +1,4 @@
-/** What must hold between the spare links of a site (SPEC SL1): which nodes they join, and by what. */
+/** Consistency checks for the spare links of a site (SPEC SL1): which nodes they connect, and how. */
 import type { SpareLink } from "../cluster.ts"
 import { dotted } from "../errors.ts"
 import type { Draft } from "../keys.ts"
@@ -8,14 +8,14 @@ import { refuseRepeated } from "./references.ts"
 
 type NodeDraft = Draft["nodes"][number]
 
-/** A spare link and where it stands in the file. */
+/** A spare link and its location in the file. */
 interface PlacedSpare {
   readonly node: NodeDraft
   readonly index: number
   readonly spare: SpareLink
 }
 
-/** Number of links of a node that are networks. By the text alone, because a link may have an error. */
+/** Number of network links of a node. Decided from the raw text, because a link may be invalid. */
 export function networksOf({ table, links = [] }: NodeDraft): number {
   const texts: readonly unknown[] = Array.isArray(table.fields.links) ? table.fields.links : []
   return links.filter((_, index) => !isSpareText(texts[index])).length
@@ -44,7 +44,7 @@ function checkOrder(node: NodeDraft): void {
   const spares = placedSpares(node)
   const early = spares.find(({ index }) => index < networks)
   if (networks === 0 && spares.length > 0)
-    refuse(node.table, "links", "found no network, expected one at least, because nodes are set up over it")
+    refuse(node.table, "links", "found no network, expected at least one, because nodes are set up over it")
   else if (early !== undefined)
     refuse(
       node.table,
@@ -60,7 +60,7 @@ function checkOrder(node: NodeDraft): void {
   )
 }
 
-/** Nodes whose links have the same number are joined by one line or one disk. */
+/** Links with the same index connect their nodes through one line or one disk. */
 function checkJoined(joined: readonly PlacedSpare[]): void {
   const [first, ...others] = joined
   if (first === undefined) return
@@ -71,7 +71,7 @@ function checkJoined(joined: readonly PlacedSpare[]): void {
   if (others.length === 0 || (isSerial && others.length > 1))
     refuseAt(
       first,
-      `found on ${joined.length} of the site's nodes, expected ${isSerial ? "two, because a serial line joins two" : "two or more"}; write "none" where a node has no such link`,
+      `found on ${joined.length} of the site's nodes, expected ${isSerial ? "two, because a serial line connects two nodes" : "two or more"}; write "none" where a node has no such link`,
     )
   for (const each of others) {
     if (each.spare.kind !== first.spare.kind)
@@ -86,7 +86,7 @@ function checkJoined(joined: readonly PlacedSpare[]): void {
     if (place !== undefined && places.indexOf(place) < index)
       refuseAt(
         each,
-        `node ${each.node.id} and another one would write to the same place of the disk, expected ids that do not differ by a multiple of ${diskSlots}`,
+        `node ${each.node.id} and another node would write to the same slot on the disk, expected ids that do not differ by a multiple of ${diskSlots}`,
       )
   })
 }

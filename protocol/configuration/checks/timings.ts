@@ -2,13 +2,13 @@
  * The inequalities between the timings of a cluster (SPEC T). A set of timings that breaks one is refused.
  *
  * - T1 to T5: a healthy ring keeps its lease, and a failed node does not hold the ring up.
- * - T6 to T11: one lost message or one failed node costs no right.
- * - T12 to T15: alerts come, and sites act, in a sensible order.
- * - T16 bounds each figure alone (`keys.ts`). T17 ties the pass to the number of nodes.
- * - T19: the gate of a healthy node stays open. Earlier releases did not ask for it, so it is a hazard (C20).
+ * - T6 to T11: one lost message or one failed node does not cost a lease.
+ * - T12 to T15: alerts are raised, and sites act, in a sensible order.
+ * - T16 bounds each value separately (`keys.ts`). T17 ties the pass to the number of nodes.
+ * - T19: the gate of a healthy node stays open. Earlier releases did not require it, so it is a hazard (C20).
  *
- * Exclusivity needs none of them, because it rests on deadlines and on a true `rho`. They let a cluster make
- * progress.
+ * Mutual exclusion needs none of them, because it depends only on deadlines and on a correct `rho`. They
+ * ensure that a cluster makes progress.
  */
 
 import { restMax, slowdownMax } from "../../handover.ts"
@@ -19,14 +19,14 @@ import type { Hazard } from "./hazards.ts"
 
 type Written = { readonly [Name in keyof Timings]?: Timings[Name] | undefined }
 
-/** The timings of a profile with those that the configuration sets instead. */
+/** The timings of a profile with the overrides from the configuration. */
 export function timingsFrom(profile: Timings, written: Written = {}): Timings {
   const set = Object.entries(written).filter(([name, value]) => name in profile && value !== undefined)
   return { ...profile, ...Object.fromEntries(set) }
 }
 
 /**
- * Time between two renewals of a site's vote: eight a TTL, and at most `renewal_ms`. Datagrams carry them at
+ * Renewal interval of a site's vote: eight per TTL, and at most `renewal_ms`. Datagrams carry them at
  * no cost (SPEC M12).
  */
 export function voteRenewal({ mandateTtl, renewal }: Pick<Timings, "mandateTtl" | "renewal">): Millis {
@@ -34,8 +34,8 @@ export function voteRenewal({ mandateTtl, renewal }: Pick<Timings, "mandateTtl" 
 }
 
 /**
- * Time between two renewals of the witness's vote: eight a TTL, and at least `renewal_ms`. Posts carry them,
- * and posts are counted (SPEC W16).
+ * Renewal interval of the witness's vote: eight per TTL, and at least `renewal_ms`. Renewals are HTTP
+ * requests, which count against a quota (SPEC W16).
  */
 export function leaseRenewal({ voiceTtl, renewal }: Pick<Timings, "voiceTtl" | "renewal">): Millis {
   return millis(Math.max(renewal, voiceTtl / 8))
@@ -45,9 +45,9 @@ export function leaseRenewal({ voiceTtl, renewal }: Pick<Timings, "voiceTtl" | "
 export interface TimingRule {
   /** As SPEC.md and test names quote it. */
   readonly id: string
-  /** With the keys of the configuration. */
+  /** The inequality, written with configuration keys. */
   readonly text: string
-  /** The keys in the inequality. An error stands at the first of them that the file sets. */
+  /** The keys in the inequality. An error is reported at the first of them that the file sets. */
   readonly keys: readonly string[]
   readonly left: (timings: Timings) => number
   readonly right: (timings: Timings) => readonly number[]
@@ -209,7 +209,7 @@ export function gateTimingHazards({ timings, services }: ClusterConfig, kinds: K
   ]
 }
 
-/** Hops in a millisecond that `pass_ms` allows for. */
+/** Hops per millisecond that `pass_ms` allows for. */
 const hopsPerMilli = 3
 
 /** T17: whether a pass reaches all nodes of the site in time. Returns undefined if it does. */

@@ -1,9 +1,9 @@
-/** Names the syntax errors that people make often. The parser only says where it stopped reading. */
+/** Explains common syntax errors. The parser only says where it stopped reading. */
 
 const quotes = /[\u2018-\u201f\u00ab\u00bb\u201a\u2039\u203a]/
 const spaces = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000\ufeff]/
 
-/** `line` and `column` count from 1. Returns `undefined` if the text there is no common mistake. */
+/** `line` and `column` count from 1. Returns `undefined` if the text there is not a common mistake. */
 export function adviceOn(text: string, line: number, column: number): string | undefined {
   const written = text.split("\n", line).at(line - 1) ?? ""
   const at = [...written.slice(column - 1)][0] ?? ""
@@ -16,7 +16,7 @@ export function adviceOn(text: string, line: number, column: number): string | u
   if (at === ":" && /^\s*[\w-]+\s*$/.test(written.slice(0, column - 1)))
     return "found a colon, expected = between key and value"
   const isAfterEquals = /=\s*$/.test(written.slice(0, column - 1))
-  if (isAfterEquals && /^[\p{L}/.]/u.test(at)) return "found text without quotes, expected it between quotes"
+  if (isAfterEquals && /^[\p{L}/.]/u.test(at)) return "found text without quotes, expected a quoted string"
   return undefined
 }
 

@@ -6,14 +6,14 @@
  * It knows just enough of TOML to skip strings and comments. What is not TOML is left to the parser.
  */
 
-/** Parts of a key, and arrays and inline tables in each other. Configurations and alert rules need six. */
+/** Limit on key parts, and on nested arrays and inline tables. Configurations and alert rules need six. */
 export const depthMax = 32
 
 /** The parser puts all characters of a string on the stack. The longest value of any key has 4096. */
 const stringMax = 65_536
 
 export interface BrokenLimit {
-  /** Both from 1. */
+  /** Line and column start at 1. */
   readonly line: number
   readonly column: number
   readonly message: string

@@ -1,6 +1,6 @@
 /**
- * Reads TOML 1.0 into a plain object, with the place of every key, so that each error names its line. Syntax
- * errors are reported one at a time, because what follows one is guesswork.
+ * Reads TOML 1.0 into a plain object, with the location of every key, so that each error names its line.
+ * Syntax errors are reported one at a time, because what follows one is guesswork.
  */
 import { type AST, ParseError, parseTOML } from "toml-eslint-parser"
 import { err, ok, type Result } from "../../result.ts"
@@ -8,7 +8,7 @@ import type { ConfigPath } from "../errors.ts"
 import { adviceOn } from "./advice.ts"
 import { findBrokenLimit } from "./limits.ts"
 
-/** Both from 1. */
+/** Line and column start at 1. */
 export interface Place {
   readonly line: number
   readonly column: number
@@ -49,7 +49,7 @@ export function readToml(
       const line = 1 + lengths.indexOf(lengths.reduce((a, b) => Math.max(a, b)))
       return err({ line, column: 1, message: "not readable as TOML: a key or value is far too long" })
     }
-    // Any other exception of the parser is the fault of the text too.
+    // Any other exception of the parser is also caused by the input.
     const reason = cause instanceof Error ? cause.message : "unknown reason"
     return err({ line: 1, column: 1, message: `not readable as TOML: ${reason}` })
   }
@@ -110,7 +110,7 @@ function keyText(key: AST.TOMLBare | AST.TOMLQuoted): string {
 }
 
 /**
- * The container at `path` below `from`. Missing containers are made: an array where an index follows,
+ * The container at `path` below `from`. Missing containers are created: an array where an index follows,
  * otherwise a table.
  */
 function descend(from: Container, path: ConfigPath): Container {
@@ -148,7 +148,7 @@ function put(container: Container, key: string | number, value: unknown): void {
   else container[key] = value
 }
 
-/** The places below `key`. The first place counts, because the header of a table comes before its keys. */
+/** The places below `key`. The first occurrence wins, because the header of a table comes before its keys. */
 function noted({ below }: Places, key: string | number, { loc }: AST.HasLocs): Places {
   const known = below.get(key)
   if (known !== undefined) return known
