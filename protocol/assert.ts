@@ -11,17 +11,17 @@ export class BrokenInvariant extends Error {
   override readonly name = "BrokenInvariant"
 }
 
-/** Throws `BrokenInvariant` unless `condition` holds. `truth` states what should have been true. */
-export function assert(condition: boolean, truth: string): asserts condition {
-  if (!condition) broken(truth)
+/** Throws `BrokenInvariant` unless `condition` holds. `invariant` states what should have been true. */
+export function assert(condition: boolean, invariant: string): asserts condition {
+  if (!condition) broken(invariant)
 }
 
 /**
  * Throws `BrokenInvariant`. For conditions that are checked for each field of a frame, because a call of
  * `assert` costs more than the check.
  */
-export function broken(truth: string): never {
-  throw new BrokenInvariant(truth)
+export function broken(invariant: string): never {
+  throw new BrokenInvariant(invariant)
 }
 
 /** Closes a `switch` over a union: a new case fails to compile wherever it is not handled. */

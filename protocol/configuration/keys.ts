@@ -81,11 +81,7 @@ export const timingKeys = {
     ofRing,
     "Interval between token rounds. Each round proves that all members are alive.",
   ),
-  retransmit: timing(
-    "retransmit_ms",
-    ofRing,
-    "Time to wait for a reply before a frame is retransmitted.",
-  ),
+  retransmit: timing("retransmit_ms", ofRing, "Time to wait for a reply before a frame is retransmitted."),
   // One lost datagram must not be enough to suspect a node, so the minimum is two.
   misses: timing("misses", integer(2, 10), "Unanswered transmissions before a node is suspected."),
   /** Measured from the first transmission of the token that proved it. */
@@ -389,4 +385,4 @@ export const fileOf = (kinds: Kinds) =>
 /** The readable part of a file, with its errors recorded. */
 export type Draft = ReturnType<typeof fileOf> extends Shape<unknown, infer Read> ? Read : never
 /** A file in which every individual value is valid. */
-export type ConfigFile = ReturnType<typeof fileOf> extends Shape<infer Sound, unknown> ? Sound : never
+export type ConfigFile = ReturnType<typeof fileOf> extends Shape<infer Valid, unknown> ? Valid : never

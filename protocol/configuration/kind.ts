@@ -11,17 +11,17 @@ import { assert } from "../assert.ts"
 import type { Millis } from "../units.ts"
 import type { ResourceConfig, ServiceConfig, TakeoverProof, VirtualIp } from "./cluster.ts"
 import { isTable } from "./errors.ts"
-import type { DraftOf, Keys, SoundOf, Table } from "./schema.ts"
+import type { DraftOf, Keys, Table, ValidOf } from "./schema.ts"
 import type { Storage } from "./storage.ts"
 
 export function describeKind<K extends Keys>(
-  description: { readonly keys: K } & Answers<ResourceConfig & SoundOf<K>, DraftOf<K>>,
+  description: { readonly keys: K } & Answers<ResourceConfig & ValidOf<K>, DraftOf<K>>,
 ) {
   return description
 }
 
 /** The configuration of a resource of one kind, for example `ConfigOf<typeof ip>`. */
-export type ConfigOf<Described extends { readonly keys: Keys }> = ResourceConfig & SoundOf<Described["keys"]>
+export type ConfigOf<Described extends { readonly keys: Keys }> = ResourceConfig & ValidOf<Described["keys"]>
 
 /** The description of any kind. */
 export type Kind = { readonly keys: Keys } & Answers<ResourceConfig, { readonly table: Table }>

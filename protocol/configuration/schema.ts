@@ -31,7 +31,7 @@ export interface Table extends Place {
 }
 
 /** A kind of value: what it is called in errors, and how it is read. */
-export interface Value<Sound, Draft = Sound | undefined> {
+export interface Value<Valid, Draft = Valid | undefined> {
   readonly expected: string
   /** A short name, if the reference explains this kind of value once for all keys. */
   readonly type?: string | undefined
@@ -40,9 +40,9 @@ export interface Value<Sound, Draft = Sound | undefined> {
   /** For a value that consists of tables. */
   readonly tables?: TableGroups
   read(found: unknown, at: Place): Draft
-  settle(draft: Draft): Sound
+  settle(draft: Draft): Valid
   /** The value as the file spells it. Only needed where that is not the string, number or boolean itself. */
-  show?(value: Sound): string
+  show?(value: Valid): string
 }
 
 /** Properties of a key besides its value, set with `.with({ ... })`. */
@@ -62,20 +62,20 @@ export interface Traits {
 }
 
 /** A key of a table. It has methods, not functions, so that keys of different types can be in one `Keys`. */
-export interface Key<Sound, Draft> extends Traits {
+export interface Key<Valid, Draft> extends Traits {
   /** As spelt in the file. */
   readonly name: string
   /** One line of documentation. */
   readonly about: string
-  readonly value: Pick<Value<Sound, Draft>, "expected" | "type" | "tables" | "show">
+  readonly value: Pick<Value<Valid, Draft>, "expected" | "type" | "tables" | "show">
   readonly isRequired: boolean
   /** The default, as shown in the documentation. */
   readonly default: string | undefined
   /** The default, if the configuration has `undefined` in its place. */
   readonly omitted?: unknown
   read(table: Table): Draft
-  settle(draft: Draft): Sound
-  with<const T extends Traits>(traits: T): Key<Sound, Draft> & T
+  settle(draft: Draft): Valid
+  with<const T extends Traits>(traits: T): Key<Valid, Draft> & T
 }
 
 /** Indexed by the field name that the code uses. */
@@ -84,25 +84,25 @@ export type Keys = Readonly<Record<string, Key<unknown, unknown>>>
 export type DraftOf<K extends Keys> = { readonly table: Table } & {
   readonly [Name in keyof K]: K[Name] extends Key<infer _, infer Draft> ? Draft : never
 }
-export type SoundOf<K extends Keys> = [SpreadNames<K>] extends [never]
+export type ValidOf<K extends Keys> = [SpreadNames<K>] extends [never]
   ? ValuesOf<K>
   : Omit<ValuesOf<K>, SpreadNames<K>> & ValueOf<K[SpreadNames<K>]>
 /** A field that may be `undefined` may also be absent, so a new optional key changes no other code. */
 type ValuesOf<K extends Keys> = {
   readonly [Name in keyof K as undefined extends ValueOf<K[Name]> ? never : Name]: ValueOf<K[Name]>
 } & { readonly [Name in keyof K as undefined extends ValueOf<K[Name]> ? Name : never]?: ValueOf<K[Name]> }
-export type ValueOf<Described> = Described extends { settle(draft: never): infer Sound } ? Sound : never
+export type ValueOf<Described> = Described extends { settle(draft: never): infer Valid } ? Valid : never
 type SpreadNames<K extends Keys> = {
   [Name in keyof K]: K[Name] extends { readonly isSpread: true } ? Name : never
 }[keyof K]
 
 /** Marks the one key of a table whose value has several fields, which become fields of the table. */
-export function spread<Sound extends object, Draft>(key: Key<Sound, Draft>) {
+export function spread<Valid extends object, Draft>(key: Key<Valid, Draft>) {
   return { ...key, isSpread: true } as const
 }
 
 /** A key that each such table must have. */
-export function required<Sound, Draft>(name: string, value: Value<Sound, Draft>, about: string) {
+export function required<Valid, Draft>(name: string, value: Value<Valid, Draft>, about: string) {
   return key({ name, value, about, isRequired: true }, (table) => {
     refuse(table, name, `missing, expected ${value.expected}`)
     return value.nothing
@@ -110,13 +110,13 @@ export function required<Sound, Draft>(name: string, value: Value<Sound, Draft>,
 }
 
 /** A key that reads as `undefined` if it is omitted. `otherwise` documents what applies in that case. */
-export function optional<Sound, Draft>(
+export function optional<Valid, Draft>(
   name: string,
-  value: Value<Sound, Draft>,
+  value: Value<Valid, Draft>,
   about: string,
   otherwise?: string,
-): Key<Sound | undefined, Draft | undefined> {
-  const maybe: Value<Sound | undefined, Draft | undefined> = {
+): Key<Valid | undefined, Draft | undefined> {
+  const maybe: Value<Valid | undefined, Draft | undefined> = {
     ...value,
     read: value.read,
     settle: (draft) => (draft === undefined ? undefined : value.settle(draft)),
@@ -124,12 +124,12 @@ export function optional<Sound, Draft>(
   return key({ name, value: maybe, about, isRequired: false, default: otherwise }, () => undefined)
 }
 
-export function withDefault<Sound, Draft>(
+export function withDefault<Valid, Draft>(
   name: string,
-  value: Value<Sound, Draft>,
+  value: Value<Valid, Draft>,
   fallback: NoInfer<Draft>,
   about: string,
-): Key<Sound, Draft> {
+): Key<Valid, Draft> {
   return key({ name, value, about, isRequired: false, default: defaultText(fallback) }, () => fallback)
 }
 
@@ -141,45 +141,45 @@ function defaultText(fallback: unknown): string | undefined {
  * A key that is `undefined` in the configuration while it has its default. The default stays out of the
  * checksum, so files that were written before the key existed keep theirs (SPEC C10).
  */
-export function withOmittedDefault<Sound extends string | number | boolean, const Default extends Sound>(
+export function withOmittedDefault<Valid extends string | number | boolean, const Default extends Valid>(
   name: string,
-  value: Value<Sound>,
+  value: Value<Valid>,
   fallback: Default,
   about: string,
-): Key<Except<Sound, Default> | undefined, Sound | undefined> {
-  const settle = (draft: Sound | undefined) => (draft === fallback ? undefined : sure(draft))
-  const omitting = { ...value, settle } as Value<Except<Sound, Default> | undefined, Sound | undefined>
+): Key<Except<Valid, Default> | undefined, Valid | undefined> {
+  const settle = (draft: Valid | undefined) => (draft === fallback ? undefined : sure(draft))
+  const omitting = { ...value, settle } as Value<Except<Valid, Default> | undefined, Valid | undefined>
   const parts = { name, about, isRequired: false, default: defaultText(fallback), omitted: fallback }
   return key({ ...parts, value: omitting }, () => fallback)
 }
 
-type Except<Sound, Default> = Sound extends number ? Sound : Exclude<Sound, Default>
+type Except<Valid, Default> = Valid extends number ? Valid : Exclude<Valid, Default>
 
 /** A default that depends on the other keys of the table, unread; `text` says how. */
-export function withDerivedDefault<Sound, Draft>(
+export function withDerivedDefault<Valid, Draft>(
   name: string,
-  value: Value<Sound, Draft>,
+  value: Value<Valid, Draft>,
   fallback: { readonly text: string; readonly from: (fields: Fields) => NoInfer<Draft> },
   about: string,
-): Key<Sound, Draft> {
+): Key<Valid, Draft> {
   return key({ name, value, about, isRequired: false, default: fallback.text }, ({ fields }) =>
     fallback.from(fields),
   )
 }
 
-interface KeyParts<Sound, Draft> extends Traits {
+interface KeyParts<Valid, Draft> extends Traits {
   readonly name: string
-  readonly value: Value<Sound, Draft>
+  readonly value: Value<Valid, Draft>
   readonly about: string
   readonly isRequired: boolean
   readonly default?: string | undefined
   readonly omitted?: unknown
 }
 
-function key<Sound, Draft>(
-  parts: KeyParts<Sound, Draft>,
+function key<Valid, Draft>(
+  parts: KeyParts<Valid, Draft>,
   whenLeftOut: (table: Table) => Draft,
-): Key<Sound, Draft> {
+): Key<Valid, Draft> {
   const { name, value } = parts
   return {
     default: undefined,
@@ -303,15 +303,15 @@ export interface TableGroups {
 }
 
 /** The keys that a table may have. */
-export interface Shape<Sound, Draft> {
+export interface Shape<Valid, Draft> {
   readonly groups: readonly KeyGroup[]
   /** Names of the keys that a table with these fields may have. */
   allowed(fields: Fields): readonly string[]
   read(table: Table): Draft
-  settle(draft: Draft): Sound
+  settle(draft: Draft): Valid
 }
 
-export function shape<K extends Keys>(keys: K): Shape<SoundOf<K>, DraftOf<K>> {
+export function shape<K extends Keys>(keys: K): Shape<ValidOf<K>, DraftOf<K>> {
   return {
     groups: [{ keys }],
     allowed: () => namesOf(keys),
@@ -321,14 +321,14 @@ export function shape<K extends Keys>(keys: K): Shape<SoundOf<K>, DraftOf<K>> {
 }
 
 type DraftOfKind<Common extends Keys> = { readonly kind: string | undefined } & DraftOf<Common>
-type SoundOfKind<Common extends Keys> = { readonly kind: string } & SoundOf<Common>
+type ValidOfKind<Common extends Keys> = { readonly kind: string } & ValidOf<Common>
 
 /** Tables with a key `kind`, which decides which other keys they have beside the common ones. */
 export function shapeByKind<Common extends Keys>(
   about: string,
   common: Common,
   kinds: Readonly<Record<string, { readonly keys: Keys; readonly since: number }>>,
-): Shape<SoundOfKind<Common>, DraftOfKind<Common>> {
+): Shape<ValidOfKind<Common>, DraftOfKind<Common>> {
   const shared: Keys = { kind: required("kind", oneOf(...Object.keys(kinds)), about), ...common }
   const own = ({ kind }: Fields): Keys | undefined =>
     typeof kind === "string" && Object.hasOwn(kinds, kind) ? kinds[kind]?.keys : undefined
@@ -343,14 +343,14 @@ export function shapeByKind<Common extends Keys>(
       return namesOf(shared, ...(keys === undefined ? Object.values(kinds).map((each) => each.keys) : [keys]))
     },
     read: (table) => readKeys({ ...shared, ...own(table.fields) }, table) as DraftOfKind<Common>,
-    settle: (draft) => settleKeys({ ...shared, ...own(draft) }, draft) as SoundOfKind<Common>,
+    settle: (draft) => settleKeys({ ...shared, ...own(draft) }, draft) as ValidOfKind<Common>,
   }
 }
 
-export function table<Sound, Draft>(
+export function table<Valid, Draft>(
   heading: string,
-  content: Shape<Sound, Draft>,
-): Value<Sound, Draft | undefined> {
+  content: Shape<Valid, Draft>,
+): Value<Valid, Draft | undefined> {
   return {
     ...{ expected: "a table", nothing: undefined, tables: { heading, groups: content.groups } },
     read: (found, at) => readTable(content, found, at),
@@ -359,11 +359,11 @@ export function table<Sound, Draft>(
 }
 
 /** An array of tables. An element that is not a table is omitted from the draft. */
-export function tables<Sound, Draft>(
+export function tables<Valid, Draft>(
   heading: string,
   count: Count,
-  content: Shape<Sound, Draft>,
-): Value<readonly Sound[], readonly Draft[]> {
+  content: Shape<Valid, Draft>,
+): Value<readonly Valid[], readonly Draft[]> {
   const expected = `${count.min} to ${count.max} ${heading} tables`
   return {
     ...{ expected, nothing: [], tables: { heading, groups: content.groups } },
@@ -416,14 +416,14 @@ function readKeys<K extends Keys>(keys: K, table: Table): DraftOf<K> {
   return { table, ...Object.fromEntries(fields) }
 }
 
-function settleKeys<K extends Keys>(keys: K, draft: DraftOf<K>): SoundOf<K> {
+function settleKeys<K extends Keys>(keys: K, draft: DraftOf<K>): ValidOf<K> {
   const read: Readonly<Record<string, unknown>> = draft
   return Object.fromEntries(
     Object.entries(keys).flatMap(([field, key]) => {
       const value = key.settle(read[field])
       return "isSpread" in key ? Object.entries(value as object) : [[field, value]]
     }),
-  ) as SoundOf<K>
+  ) as ValidOf<K>
 }
 
 function namesOf(...groups: readonly Keys[]): readonly string[] {

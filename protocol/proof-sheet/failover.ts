@@ -334,7 +334,12 @@ function siteLost({ config, sites, service, times }: Scene, fault: string): Faul
   const t = config.timings
   const voters = mandateVoters(config, service.ticket)
   if (sites.length === 2 && voters.length === 2)
-    return { fault, outcome: "stops, because one of two sites is not a majority", worst: undefined, figures: "" }
+    return {
+      fault,
+      outcome: "stops, because one of two sites is not a majority",
+      worst: undefined,
+      figures: "",
+    }
   if (service.replicas === true && service.otherSites === undefined)
     return {
       fault,

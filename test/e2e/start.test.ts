@@ -80,7 +80,7 @@ describe("an agent does not start", () => {
     ] as const) {
       expect(message).toContain(`${configFile}:${lineOf(text)}:1: ${complaint}`)
     }
-    expect(message).toContain("node[1].id: found 11, which node[0].id has too")
+    expect(message).toContain("node[1].id: found 11, which is already used by node[0].id")
   })
 
   it("with timings that break a rule: the rule is named with its numbers", async () => {

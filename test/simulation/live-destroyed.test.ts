@@ -61,7 +61,7 @@ test("[LC21] three sites become two, the service stays, and the others survive t
   const epoch = world.epochOf(1, "ledger")
   expect(apply(world, 1, cluster(2, rest), west)).toContain("was heard a moment ago")
   world.powerOff(3, 4)
-  expect(apply(world, 1, cluster(2, rest))).toContain("ticket main gets other sites")
+  expect(apply(world, 1, cluster(2, rest))).toContain("the sites of ticket main change")
   expect(apply(world, 1, cluster(2, rest), west)).toContain("version 2 is active")
   expect(world.epochOf(1, "ledger")).toBe(epoch)
   world.run(10_000)

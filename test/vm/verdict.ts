@@ -70,7 +70,7 @@ const systemdSteps = [
 export const packageSteps = [
   "booted systemd",
   "installed install ok installed, enabled, inactive",
-  "qnetd enabled active: waits for corosync-qdevice",
+  "qnetd enabled active: waiting for corosync-qdevice",
   "initialised 0",
   "started 0 active: operational",
   "out-of-memory policy continue",
@@ -79,7 +79,7 @@ export const packageSteps = [
   "service-after-the-crash",
   "upgraded 0.0.2 active: operational",
   "new-program-runs",
-  "qnetd-upgraded active: waits for corosync-qdevice",
+  "qnetd-upgraded active: waiting for corosync-qdevice",
   "service-after-the-upgrade",
   "service-on-a1-again",
   "slow-stop success, limit 3s",

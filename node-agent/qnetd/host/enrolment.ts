@@ -109,9 +109,7 @@ export function readToken(text: string): Result<Enrolment, string> {
   const bytes = Buffer.from(text.slice(prefix.length), "base64url")
   const [sum, body] = [bytes.subarray(0, sumBytes), bytes.subarray(sumBytes)]
   const enrolment = sum.equals(sumOf(body)) ? parse(body.toString("utf8")) : undefined
-  return enrolment === undefined
-    ? err("the token is incomplete or corrupted; copy it again")
-    : ok(enrolment)
+  return enrolment === undefined ? err("the token is incomplete or corrupted; copy it again") : ok(enrolment)
 }
 
 function sumOf(body: Buffer): Buffer {

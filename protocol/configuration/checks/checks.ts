@@ -260,7 +260,11 @@ function checkCompanions(draft: Draft, service: ServiceDraft): void {
     const isApart =
       service.antiAffinity?.includes(name) || companion.antiAffinity?.some((each) => each === service.name)
     if (isApart)
-      refuse(service.table, "only_with", `[C19] found ${name}, which anti_affinity keeps apart from this service`)
+      refuse(
+        service.table,
+        "only_with",
+        `[C19] found ${name}, which anti_affinity keeps apart from this service`,
+      )
     if (!nodesOf(companion).some((node) => own.includes(node)))
       refuse(
         service.table,

@@ -92,16 +92,16 @@ function checkOrder(services: Draft["services"]): void {
   )
   const reported = new Set<string>()
   for (const { name, table, after } of services) {
-    const circle = name === undefined ? undefined : shortestCircle(name, awaited, reported)
-    if (circle === undefined) continue
-    for (const member of circle) reported.add(member)
-    const key = after?.some((other) => other === circle[1]) ? "after" : "only_with"
-    refuse(table, key, `[C18] found a dependency cycle: ${circle.join(" waits for ")}`)
+    const cycle = name === undefined ? undefined : shortestCycle(name, awaited, reported)
+    if (cycle === undefined) continue
+    for (const member of cycle) reported.add(member)
+    const key = after?.some((other) => other === cycle[1]) ? "after" : "only_with"
+    refuse(table, key, `[C18] found a dependency cycle: ${cycle.join(" waits for ")}`)
   }
 }
 
 /** Breadth-first search for a path from `start` back to it that avoids the services in `avoided`. */
-function shortestCircle(
+function shortestCycle(
   start: string,
   awaited: ReadonlyMap<string | undefined, readonly string[]>,
   avoided: ReadonlySet<string>,

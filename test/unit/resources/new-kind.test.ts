@@ -54,7 +54,11 @@ describe("a new kind of resource", () => {
     ["a wrong value", withService([lock({ path: "lock" })]), `path: found "lock", expected a file's`],
     ["a misspelt key", withService([lock({ contents: "" })]), "unknown key, did you mean content?"],
     ["its own rule", withService([lock({ path: "/srv/" })]), "path: found a directory, expected a file"],
-    ["a duplicate", withService([lock(), lock({ name: "again" })]), "resource[0].path has too"],
+    [
+      "a duplicate",
+      withService([lock(), lock({ name: "again" })]),
+      "already used by service[0].resource[0].path",
+    ],
     ["a clone", withService([lock()], { clone: true }), '[C19] found "lock-file" in a clone'],
     ["replicas", withService([lock()], { replicas: true }), "[C16] found true, expected a first resource"],
     ["a gate that ends nothing", withService([lock()], { proof: "gate" }), 'found "gate" without'],

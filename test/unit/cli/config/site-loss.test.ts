@@ -49,7 +49,7 @@ const redis = { kind: "ocf", name: "redis", agent: "ocf:heartbeat:redis" }
 test.each([
   ["only two voters", accepted(parse({ ...sites, service: [inSync] }))],
   ["nodes at one site only", configOf({ ...inSync, nodes: ["n1"] })],
-  ["a person has to confirm", configOf({ ...inSync, proof: "operator" })],
+  ["an operator has to confirm", configOf({ ...inSync, proof: "operator" })],
   ["manual", configOf({ ...inSync, mode: "manual" })],
   [
     "one site only",

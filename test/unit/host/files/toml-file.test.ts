@@ -70,7 +70,7 @@ describe("places", () => {
     ['url = "https://witness.example.net"', "", "6:1: witness.url: missing, expected an https:// address"],
     ["[witness]", "[witnes]", "6:1: witnes: unknown key, did you mean witness?"],
     ['name = "south"', "", "13:1: site[1].name: missing, expected a name"],
-    ["id = 2\n", "id = 1\n", "25:1: node[1].id: found 1, which node[0].id has too"],
+    ["id = 2\n", "id = 1\n", "25:1: node[1].id: found 1, which is already used by node[0].id"],
     ['proof = "self-lease"', "", '51:1: service[0].self_lease_margin_ms: found with proof = "operator"'],
     [
       "[[service.resource]]",
@@ -248,7 +248,7 @@ describe("mistakes that people make often are named", () => {
   test.each([
     ["cluster = “plant”", 'found the typographic quote “, expected a straight one: "'],
     ["cluster = „plant“", 'found the typographic quote „, expected a straight one: "'],
-    ["cluster = plant", "found text without quotes, expected it between quotes"],
+    ["cluster = plant", "found text without quotes, expected a quoted string"],
     ["cluster: plant", "found a colon, expected = between key and value"],
     ["cluster\u00a0= 1", "found the special space U+00A0, expected an ordinary one"],
     ["[node]\nid = 1\n[node]", "found [node] a second time, expected [[node]] where several are possible"],

@@ -76,40 +76,41 @@ const repetitions: readonly Refusal[] = [
   {
     path: ["node", 1, "id"],
     value: 1,
-    message: "found 1, which node[0].id has too, expected one that no other node has",
+    message: "found 1, which is already used by node[0].id, expected one that no other node has",
   },
   {
     path: ["node", 1, "name"],
     value: "n1",
-    message: 'found "n1", which node[0].name has too, expected one that no other node has',
+    message: 'found "n1", which is already used by node[0].name, expected one that no other node has',
   },
   {
     path: ["node", 3, "public_key"],
     value: key(2),
-    message: `found "${key(2)}", which node[1].public_key has too, expected one that neither another node nor the witness has`,
+    message: `found "${key(2)}", which is already used by node[1].public_key, expected one that neither another node nor the witness has`,
   },
   {
     path: ["node", 0, "public_key"],
     value: key(1000),
-    message: `found "${key(1000)}", which witness.public_key has too, expected one that neither another node nor the witness has`,
+    message: `found "${key(1000)}", which is already used by witness.public_key, expected one that neither another node nor the witness has`,
   },
   {
     path: ["node", 1, "links", 0],
     value: "10.0.0.1:5405",
     message:
-      'found "10.0.0.1:5405", which node[0].links[0] has too, expected one that no other socket of the site has',
+      'found "10.0.0.1:5405", which is already used by node[0].links[0], expected one that no other socket of the site has',
   },
   {
     path: ["node", 3, "wan"],
     value: "198.51.100.1",
-    message: 'found "198.51.100.1:5407", which node[0].wan has too, expected one that no other node has',
+    message:
+      'found "198.51.100.1:5407", which is already used by node[0].wan, expected one that no other node has',
   },
   {
     path: ["node", 0, "wan"],
     value: "10.0.0.2:5405",
     at: ["node", 1, "links", 0],
     message:
-      'found "10.0.0.2:5405", which node[0].wan has too, expected one that no other socket of the site has',
+      'found "10.0.0.2:5405", which is already used by node[0].wan, expected one that no other socket of the site has',
   },
   {
     path: ["ticket"],
@@ -118,34 +119,35 @@ const repetitions: readonly Refusal[] = [
       { name: "main", sites: ["south"] },
     ],
     at: ["ticket", 1, "name"],
-    message: 'found "main", which ticket[0].name has too, expected one that no other ticket has',
+    message: 'found "main", which is already used by ticket[0].name, expected one that no other ticket has',
   },
   {
     path: ["ticket"],
     value: [{ name: "main", sites: ["north", "north"] }],
     at: ["ticket", 0, "sites", 1],
     message:
-      'found "north", which ticket[0].sites[0] has too, expected one that no other entry of the list has',
+      'found "north", which is already used by ticket[0].sites[0], expected one that no other entry of the list has',
   },
   {
     path: ["service"],
     value: [service("ledger"), service("ledger")],
     at: ["service", 1, "name"],
-    message: 'found "ledger", which service[0].name has too, expected one that no other service has',
+    message:
+      'found "ledger", which is already used by service[0].name, expected one that no other service has',
   },
   {
     path: ["service", 0, "nodes"],
     value: ["n1", "n1"],
     at: ["service", 0, "nodes", 1],
     message:
-      'found "n1", which service[0].nodes[0] has too, expected one that no other entry of the list has',
+      'found "n1", which is already used by service[0].nodes[0], expected one that no other entry of the list has',
   },
   {
     path: ["service", 0, "resource"],
     value: [resource("a"), resource("a")],
     at: ["service", 0, "resource", 1, "name"],
     message:
-      'found "a", which service[0].resource[0].name has too, expected one that no other resource of the service has',
+      'found "a", which is already used by service[0].resource[0].name, expected one that no other resource of the service has',
   },
 ]
 
@@ -154,30 +156,31 @@ const reachability: readonly Refusal[] = [
     path: ["node", 1, "wan"],
     value: undefined,
     message:
-      "missing, expected an address where the other sites reach this node, for example 198.51.100.7:5407",
+      "missing, expected the address at which the other sites reach this node, for example 198.51.100.7:5407",
   },
   {
     path: ["node", 1, "wan"],
     value: "[2001:db8::2]",
     message:
-      "found [2001:db8::2]:5407, expected IPv4 like node[0].wan, because all WAN addresses are of one family",
+      "found [2001:db8::2]:5407, expected IPv4 like node[0].wan, because all WAN addresses must use the same address family",
   },
   {
     path: ["node", 1, "wan_bind"],
     value: "[::]",
-    message: "found [::]:5407, expected IPv4 like node[1].wan, because wan and wan_bind are of one family",
+    message:
+      "found [::]:5407, expected IPv4 like node[1].wan, because wan and wan_bind must use the same address family",
   },
   {
     path: ["node", 1, "wan_bind"],
     value: "0.0.0.0:5405",
-    message: "found 0.0.0.0:5405, which takes the port of link 10.0.0.2:5405 too, expected another port",
+    message: "found 0.0.0.0:5405, which also binds the port of link 10.0.0.2:5405, expected another port",
   },
   {
     path: ["node", 1, "links"],
     value: ["[fd00::2]"],
     at: ["node", 1, "links", 0],
     message:
-      "found [fd00::2]:5405, expected IPv4 like node[0].links[0], because all addresses of link 1 at this site are of one family",
+      "found [fd00::2]:5405, expected IPv4 like node[0].links[0], because all addresses of link 1 at this site must use the same address family",
   },
   {
     path: ["node", 1, "links"],
@@ -192,7 +195,7 @@ const meanings: readonly Refusal[] = [
     value: "self-lease",
     at: ["service", 0, "self_lease_margin_ms"],
     message:
-      'missing, expected with proof = "self-lease": the time after the end of the lease when the service has surely stopped to act',
+      'missing, expected with proof = "self-lease": how long after the lease expires the service is guaranteed to have stopped',
   },
   {
     path: ["service", 0, "self_lease_margin_ms"],
@@ -271,7 +274,7 @@ describe("between tables", () => {
     expect(errorsOf(parse(oneSite(3, { witness_url: "https://proxy.example.net" })))).toEqual([
       {
         path: ["site", 0, "witness_url"],
-        message: "found without a [witness] table, expected one beside it",
+        message: "found without a [witness] table, expected only together with one",
       },
     ])
   })

@@ -72,7 +72,7 @@ describe("an ip resource", () => {
     expect(errorsOf(again)).toEqual([
       expect.objectContaining({
         path: ["service", 1, "resource", 0, "address"],
-        message: expect.stringContaining("which service[0].resource[0].address has too"),
+        message: expect.stringContaining("which is already used by service[0].resource[0].address"),
       }),
     ])
   })
@@ -90,7 +90,7 @@ describe("the key proof", () => {
 
   test("[C12] gate needs an address", () => {
     expect(messages([resource("daemon")], { proof: "gate" })).toEqual([
-      'service.0.proof: found "gate" without a resource of kind "ip", expected one, because the gate is for floating addresses',
+      'service.0.proof: found "gate" without a resource of kind "ip", expected one, because the gate only blocks virtual IPs',
     ])
   })
 

@@ -50,11 +50,11 @@ describe("services apart, and back", () => {
     [{ ledger: ["archives"] }, "did you mean archive?"],
     [
       { ledger: ["archive"], archive: ["ledger"] },
-      "[C18] found a circle: ledger waits for archive waits for ledger",
+      "[C18] found a dependency cycle: ledger waits for archive waits for ledger",
     ],
     [
       { ledger: ["archive"], archive: ["billing"], billing: ["archive"] },
-      "[C18] found a circle: archive waits for billing waits for archive",
+      "[C18] found a dependency cycle: archive waits for billing waits for archive",
     ],
   ])("[C18] after = %j is refused", (after: Readonly<Record<string, readonly string[]>>, expected) => {
     const all = ["ledger", "archive", "billing"].map((name) =>

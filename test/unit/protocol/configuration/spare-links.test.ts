@@ -49,7 +49,7 @@ describe("serial lines and disks", () => {
   })
 
   it.each<readonly [string, readonly (readonly string[])[], string, RegExp]>([
-    ["a speed that is none", [["serial:/dev/ttyS0,9601"], [serial]], "node.0.links.1", /usual speeds/],
+    ["a speed that is none", [["serial:/dev/ttyS0,9601"], [serial]], "node.0.links.1", /standard baud rate/],
     ["no path", [["disk:sdb"], [disk]], "node.0.links.1", /found "disk:sdb"/],
     ["three nodes on one line", [[serial], [serial], [serial]], "node.0.links.1", /found on 3 of.*two/],
     ["one node alone", [[serial], ["none"]], "node.0.links.1", /found on 1 of the site's nodes/],
@@ -85,7 +85,7 @@ describe("serial lines and disks", () => {
     const alone = { ...oneSite(2), node: [1, 2].map((id) => node(id, "north", { links: [serial] })) }
     expect(errorsOf(parse(alone))[0]?.message).toMatch(/found no network/)
     const nodes = [1, 65].map((id) => node(id, "north", { links: [`10.0.0.${id}`, disk] }))
-    expect(errorsOf(parse({ ...oneSite(2), node: nodes }))[0]?.message).toMatch(/same place of the disk/)
+    expect(errorsOf(parse({ ...oneSite(2), node: nodes }))[0]?.message).toMatch(/same slot on the disk/)
   })
 
   it("[T18] a lease that a link alone could not keep is refused, with the one that it needs", () => {

@@ -20,7 +20,7 @@ const keyExpected = "expected an Ed25519 public key: 32 bytes as 43 characters o
 const nameExpected =
   "expected a name of 1 to 31 of A-Z, a-z, 0-9, ., _ and -, beginning with a letter or digit"
 const urlExpected =
-  "expected an https:// address of at most 1024 characters without user, query or fragment (http:// only to the machine itself)"
+  "expected an https:// address of at most 1024 characters without user, query or fragment (http:// only for localhost)"
 const addressExpected = (port: number) =>
   `expected a literal IPv4 or IPv6 address of one host, for example 10.0.0.1:${port} or [fd00::1]:${port}`
 const kindExpected = 'expected "command" or "ocf" or "systemd" or "postgresql" or "ip"'

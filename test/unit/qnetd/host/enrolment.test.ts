@@ -31,8 +31,8 @@ describe("an enrolment", () => {
 
   it.each([
     ["qb1abc", /^a token begins with qbq1/],
-    [writeToken(enrolment).slice(0, -4), /^a part of the token is missing/],
-    ["qbq1", /^a part of the token is missing/],
+    [writeToken(enrolment).slice(0, -4), /^the token is incomplete/],
+    ["qbq1", /^the token is incomplete/],
   ])("is refused if the token is not complete", (token, error) => {
     expect(readToken(token)).toEqual({ kind: "error", error: expect.stringMatching(error) })
   })
