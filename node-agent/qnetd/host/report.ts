@@ -9,7 +9,7 @@ import type { Decision, VoteState } from "../vote/state.ts"
 import { type CorosyncConfiguration, stockPort } from "./corosync-conf.ts"
 import type { Enrolment } from "./enrolment.ts"
 
-export interface SeatView {
+export interface LocalNodeView {
   readonly enrolment: Enrolment
   readonly node: number
   /** Where its corosync-qdevice is connected; undefined if it is not. */
@@ -20,7 +20,7 @@ export interface SeatView {
 export interface ClusterView {
   readonly enrolment: Enrolment
   readonly corosync: CorosyncConfiguration | undefined
-  readonly seats: readonly SeatView[]
+  readonly localNodes: readonly LocalNodeView[]
   /** Where the service listens. */
   readonly ports: readonly number[]
   /** The service has tried to listen on the port of corosync-qnetd, and could not. */
@@ -80,8 +80,11 @@ const problems = {
 
 export function reportOf(view: ClusterView, now: Instant): ClusterReport {
   const { corosync_cluster: cluster, url, witness } = view.enrolment
-  const kinds = new Set([...setupProblems(view), ...view.seats.flatMap((seat) => [...seatProblems(seat)])])
-  const nodes = view.seats.map((seat) => nodeReportOf(seat, now))
+  const kinds = new Set([
+    ...setupProblems(view),
+    ...view.localNodes.flatMap((localNode) => [...localNodeProblems(localNode)]),
+  ])
+  const nodes = view.localNodes.map((localNode) => nodeReportOf(localNode, now))
   return {
     cluster,
     url,
@@ -92,21 +95,21 @@ export function reportOf(view: ClusterView, now: Instant): ClusterReport {
 }
 
 function* setupProblems(view: ClusterView): Generator<Problem["kind"]> {
-  const { enrolment, corosync, seats, ports, isStockPortTaken } = view
+  const { enrolment, corosync, localNodes, ports, isStockPortTaken } = view
   const device = corosync?.device
-  const isCalledThere = seats.some(({ port }) => port === stockPort)
+  const isCalledThere = localNodes.some(({ port }) => port === stockPort)
   if (device?.port === stockPort && isStockPortTaken) yield "stock-port-taken"
   if (device === undefined ? isCalledThere : device.port === stockPort) yield "stock-port"
   else if (isCalledThere) yield "device-not-restarted"
-  if (corosync === undefined && seats.length > 0) yield "corosync-conf-unknown"
+  if (corosync === undefined && localNodes.length > 0) yield "corosync-conf-unknown"
   if (device === undefined) return
-  const isUncalled = seats.every(({ port }) => port === undefined)
+  const isUncalled = localNodes.every(({ port }) => port === undefined)
   if (isUncalled && !ports.includes(device.port)) yield "other-port"
   if (device.witness === undefined) yield "witness-not-named"
   else if (device.witness !== enrolment.witness) yield "other-witness"
 }
 
-function* seatProblems({ state }: SeatView): Generator<Problem["kind"]> {
+function* localNodeProblems({ state }: LocalNodeView): Generator<Problem["kind"]> {
   if (state?.isUnregistered) yield "node-not-registered"
   if (state?.partition === undefined) return
   if (keepsVote(state.partition)) yield "no-takeover"
@@ -114,7 +117,7 @@ function* seatProblems({ state }: SeatView): Generator<Problem["kind"]> {
   if (age !== "same") yield age === "older" ? "nodelist-older" : "nodelist-not-registered"
 }
 
-function nodeReportOf({ node, port, state }: SeatView, now: Instant): NodeReport {
+function nodeReportOf({ node, port, state }: LocalNodeView, now: Instant): NodeReport {
   const { partition, configuration, answeredAt, trouble, decision = "undecided" } = state ?? {}
   return {
     node,

@@ -14,8 +14,8 @@ import { type ClosedReason, Connection, type ServerCertificate } from "./connect
 import { stockPort } from "./corosync-conf.ts"
 import { CorosyncFiles } from "./corosync-files.ts"
 import type { Enrolment } from "./enrolment.ts"
+import { LocalNode } from "./local-node.ts"
 import { type ClusterReport, reportOf } from "./report.ts"
-import { Seat } from "./seat.ts"
 
 export interface ServerOptions {
   readonly enrolments: readonly Enrolment[]
@@ -49,7 +49,7 @@ export class QuorumServer {
   #logged: ReadonlySet<string> = new Set()
   readonly #connections = new Set<Connection>()
   /** By cluster and node. */
-  readonly #seats = new Map<string, Seat>()
+  readonly #localNodes = new Map<string, LocalNode>()
   /** The last reason for which a connection was refused, because clients try again every few seconds. */
   #refusal: string | undefined
 
@@ -63,12 +63,12 @@ export class QuorumServer {
   get reports(): readonly ClusterReport[] {
     const { enrolments, clock, port, servesStockPort } = this.#options
     const ports = servesStockPort ? [port, stockPort] : [port]
-    const views = [...this.#seats.values()].map(({ view }) => view)
+    const views = [...this.#localNodes.values()].map(({ view }) => view)
     return enrolments.map((enrolment) => {
       const corosync = this.#files.of(enrolment.corosync_cluster)
-      const seats = views.filter((seat) => seat.enrolment === enrolment)
+      const localNodes = views.filter((localNode) => localNode.enrolment === enrolment)
       return reportOf(
-        { enrolment, corosync, seats, ports, isStockPortTaken: this.#isStockPortTaken },
+        { enrolment, corosync, localNodes, ports, isStockPortTaken: this.#isStockPortTaken },
         clock.now(),
       )
     })
@@ -106,7 +106,7 @@ export class QuorumServer {
     clearInterval(this.#timer)
     this.#server.close()
     this.#stockServer.close()
-    for (const seat of this.#seats.values()) seat.close()
+    for (const localNode of this.#localNodes.values()) localNode.close()
     for (const connection of this.#connections) connection.close("ended")
   }
 
@@ -121,7 +121,7 @@ export class QuorumServer {
   /** Polls corosync.conf, whose device section can change without a message from corosync-qdevice. */
   async #follow(): Promise<void> {
     this.#files.read()
-    for (const seat of this.#seats.values()) seat.reconsider()
+    for (const localNode of this.#localNodes.values()) localNode.reconsider()
     if (this.#options.servesStockPort) await this.#followStockPort()
     this.#changed()
   }
@@ -142,7 +142,7 @@ export class QuorumServer {
       )
     }
     // A corosync-qdevice reads its port only when it starts.
-    const ports = [...this.#seats.values()].map(({ view }) => view.port)
+    const ports = [...this.#localNodes.values()].map(({ view }) => view.port)
     const haveMoved = ports.length > 0 && ports.every((each) => each === port)
     if (!isNeeded && server.listening && haveMoved) server.close()
   }
@@ -163,17 +163,17 @@ export class QuorumServer {
   #accept(socket: Socket): void {
     const { enrolments, certificate } = this.#options
     this.#files.read()
-    let seat: Seat | undefined
+    let localNode: LocalNode | undefined
     const connection: Connection = new Connection(socket, {
       clusters: new Set(enrolments.map((each) => each.corosync_cluster)),
       tls: certificate === undefined ? "unsupported" : "supported",
       isCertificateRequired: certificate?.clientAuthority !== undefined,
       certificate,
       introduced: (device) => {
-        seat = this.#seatOf(device)
+        localNode = this.#localNodeOf(device)
         this.#refusal = undefined
         try {
-          seat?.connected(connection, device)
+          localNode?.connected(connection, device)
         } catch (cause) {
           this.#options.log("error", "state-not-stored", { reason: reasonOf(cause) })
           connection.close("state-not-stored")
@@ -181,30 +181,30 @@ export class QuorumServer {
       },
       reported: (device) => {
         this.#files.read()
-        seat?.reported(device)
+        localNode?.reported(device)
       },
-      quorate: (isQuorate) => seat?.quorate(isQuorate),
+      quorate: (isQuorate) => localNode?.quorate(isQuorate),
       closed: (reason) => {
         this.#connections.delete(connection)
-        if (seat === undefined) this.#refused(connection, reason)
-        else seat.disconnected(connection, reason)
+        if (localNode === undefined) this.#refused(connection, reason)
+        else localNode.disconnected(connection, reason)
       },
     })
     this.#connections.add(connection)
   }
 
-  #seatOf({ cluster, node }: Device): Seat | undefined {
+  #localNodeOf({ cluster, node }: Device): LocalNode | undefined {
     const { enrolments, stateDirectory, authorityFile, clock, log } = this.#options
     const key = `${cluster} ${node}`
     const enrolment = enrolments.find((each) => each.corosync_cluster === cluster)
     if (enrolment === undefined) return undefined
     const corosync = () => this.#files.of(cluster)
     const changed = (): void => this.#changed()
-    const seat =
-      this.#seats.get(key) ??
-      new Seat({ enrolment, node, stateDirectory, authorityFile, clock, log, corosync, changed })
-    this.#seats.set(key, seat)
-    return seat
+    const localNode =
+      this.#localNodes.get(key) ??
+      new LocalNode({ enrolment, node, stateDirectory, authorityFile, clock, log, corosync, changed })
+    this.#localNodes.set(key, localNode)
+    return localNode
   }
 
   #refused({ peer }: Connection, reason: ClosedReason): void {

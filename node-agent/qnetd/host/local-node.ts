@@ -6,18 +6,18 @@ import type { Log } from "../../host/control/log-writer.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
 import type { Device } from "../session/session.ts"
 import type { ClosedReason, Connection } from "./connection.ts"
-import type { SeatView } from "./report.ts"
+import type { LocalNodeView } from "./report.ts"
 import { Voter, type VoterOptions } from "./voter.ts"
 
-export type SeatOptions = Omit<VoterOptions, "heartbeat" | "answer">
+export type LocalNodeOptions = Omit<VoterOptions, "heartbeat" | "answer">
 
-export class Seat {
-  readonly #options: SeatOptions
+export class LocalNode {
+  readonly #options: LocalNodeOptions
   readonly #log: Log
   #voter: Voter | undefined
   #connection: Connection | undefined
 
-  constructor(options: SeatOptions) {
+  constructor(options: LocalNodeOptions) {
     const { enrolment, node, log } = options
     const fields = { cluster: enrolment.corosync_cluster, node }
     this.#log = (level, event, more) => log(level, event, { ...fields, ...more })
@@ -68,7 +68,7 @@ export class Seat {
     this.#voter?.close()
   }
 
-  get view(): SeatView {
+  get view(): LocalNodeView {
     const { enrolment, node } = this.#options
     return { enrolment, node, port: this.#connection?.port, state: this.#voter?.state }
   }
