@@ -39,7 +39,7 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
   const outdir = isAbsolute(options.outdir) ? options.outdir : join(root, options.outdir)
   const patcher = new Patcher(options.patches ?? [])
   if (options.only === "processes") {
-    const { realtime, control } = apart
+    const { realtime, control } = separateBundles
     const processes = await bundleAgent(patcher, outdir, { realtime, control })
     patcher.assertAllUsed()
     return processes
@@ -54,7 +54,7 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
   await copyFile(join(root, "node-agent/launcher.sh"), join(outdir, "quorumbeat"))
   await chmod(join(outdir, "quorumbeat"), 0o755)
   // A single build, so that each source file is read once, although most appear in several bundles.
-  const agent = await bundleAgent(patcher, outdir, { commands: "node-agent/main.ts", ...apart })
+  const agent = await bundleAgent(patcher, outdir, { commands: "node-agent/main.ts", ...separateBundles })
   const witness = await bundle(patcher, outdir, {
     entryPoints: { witness: "worker/index.ts" },
     platform: "neutral",
@@ -93,24 +93,24 @@ function bundleAgent(
     // Packages with native code stay external: the workerd binary, and koffi with its per-platform libraries.
     external: ["workerd", "koffi"],
     banner: { js: agentBanner },
-    plugins: [loadedApart, builtinsByName],
+    plugins: [loadSeparately, builtinsByName],
   })
 }
 
 /** Code that only one command or process loads gets its own bundle. The key is the bundle's name. */
-const apart = {
+const separateBundles = {
   realtime: "node-agent/processes/realtime.ts",
   control: "node-agent/processes/control.ts",
   simulation: "node-agent/simulation/what-if.ts",
 } as const
 
-const loadedApart: esbuild.Plugin = {
+const loadSeparately: esbuild.Plugin = {
   name: "loaded-apart",
   setup: (pluginBuild) => {
     // Filter by file name, because each call of this callback costs esbuild more than an import.
-    const filter = filterFor(Object.values(apart))
+    const filter = filterFor(Object.values(separateBundles))
     pluginBuild.onResolve({ filter }, ({ kind, path, resolveDir }) => {
-      const found = Object.entries(apart).find(
+      const found = Object.entries(separateBundles).find(
         ([, source]) => resolve(resolveDir, path) === join(root, source),
       )
       if (found === undefined || kind !== "dynamic-import") return undefined

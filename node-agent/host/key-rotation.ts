@@ -97,11 +97,11 @@ export class KeyRotation {
         await removePreviousKey(file)
         break
     }
-    return this.#takeUp(file)
+    return this.#reload(file)
   }
 
   /** Rereads the files, so that the agent uses the same keys as it would after a restart. */
-  #takeUp(file: string): RingKeys {
+  #reload(file: string): RingKeys {
     const stored = readRingKeys([file])
     if (stored.kind === "error") throw new Error(stored.error)
     const { keys, rotating } = stored.value

@@ -90,10 +90,10 @@ export class LinkSocket {
    */
   follow(): void {
     const { link, own, ownInterface, log } = this.#options
-    const present = ownInterface()
-    if (present === undefined || present.index === this.#interface?.index) return
+    const current = ownInterface()
+    if (current === undefined || current.index === this.#interface?.index) return
     if (this.#descriptor === undefined) this.#delay = reopenDelayMin
-    else log("info", "link-moved", { link, host: own.host, interface: present.name })
+    else log("info", "link-moved", { link, host: own.host, interface: current.name })
     this.close()
     this.reopened += 1
     this.#open()

@@ -16,7 +16,7 @@ import { type FilterProgram, instructionBytes } from "./socket-filter.ts"
 /** The DSCP class that routers see: EF for links within a site, CS6 for links between sites. */
 export type TrafficClass = "EF" | "CS6"
 
-export interface SocketWish {
+export interface SocketSettings {
   readonly trafficClass: TrafficClass
   /** Send and receive only through this interface. `undefined`: through any. */
   readonly device: InterfaceId | undefined
@@ -69,14 +69,14 @@ const priority = 6
 const deviceNameMax = 16
 
 /** Closes the socket and throws the kernel's error if the address cannot be bound. */
-export function openNativeSocket(native: Native, own: UdpAddress, wish: SocketWish): NativeSocket {
+export function openNativeSocket(native: Native, own: UdpAddress, settings: SocketSettings): NativeSocket {
   const isV6 = isIPv6(own.host.split("%")[0] ?? "")
   const calls = callsOf(native)
   const descriptor = calls.socket(isV6 ? inet6 : inet, datagram | nonBlocking | closeOnExec, 0)
   try {
     if (isV6) calls.set(descriptor, levelIpv6, ipv6Only, int32(1), 4)
     const options = [
-      trafficClass(calls, descriptor, isV6, wish.trafficClass),
+      trafficClass(calls, descriptor, isV6, settings.trafficClass),
       // After the traffic class, because setting the class also sets a priority.
       numeric(calls, descriptor, "priority", { set: [socketPriority], get: socketPriority, asked: priority }),
       numeric(calls, descriptor, "receive-buffer", {
@@ -89,9 +89,9 @@ export function openNativeSocket(native: Native, own: UdpAddress, wish: SocketWi
         get: sendBuffer,
         asked: socketBufferBytes,
       }),
-      ...(wish.device === undefined ? [] : [device(calls, descriptor, wish.device)]),
+      ...(settings.device === undefined ? [] : [device(calls, descriptor, settings.device)]),
     ]
-    bind(native, calls, descriptor, own, wish.peer)
+    bind(native, calls, descriptor, own, settings.peer)
     return { descriptor, options }
   } catch (cause) {
     closeSync(descriptor)

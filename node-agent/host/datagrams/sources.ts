@@ -53,14 +53,14 @@ export class Sources {
   readonly #options: SourcesOptions
   readonly #sources = new Map<string, Source>()
   /** The shared limit for all addresses that belong to no peer. */
-  readonly #strangers: Intake
+  readonly #unknownSources: Intake
   /** Whether the link's common socket is open. */
   #isOpen = false
   #completing: NodeJS.Timeout | undefined
 
   constructor(options: SourcesOptions) {
     this.#options = options
-    this.#strangers = this.#createIntake("unknown", "datagrams", () => this.#filterCommon())
+    this.#unknownSources = this.#createIntake("unknown", "datagrams", () => this.#filterCommon())
     this.#takePeers(options.config)
   }
 
@@ -80,7 +80,7 @@ export class Sources {
   close(): void {
     this.#isOpen = false
     clearTimeout(this.#completing)
-    this.#strangers.end()
+    this.#unknownSources.end()
     for (const source of this.#sources.values()) end(source)
   }
 
@@ -89,7 +89,7 @@ export class Sources {
     const source = this.#sources.get(sourceKey(this.#options.link, address, port))
     if (source !== undefined) return this.#receivedFrom(source, bytes)
     this.foreign += 1
-    if (this.#strangers.admits(bytes)) this.#strangers.refused(0)
+    if (this.#unknownSources.admits(bytes)) this.#unknownSources.refused(0)
   }
 
   /** How many peers have a dedicated socket, and how many should have one but do not. */
@@ -186,13 +186,13 @@ export class Sources {
   #filterCommon(): void {
     const { link, filter } = this.#options
     const sources = [...this.#sources.values()]
-    const isOpen = [this.#strangers, ...sources.map(({ intake }) => intake)].every(
+    const isOpen = [this.#unknownSources, ...sources.map(({ intake }) => intake)].every(
       ({ passes }) => passes === undefined,
     )
     const program = sources.reduce(
       (rest, { address, intake }) =>
         decide(sentFrom(address, link === "wan" ? undefined : address.port), intake.passes ?? passAll, rest),
-      this.#strangers.passes ?? passAll,
+      this.#unknownSources.passes ?? passAll,
     )
     filter(isOpen ? undefined : program)
   }

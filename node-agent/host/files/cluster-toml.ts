@@ -41,8 +41,8 @@ export class ConfigFile {
 export async function replaceConfigFile(path: string, document: string): Promise<string | undefined> {
   const text = readDocument(document)?.text
   if (text === undefined) return "the document cannot be read"
-  const present = await readFile(path, "utf8").catch(() => undefined)
-  if (present === text) return undefined
+  const current = await readFile(path, "utf8").catch(() => undefined)
+  if (current === text) return undefined
   try {
     await replaceFile(path, text, { mode: 0o644, survives: "content" })
     return undefined

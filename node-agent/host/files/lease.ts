@@ -137,7 +137,7 @@ export function readLease(directory: string, service: ServiceName): Lease | unde
 /** Smallest extension in ms that is written. Even with ten nodes, two passes are closer together. */
 const gainMin = 20
 /** Remaining time in ms below which every renewal is written. */
-const pressing = 50
+const urgentBelow = 50
 /** Time in ms after which a pending write is treated as failed. Disks may stall for a second. */
 const writePatience = 3_000
 /** Interval in ms between test writes of a closed file, which show in advance if a service could run here. */
@@ -187,7 +187,7 @@ export class LeaseFiles {
       this.#files.set(service, file)
       file.order(closed)
     }
-    this.#judge()
+    this.#reportChange()
   }
 
   #fileOf(service: ServiceName): LeaseFile {
@@ -197,7 +197,7 @@ export class LeaseFiles {
   /** A service that may not run on this node has no file, which means that it may not act. */
   write(service: ServiceName, lease: Lease): void {
     this.#files.get(service)?.order(lease)
-    this.#judge()
+    this.#reportChange()
   }
 
   /** Call about once a second. Retries failed writes and tests the files of stopped services. */
@@ -207,10 +207,10 @@ export class LeaseFiles {
       if (file.isSettled) this.#removed.delete(service)
       else file.check()
     }
-    this.#judge()
+    this.#reportChange()
   }
 
-  #judge(): void {
+  #reportChange(): void {
     const now = monotonicNow()
     const [reason] = [...this.#files.values()].flatMap((file) => file.obstacle(now) ?? [])
     if (reason !== undefined) this.#lastObstacle = now
@@ -245,7 +245,7 @@ class LeaseFile {
   }
 
   order(lease: Lease): void {
-    const isWorthWriting = this.#problem !== undefined || isNews(this.#ordered, lease)
+    const isWorthWriting = this.#problem !== undefined || isSignificant(this.#ordered, lease)
     if (!isWorthWriting) return
     this.#ordered = lease
     this.#write()
@@ -286,7 +286,7 @@ class LeaseFile {
       }
       this.#done(lease)
     } catch (cause) {
-      this.#missed(lease, cause)
+      this.#failed(lease, cause)
     }
   }
 
@@ -307,7 +307,7 @@ class LeaseFile {
         })
         this.#done(lease)
       } catch (cause) {
-        this.#missed(lease, cause)
+        this.#failed(lease, cause)
       }
     } while (lease !== this.#ordered)
     this.#isWriting = false
@@ -325,18 +325,18 @@ class LeaseFile {
   }
 
   /** The file keeps its older deadline, which will expire. If it was to be closed, it is deleted instead. */
-  #missed(lease: Lease, cause: unknown): void {
+  #failed(lease: Lease, cause: unknown): void {
     this.#problem = reasonOf(cause)
     if (lease.deadline === undefined && removeQuietly(this.#path)) this.#content = closed
   }
 }
 
 /** Whether a lease differs enough from the previous one to be worth writing. */
-function isNews(before: Lease, lease: Lease): boolean {
+function isSignificant(before: Lease, lease: Lease): boolean {
   if (before.deadline === undefined || lease.deadline === undefined) return true
   if (before.epoch !== lease.epoch || lease.deadline < before.deadline) return true
   const gain = elapsed(before.deadline, lease.deadline)
-  return gain >= gainMin || elapsed(monotonicNow(), before.deadline) < pressing
+  return gain >= gainMin || elapsed(monotonicNow(), before.deadline) < urgentBelow
 }
 
 /** `f_type` of tmpfs and ramfs, from statfs(2). */

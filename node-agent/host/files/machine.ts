@@ -16,19 +16,19 @@ export type Ownership =
   /** Includes an unreadable file, because the directory might then be a copy. */
   | { readonly kind: "other"; readonly detail: string }
 
-export function ownershipOf(directory: string, present: MachineIdentity): Ownership {
+export function ownershipOf(directory: string, current: MachineIdentity): Ownership {
   let stored: unknown
   try {
     stored = JSON.parse(readFileSync(join(directory, machineFileName), "utf8"))
   } catch (cause) {
-    if (codeOf(cause) === "ENOENT") return { kind: "own", identity: present }
+    if (codeOf(cause) === "ENOENT") return { kind: "own", identity: current }
     return { kind: "other", detail: `${machineFileName} cannot be read: ${reasonOf(cause)}` }
   }
   if (!isIdentity(stored)) return { kind: "other", detail: `${machineFileName} is not valid` }
-  const detail = machineDifference(stored, present)
+  const detail = machineDifference(stored, current)
   if (detail !== undefined) return { kind: "other", detail }
   // Keep the values that cannot be read at this start. Network cards may be replaced one at a time.
-  const { firmware = stored.firmware, macs = stored.macs, machineId = stored.machineId } = present
+  const { firmware = stored.firmware, macs = stored.macs, machineId = stored.machineId } = current
   const identity = { ...stored, firmware, macs, machineId }
   return { kind: "own", identity: JSON.stringify(identity) === JSON.stringify(stored) ? undefined : identity }
 }

@@ -78,19 +78,19 @@ export async function useNextKey(file: string): Promise<void> {
   await rm(previousOf(file), { force: true })
   await link(file, previousOf(file))
   await rename(nextOf(file), file)
-  await syncFolder(file)
+  await syncDirectory(file)
 }
 
 export async function removePreviousKey(file: string): Promise<void> {
   await rm(previousOf(file), { force: true })
-  await syncFolder(file)
+  await syncDirectory(file)
 }
 
-async function syncFolder(file: string): Promise<void> {
-  const folder = await open(dirname(file), "r")
+async function syncDirectory(file: string): Promise<void> {
+  const directory = await open(dirname(file), "r")
   try {
-    await folder.sync()
+    await directory.sync()
   } finally {
-    await folder.close()
+    await directory.close()
   }
 }

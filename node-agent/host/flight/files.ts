@@ -89,7 +89,7 @@ export class FlightFiles {
   }
 
   /** Writes a record synchronously while the process is exiting. */
-  keepAtOnce(reason: string): string {
+  keepSync(reason: string): string {
     mkdirSync(this.#directory, directoryMode)
     this.#requireRoom(statfsSync(this.#directory))
     const { path, parts } = this.#dump(reason)

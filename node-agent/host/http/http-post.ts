@@ -101,7 +101,7 @@ export class HttpClient {
         request.destroy()
       }
       const timer = setTimeout(() => finish("timeout"), patience)
-      request.on("error", (cause) => finish(wordOf(cause)))
+      request.on("error", (cause) => finish(faultOf(cause)))
       request.on("socket", (socket) => {
         if (isOpen(socket, isSecure)) finish(undefined)
         else socket.once(isSecure ? "secureConnect" : "connect", () => finish(undefined))
@@ -142,7 +142,7 @@ export class HttpClient {
         Math.max(Math.ceil(elapsed(monotonicNow(), timeout)), 0),
       )
       request.on("error", (cause) => {
-        const word = wordOf(cause)
+        const word = faultOf(cause)
         const isStale = request.reusedSocket && word === "connection-lost"
         finish(isStale ? { kind: "stale", error: word } : fault(word))
       })
@@ -192,7 +192,7 @@ function headersOf({ headers }: IncomingMessage): Readonly<Record<string, string
   )
 }
 
-function wordOf(cause: Error): PostFault {
+function faultOf(cause: Error): PostFault {
   const fault = certificateFault(cause)
   if (fault !== undefined) return fault
   const code = codeOf(cause) ?? "unknown"

@@ -113,8 +113,10 @@ export class RightsClock {
     this.#readings = readings
     const gained = elapsed(before.raw, readings.raw)
     if (gained <= 0) return 0
-    const isSharp = [before, readings].every((each) => elapsed(each.adjusted, each.adjustedAfter) <= pauseMax)
-    if (isSharp) this.#pace = elapsed(before.adjusted, readings.adjusted) / gained
+    const isPrecise = [before, readings].every(
+      (each) => elapsed(each.adjusted, each.adjustedAfter) <= pauseMax,
+    )
+    if (isPrecise) this.#pace = elapsed(before.adjusted, readings.adjusted) / gained
     return Math.floor((1 - elapsed(before.adjusted, readings.adjustedAfter) / gained) * 1e6)
   }
 }

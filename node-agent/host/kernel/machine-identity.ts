@@ -31,18 +31,18 @@ export function readMachineIdentity(root = "/"): MachineIdentity {
  * Compares the strongest evidence that both identities have. Returns a description of the difference, or
  * `undefined` if there is none or nothing to compare.
  */
-export function machineDifference(stored: MachineIdentity, present: MachineIdentity): string | undefined {
-  if (stored.firmware !== undefined && present.firmware !== undefined) {
-    const isSame = [present.firmware, otherByteOrder(present.firmware)].includes(stored.firmware)
-    return isSame ? undefined : `firmware id ${stored.firmware}, here ${present.firmware}`
+export function machineDifference(stored: MachineIdentity, current: MachineIdentity): string | undefined {
+  if (stored.firmware !== undefined && current.firmware !== undefined) {
+    const isSame = [current.firmware, otherByteOrder(current.firmware)].includes(stored.firmware)
+    return isSame ? undefined : `firmware id ${stored.firmware}, here ${current.firmware}`
   }
-  if (stored.macs !== undefined && present.macs !== undefined) {
-    const isSame = stored.macs.some((mac) => present.macs?.includes(mac))
-    return isSame ? undefined : `MAC address ${stored.macs[0]}, here ${present.macs[0]}`
+  if (stored.macs !== undefined && current.macs !== undefined) {
+    const isSame = stored.macs.some((mac) => current.macs?.includes(mac))
+    return isSame ? undefined : `MAC address ${stored.macs[0]}, here ${current.macs[0]}`
   }
-  if (stored.machineId === undefined || present.machineId === undefined) return undefined
-  if (stored.machineId === present.machineId) return undefined
-  return `machine-id ${stored.machineId.slice(0, 8)}..., here ${present.machineId.slice(0, 8)}...`
+  if (stored.machineId === undefined || current.machineId === undefined) return undefined
+  if (stored.machineId === current.machineId) return undefined
+  return `machine-id ${stored.machineId.slice(0, 8)}..., here ${current.machineId.slice(0, 8)}...`
 }
 
 const firmwareFiles = [
@@ -78,21 +78,22 @@ function otherByteOrder(uuid: string): string {
 }
 
 function permanentMacs(root: string): readonly string[] | undefined {
-  const folder = join(root, "sys/class/net")
-  const cards = existsSync(folder) ? readdirSync(folder) : []
+  const directory = join(root, "sys/class/net")
+  const cards = existsSync(directory) ? readdirSync(directory) : []
   const macs = cards.flatMap((name) => {
-    if (!existsSync(join(folder, name, "device"))) return []
+    if (!existsSync(join(directory, name, "device"))) return []
     // A bond assigns its own address to its ports. Type 0 means permanent: neither random nor assigned.
-    const own = read(folder, `${name}/addr_assign_type`) === "0" ? read(folder, `${name}/address`) : undefined
-    const mac = read(folder, `${name}/bonding_slave/perm_hwaddr`) ?? own
+    const own =
+      read(directory, `${name}/addr_assign_type`) === "0" ? read(directory, `${name}/address`) : undefined
+    const mac = read(directory, `${name}/bonding_slave/perm_hwaddr`) ?? own
     return mac !== undefined && /[1-9a-f]/.test(mac) ? [mac] : []
   })
   return macs.length === 0 ? undefined : macs.toSorted()
 }
 
-function read(folder: string, path: string): string | undefined {
+function read(directory: string, path: string): string | undefined {
   try {
-    return readFileSync(join(folder, path), "utf8").replaceAll("\0", "").trim().toLowerCase()
+    return readFileSync(join(directory, path), "utf8").replaceAll("\0", "").trim().toLowerCase()
   } catch {
     // The machine has no such file, or only root may read it. Weaker evidence is used then.
     return undefined

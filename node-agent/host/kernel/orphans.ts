@@ -17,7 +17,7 @@ const anyProcess = 0
 const oneProcess = 1
 const noWaiting = 0x1
 const ended = 0x4
-const onlyLook = 0x0100_0000
+const peekOnly = 0x0100_0000
 /** Size of `siginfo_t`, and the offset of its process id. */
 const informationBytes = 128
 const pidOffset = 16
@@ -34,7 +34,7 @@ export class Orphans {
   /** Call about once a second. Never blocks or throws. `others` are further children that Node started. */
   collect(others: readonly number[] = []): void {
     for (let count = 0; count < collectedMax; count += 1) {
-      const pid = this.#ended(anyProcess, 0, onlyLook)
+      const pid = this.#ended(anyProcess, 0, peekOnly)
       // Node reaps its own child in this turn or the next.
       if (pid === 0 || pid === this.own || others.includes(pid)) return
       this.#ended(oneProcess, pid, 0)

@@ -38,7 +38,7 @@ export interface RealtimeReport {
   readonly forChildren: <T>(work: () => T) => T
 }
 
-export interface RealtimeWish {
+export interface RealtimeOptions {
   readonly scheduling: "auto" | "none"
   /** The CPUs to run on. Empty means all. */
   readonly processors: readonly number[]
@@ -59,19 +59,22 @@ const poolThreads = 4
 const bestNice = -20
 
 /** `native` is an error text if the C library cannot be called. */
-export async function prepareRealtime(wish: RealtimeWish, native: Native | string): Promise<RealtimeReport> {
+export async function prepareRealtime(
+  options: RealtimeOptions,
+  native: Native | string,
+): Promise<RealtimeReport> {
   await Promise.all(Array.from({ length: poolThreads }, () => stat("/")))
-  const { got, items } = schedule(wish.scheduling, native)
+  const { got, items } = schedule(options.scheduling, native)
   const [scheduling] = items
-  const pinning = pin(wish.processors, native)
+  const pinning = pin(options.processors, native)
   return {
     got,
     reason: scheduling?.reason ?? "",
     items: [
       ...items,
-      ...(wish.scheduling === "none" ? [] : [lockMappedFiles(native)]),
+      ...(options.scheduling === "none" ? [] : [lockMappedFiles(native)]),
       ...pinning.items,
-      ...(wish.holdLatency ? [holdLatency()] : []),
+      ...(options.holdLatency ? [holdLatency()] : []),
     ],
     forChildren: pinning.forChildren,
   }

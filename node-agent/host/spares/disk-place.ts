@@ -85,13 +85,13 @@ export function lengthOf(block: Buffer): number {
 
 /** Finds the new frames in another node's place. */
 export class PlaceReader {
-  #hasLooked = false
+  #hasRead = false
   #start = 0
   #next = 0
 
   /** Records that the place is empty, so every frame that appears later is new. */
   seeNothing(): void {
-    this.#hasLooked = true
+    this.#hasRead = true
   }
 
   /** `block` holds the whole place. A place that is being written yields nothing and is read again later. */
@@ -101,9 +101,9 @@ export class PlaceReader {
     if (crc32(block.subarray(coveredFrom, end)) !== block.readUInt32BE(4)) return []
     const [start, first, count] = [block.readUInt32BE(12), block.readUIntBE(16, 6), block.readUInt16BE(22)]
     // Frames found by the first read may be arbitrarily old.
-    if (!this.#hasLooked) this.#next = first + count
+    if (!this.#hasRead) this.#next = first + count
     else if (this.#start !== start) this.#next = 0
-    this.#hasLooked = true
+    this.#hasRead = true
     this.#start = start
     const frames: DiskFrame[] = []
     for (let [number, at] = [first, headerBytes]; number < first + count; number += 1) {

@@ -22,7 +22,7 @@ const codedMax = pieceBytes + 8
 /** Maximum number of frames in flight. An urgent frame may interrupt another one. */
 const framesMax = 4
 /** Maximum number of queued frames without a slot. */
-const patientMax = 64
+const deferrableMax = 64
 
 interface Waiting {
   readonly id: number
@@ -44,10 +44,10 @@ export class SerialQueue {
     checksum.writeUInt32BE(crc32(frame))
     const added = { id: this.#next, slot, bytes: Buffer.concat([frame, checksum]), sent: 0 }
     this.#next = (this.#next + 1) & 0xff
-    const patient = this.#waiting.filter((each) => each.slot === undefined)
+    const deferrable = this.#waiting.filter((each) => each.slot === undefined)
     const outdated =
       slot === undefined
-        ? patient.slice(0, -patientMax + 1)
+        ? deferrable.slice(0, -deferrableMax + 1)
         : this.#waiting.filter((each) => each.slot === slot && each.sent === 0)
     this.#waiting = [...this.#waiting.filter((each) => !outdated.includes(each)), added]
   }
@@ -64,7 +64,7 @@ export class SerialQueue {
     const isLast = chosen.sent === bytes.length
     if (isLast) this.#waiting = this.#waiting.filter((each) => each !== chosen)
     const head = Buffer.from([id, sent / pieceBytes + (isLast ? lastPiece : 0)])
-    return coded(Buffer.concat([head, bytes.subarray(sent, chosen.sent)]))
+    return encodeCobs(Buffer.concat([head, bytes.subarray(sent, chosen.sent)]))
   }
 }
 
@@ -91,7 +91,7 @@ export class SerialReader {
   }
 
   #take(piece: Buffer): void {
-    const plain = decoded(piece)
+    const plain = decodeCobs(piece)
     const [id = 0, number = 0] = plain ?? []
     const pieces = number % lastPiece === 0 ? [] : this.#frames.get(id)
     this.#frames.delete(id)
@@ -114,7 +114,7 @@ export class SerialReader {
 }
 
 /** Replaces each zero byte with the distance to the next. Pieces are shorter than the maximum distance. */
-function coded(plain: Buffer): Buffer {
+function encodeCobs(plain: Buffer): Buffer {
   const result = Buffer.alloc(plain.length + 2)
   let mark = 0
   plain.forEach((byte, index) => {
@@ -129,7 +129,7 @@ function coded(plain: Buffer): Buffer {
 }
 
 /** Returns undefined if the distances lead past the end. */
-function decoded(piece: Buffer): Buffer | undefined {
+function decodeCobs(piece: Buffer): Buffer | undefined {
   const result = Buffer.from(piece.subarray(1))
   let mark = 0
   for (let next = piece[0] ?? 0; mark + next < piece.length; next = piece[mark] ?? 0) {

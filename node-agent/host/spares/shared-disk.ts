@@ -15,8 +15,8 @@ import type { SpareSetup } from "./messages.ts"
 import type { SpareDevice, SpareDeviceOptions } from "./process.ts"
 
 /** Poll intervals in ms: while the ring needs the disk, and otherwise. */
-const lookBusy = 10
-const lookIdle = 50
+const pollBusy = 10
+const pollIdle = 50
 /** The ring needs the disk for this many ms after a frame that cannot wait. */
 const busyFor = 1_000
 /** Interval in ms for rereading the header, because another program may have taken over the disk. */
@@ -35,7 +35,7 @@ export class SharedDisk implements SpareDevice {
   readonly #opened = monotonicNow()
   #busyUntil = 0
   #headerAt = 0
-  #look: NodeJS.Timeout | undefined
+  #pollTimer: NodeJS.Timeout | undefined
   #write: NodeJS.Immediate | undefined
 
   /** Throws if the disk is unusable or contains another program's data. */
@@ -45,7 +45,7 @@ export class SharedDisk implements SpareDevice {
     this.#peers = new Map(setup.peers.map((peer) => [peer, new PlaceReader()]))
     this.#block = alignedBuffer(native, examinedBytes)
     prepareDisk(setup, native, this.#block)
-    this.#descriptor = openSync(setup.device, directly)
+    this.#descriptor = openSync(setup.device, directFlags)
     this.#schedule()
   }
 
@@ -56,13 +56,13 @@ export class SharedDisk implements SpareDevice {
   send(frame: Uint8Array, slot: number | undefined): void {
     const waits = slot === undefined
     this.#own.add({ bytes: frame, waits }, this.#now)
-    if (!waits) this.#hurry()
+    if (!waits) this.#markBusy()
     // Frames that arrive together are written together.
     this.#write ??= setImmediate(() => this.#guarded(() => this.#writePlace()))
   }
 
   close(): void {
-    clearTimeout(this.#look)
+    clearTimeout(this.#pollTimer)
     clearImmediate(this.#write)
     closeSync(this.#descriptor)
   }
@@ -77,7 +77,7 @@ export class SharedDisk implements SpareDevice {
     writeSync(this.#descriptor, this.#block, 0, length, placeOf(this.#setup.self))
   }
 
-  #lookAround(): void {
+  #poll(): void {
     for (const [peer, reader] of this.#peers) {
       const length = lengthOf(this.#read(placeOf(peer), blockBytes))
       if (length === 0) {
@@ -87,23 +87,23 @@ export class SharedDisk implements SpareDevice {
       const place = length > blockBytes ? this.#read(placeOf(peer), length) : this.#block.subarray(0, length)
       for (const { bytes, waits } of reader.take(place)) {
         if (receiverOf(bytes) !== this.#setup.self) continue
-        if (!waits) this.#hurry()
+        if (!waits) this.#markBusy()
         this.#options.received(bytes)
       }
     }
     this.#schedule()
   }
 
-  #hurry(): void {
+  #markBusy(): void {
     const wasIdle = this.#busyUntil <= this.#now
     this.#busyUntil = this.#now + busyFor
     if (wasIdle) this.#schedule()
   }
 
   #schedule(): void {
-    clearTimeout(this.#look)
-    const wait = this.#busyUntil > this.#now ? lookBusy : lookIdle
-    this.#look = setTimeout(() => this.#guarded(() => this.#lookAround()), wait)
+    clearTimeout(this.#pollTimer)
+    const wait = this.#busyUntil > this.#now ? pollBusy : pollIdle
+    this.#pollTimer = setTimeout(() => this.#guarded(() => this.#poll()), wait)
   }
 
   #read(from: number, length: number): Buffer {
@@ -120,7 +120,7 @@ export class SharedDisk implements SpareDevice {
   }
 }
 
-const directly = constants.O_RDWR | constants.O_DIRECT | constants.O_SYNC
+const directFlags = constants.O_RDWR | constants.O_DIRECT | constants.O_SYNC
 
 /** Reads the receiver from a datagram's cleartext header. */
 function receiverOf(datagram: Uint8Array): number {
@@ -156,7 +156,7 @@ function checkHeader(setup: SpareSetup, found: Buffer): void {
  * as part of another device.
  */
 function prepareDisk(setup: SpareSetup, native: Native, block: Buffer): void {
-  const descriptor = openSync(setup.device, directly)
+  const descriptor = openSync(setup.device, directFlags)
   try {
     const size = sizeOf(native, descriptor)
     if (size < areaBytes) throw new Error(`it is too small: ${size} bytes, expected at least ${areaBytes}`)
@@ -172,7 +172,7 @@ function prepareDisk(setup: SpareSetup, native: Native, block: Buffer): void {
       throw new Error("it contains data: use an empty disk, or wipe this one first")
     }
     closeSync(
-      openSync(setup.device, directly | (fstatSync(descriptor).isBlockDevice() ? constants.O_EXCL : 0)),
+      openSync(setup.device, directFlags | (fstatSync(descriptor).isBlockDevice() ? constants.O_EXCL : 0)),
     )
     headerOf(setup).copy(block)
     writeSync(descriptor, block, 0, blockBytes, 0)

@@ -13,11 +13,11 @@ export interface Registration {
   /** Used instead of the URL in the configuration. */
   readonly url: string | undefined
   readonly credential: string
-  readonly place: PlaceWish
+  readonly place: RequestedPlace
 }
 
 /** The requested placement of the cluster's Durable Object, in the witness's terms. */
-export interface PlaceWish {
+export interface RequestedPlace {
   readonly location?: string | undefined
   readonly jurisdiction?: string | undefined
 }
@@ -35,7 +35,7 @@ export async function registerCluster(registration: Registration): Promise<Resul
 export async function putRegistration(
   api: WitnessApi,
   registration: object,
-  place: PlaceWish,
+  place: RequestedPlace,
 ): Promise<Result<string, string>> {
   const call = { method: "PUT", path: queryOf(place), body: { type: "json", value: registration } } as const
   const answer = await askWitness(api, call, "follow")
@@ -44,7 +44,7 @@ export async function putRegistration(
   return isOk ? ok(text.trim()) : err(`${target}: refused: ${refusalOf(status, text)}`)
 }
 
-export function moveCluster(api: WitnessApi, place: PlaceWish): Promise<Result<unknown, string>> {
+export function moveCluster(api: WitnessApi, place: RequestedPlace): Promise<Result<unknown, string>> {
   return callWitness(api, { method: "POST", path: `/move${queryOf(place)}` })
 }
 
@@ -62,20 +62,20 @@ interface PlaceNote {
 }
 
 /** Derives a note for the operator about the object's placement from the response to a registration. */
-export function placeNote(text: string, wish: PlaceWish): PlaceNote | undefined {
+export function placeNote(text: string, requested: RequestedPlace): PlaceNote | undefined {
   const answer = v.safeParse(answerSchema, objectOf(text))
   if (!answer.success) return undefined
   const { created, location, jurisdiction, near } = answer.output
-  if (wish.jurisdiction !== undefined && jurisdiction !== wish.jurisdiction)
+  if (requested.jurisdiction !== undefined && jurisdiction !== requested.jurisdiction)
     return {
       kind: "failed",
       text:
-        `registered, but not in the jurisdiction ${wish.jurisdiction}, which this witness is too old to support. ` +
+        `registered, but not in the jurisdiction ${requested.jurisdiction}, which this witness is too old to support. ` +
         "Delete the cluster there, redeploy the witness and repeat the command",
     }
-  if (wish.location !== undefined && location !== wish.location)
+  if (requested.location !== undefined && location !== requested.location)
     return advice(
-      `the cluster's witness stays where it was created; \`quorumbeat witness move --location ${wish.location}\` moves it`,
+      `the cluster's witness stays where it was created; \`quorumbeat witness move --location ${requested.location}\` moves it`,
     )
   if (created && location === undefined && near !== undefined)
     return advice(
@@ -98,7 +98,7 @@ function objectOf(text: string): unknown {
   }
 }
 
-function queryOf(place: PlaceWish): string {
+function queryOf(place: RequestedPlace): string {
   const asked = Object.entries(place).filter(([, value]) => value !== undefined)
   return asked.length === 0 ? "" : `?${new URLSearchParams(Object.fromEntries(asked))}`
 }

@@ -25,7 +25,7 @@ export interface ResponderOptions {
 }
 
 /** In ms. Networks may appear later, and the port may become free. */
-const lookEvery = 5_000
+const refreshInterval = 5_000
 /** Limits per second. */
 const questionsMax = 200
 const answersMax = 10
@@ -47,8 +47,8 @@ export class Responder {
 
   constructor(options: ResponderOptions) {
     this.#options = options
-    this.#look()
-    this.#timer = setInterval(() => this.#look(), lookEvery)
+    this.#refresh()
+    this.#timer = setInterval(() => this.#refresh(), refreshInterval)
   }
 
   close(): void {
@@ -56,7 +56,7 @@ export class Responder {
     this.#closeSockets()
   }
 
-  #look(): void {
+  #refresh(): void {
     for (const family of families) if (!this.#sockets.has(family)) this.#open(family)
     this.#joinGroup()
   }
