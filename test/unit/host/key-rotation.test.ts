@@ -85,7 +85,8 @@ describe("[KR5] a new ring key", () => {
     const { first, second, key } = await pair()
     const request = await second.write({ kind: "request", to: a, key })
     expect(await first.write({ kind: "copy", to: a, key, request })).toBe("")
-    expect(await first.write({ kind: "copy", to: b, key, request: `x${request.slice(1)}` })).toBe("")
+    const forged = `${request.startsWith("x") ? "y" : "x"}${request.slice(1)}`
+    expect(await first.write({ kind: "copy", to: b, key, request: forged })).toBe("")
     expect(first.warnings).toEqual(Array(2).fill("the request is not signed with that node's key"))
   })
 
