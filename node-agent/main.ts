@@ -1,4 +1,4 @@
-/** The program `quorumbeat COMMAND`. */
+/** Entry point of `quorumbeat COMMAND`. */
 
 import { constants } from "node:os"
 import { CommandFailure, complain, exitStatus, print } from "./cli/command.ts"
@@ -15,18 +15,15 @@ const processes: Readonly<Record<string, (parameters: readonly string[]) => Prom
 
 process.exitCode = await main(process.argv.slice(2))
 
-/**
- * Ends a command silently when its reader has gone, for example with `| head`, as SIGPIPE ends other
- * programs.
- */
-function endWithReader(cause: NodeJS.ErrnoException): void {
+/** Exits silently when the output pipe is closed, for example by `| head`, as SIGPIPE would. */
+function exitOnBrokenPipe(cause: NodeJS.ErrnoException): void {
   if (cause.code !== "EPIPE") throw cause
   process.exit(128 + constants.signals.SIGPIPE)
 }
 
 async function main([name, ...parameters]: readonly string[]): Promise<number> {
   const runProcess = new Map(Object.entries(processes)).get(name ?? "")
-  if (runProcess === undefined) process.stdout.on("error", endWithReader)
+  if (runProcess === undefined) process.stdout.on("error", exitOnBrokenPipe)
   if (name === undefined || name === "--help" || name === "-h" || name === "help") {
     print(await overview())
     return name === undefined ? exitStatus.usage : exitStatus.done

@@ -17,8 +17,8 @@ export const check = command("check", {
   about: `A plugin for Nagios, Icinga, Naemon, Checkmk and Sensu. Prints one line with performance data, then the reasons. Runs as the
 agent's user (sudo).`,
   options: agentOption,
-  exitStatus: `0 OK; 1 WARNING, the services run and something is wrong; 2 CRITICAL, a service does not run, the node has no
-quorum, or no agent answers; 3 UNKNOWN, this user may not ask the agent.`,
+  exitStatus: `0 OK; 1 WARNING, the services are running but something is wrong; 2 CRITICAL, a service is not running, the
+  node has no quorum, or the agent is unreachable; 3 UNKNOWN, this user has no permission to query the agent.`,
   run: async ({ values }) => report(await findings(values["runtime-dir"])),
   onWrongUse: (message) => report({ result: "UNKNOWN", lines: [message] }),
 })
@@ -37,7 +37,7 @@ interface Findings {
 /** Never throws, because Nagios gives every exit status a meaning. */
 async function findings(directory: string): Promise<Findings> {
   if (!mayAsk(apiSocketPath(directory)))
-    return { result: "UNKNOWN", lines: ["this user has no permission to ask the agent"] }
+    return { result: "UNKNOWN", lines: ["this user has no permission to query the agent"] }
   try {
     return findingsIn(await fetchStatus(directory))
   } catch (cause) {
@@ -45,7 +45,7 @@ async function findings(directory: string): Promise<Findings> {
   }
 }
 
-/** False only if this user lacks the permission. A missing socket means that no agent runs. */
+/** False only if permission is denied. A missing socket means that no agent is running. */
 function mayAsk(socket: string): boolean {
   try {
     accessSync(socket, constants.R_OK | constants.W_OK)
@@ -65,7 +65,7 @@ function findingsIn(answer: StatusAnswer): Findings {
   const summary = [
     `${alive} of ${nodes} nodes`,
     rights.voice.held ? "quorum" : "NO QUORUM",
-    `${running} of ${services.length} services run`,
+    `${running} of ${services.length} services running`,
   ].join(", ")
   const trips = peers.flatMap(({ links }) => links.flatMap(({ rtt_ms }) => rtt_ms ?? []))
   const data = [
@@ -81,7 +81,7 @@ function findingsIn(answer: StatusAnswer): Findings {
   }
 }
 
-/** Without the digits that a division leaves behind. */
+/** Rounded, to hide floating-point noise. */
 function secondsOf(milliseconds: number): number {
   return Number((milliseconds / 1_000).toFixed(6))
 }

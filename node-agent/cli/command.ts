@@ -1,4 +1,4 @@
-/** What all commands have in common: output, failures and exit statuses. */
+/** Output, failures and exit statuses shared by all commands. */
 import { printable, printableJson } from "../../protocol/printable.ts"
 
 /** Exit statuses of all commands except `status`, which has its own. */
@@ -6,9 +6,9 @@ export const exitStatus = {
   done: 0,
   /** The command failed. The message says what to do. */
   failed: 1,
-  /** Wrong options or a wrong configuration. */
+  /** Invalid options or configuration. */
   usage: 2,
-  /** No agent answers on this machine. */
+  /** The local agent is unreachable. */
   unreachable: 3,
 } as const
 
@@ -23,13 +23,13 @@ export class CommandFailure extends Error {
   }
 }
 
-/** Prints what is wrong, and returns the exit status. */
+/** Prints an error and returns the exit status. */
 export function complain(status: number, message: string): number {
   process.stderr.write(`quorumbeat: ${printable(message)}\n`)
   return status
 }
 
-/** Prints something that is accepted, but should be corrected. */
+/** Prints a warning about input that is accepted but should be corrected. */
 export function warn(message: string): void {
   process.stderr.write(`quorumbeat: warning: ${printable(message)}\n`)
 }

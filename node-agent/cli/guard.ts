@@ -1,4 +1,4 @@
-/** `quorumbeat guard`: checks the fencing token for programs that do not know it. */
+/** `quorumbeat guard`: checks the fencing token for programs that cannot check it themselves. */
 
 import { accessSync, constants } from "node:fs"
 import { delimiter, join } from "node:path"
@@ -7,26 +7,26 @@ import { CommandFailure, exitStatus, usageFailure } from "./command.ts"
 import { command } from "./command-line/parse.ts"
 
 /** EX_NOPERM of sysexits(3). */
-const overStatus = 77
+const staleStatus = 77
 
 export const guard = command("guard", {
-  summary: "run a command only under the newest epoch",
-  about: `Runs COMMAND only if no higher epoch has acted on a shared resource. A node that was frozen and wakes up late therefore
-cannot change what another node has taken over. FILE holds the highest epoch so far. It belongs on the storage that
-COMMAND changes and is shared by all nodes. FILE.lock next to it is used as a lock (flock).
+  summary: "run a command only if its epoch is current",
+  about: `Runs COMMAND only if no higher epoch has acted on a shared resource. A node that was frozen and resumes later therefore
+cannot change what another node has taken over. FILE holds the highest epoch seen. Put it on the storage that
+COMMAND changes, shared by all nodes. FILE.lock in the same directory is used as a lock (flock).
 
-The check happens once, before COMMAND starts. A COMMAND that already runs is not stopped when a higher epoch acts, so
+The check happens once, before COMMAND starts. A COMMAND that is already running is not stopped when a higher epoch acts, so
 a long-running program should call this command before each change.`,
   words: ["FILE", "-- COMMAND", "[ARGUMENT]..."],
   options: {
     epoch: {
       value: "EPOCH",
-      about: "epoch to check (default: the variable QUORUMBEAT_EPOCH, which services get)",
+      about: "epoch to check (default: the variable QUORUMBEAT_EPOCH, which is set for services)",
     },
   },
   examples: ["guard /mnt/shared/epoch -- rsync -a /srv/data/ /mnt/shared/data/"],
   exitStatus: `that of COMMAND; or, if COMMAND was not run: 77 a higher epoch has acted; 1 FILE cannot be read, locked or
-written, or COMMAND was not found; 2 wrong options.`,
+written, or COMMAND was not found; 2 usage error.`,
   run({ words: [file, name, ...rest], values }) {
     const epoch = values.epoch ?? process.env.QUORUMBEAT_EPOCH
     if (epoch === undefined) throw usageFailure("QUORUMBEAT_EPOCH is not set; see `quorumbeat guard --help`")
@@ -35,8 +35,8 @@ written, or COMMAND was not found; 2 wrong options.`,
     if (outcome.kind === "failed") throw new CommandFailure(exitStatus.failed, outcome.reason)
     if (outcome.kind === "over")
       throw new CommandFailure(
-        overStatus,
-        `epoch ${epoch} is outdated, because epoch ${outcome.recorded} has already acted (${file})`,
+        staleStatus,
+        `epoch ${epoch} is stale: epoch ${outcome.recorded} has already acted (${file})`,
       )
     return become(program, [name, ...rest])
   },
@@ -61,7 +61,7 @@ function canRun(path: string): boolean {
   }
 }
 
-/** Replaces this process by the command, which keeps the signals and the exit status. Does not return. */
+/** Replaces this process with the command, so signals and exit status pass through. Does not return. */
 function become(program: string, line: readonly string[]): never {
   if (process.execve === undefined)
     throw new CommandFailure(exitStatus.failed, "this Node has no process.execve; use Node 24 or newer")

@@ -1,4 +1,4 @@
-/** Files that a command needs. Each failure is a `CommandFailure` with the status for wrong use. */
+/** Reads a command's input files. Every failure is a `CommandFailure` with the usage exit status. */
 import { reasonOf } from "../../protocol/result.ts"
 import { readBounded } from "../host/files/bounded.ts"
 import { readSecretLine } from "../host/files/key.ts"
@@ -24,10 +24,10 @@ function readBytes(path: string): Uint8Array {
   }
 }
 
-/** A credential or key of one line, from a file that only its owner can read. */
+/** Reads a one-line credential or key from a file that only its owner can read. */
 export function readSecretInput(path: string): string {
   const secret = readSecretLine(path)
   if (secret.kind === "error") throw usageFailure(secret.error)
-  if (/[^ -~]/.test(secret.value)) warn(`${path}: found a character outside ASCII, which is sent as UTF-8`)
+  if (/[^ -~]/.test(secret.value)) warn(`${path}: contains a non-ASCII character, which is sent as UTF-8`)
   return secret.value
 }

@@ -1,18 +1,18 @@
-/** What commands do when the operator presses Ctrl-C, or the terminal goes away. */
+/** Handling of Ctrl-C and of a closed terminal. */
 import { constants } from "node:os"
 import { createInterface } from "node:readline/promises"
 import { CommandFailure, print } from "./command.ts"
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const
 
-/** The failure of a command that a signal ended, with the exit status that shells give it. */
+/** The failure of a command killed by a signal, with the shell's conventional exit status. */
 function interrupted(signal: NodeJS.Signals): CommandFailure {
   return new CommandFailure(128 + constants.signals[signal], "interrupted")
 }
 
 /**
- * Runs `work` to its end, also without a reader of its output. A signal only aborts the `AbortSignal`, so
- * that the work can end at a safe point. A second Ctrl-C ends the command at once.
+ * Runs `work` to completion, even if its output is closed. A signal only aborts the `AbortSignal`, so that
+ * the work can stop at a safe point. A second Ctrl-C exits immediately.
  */
 export async function uninterrupted<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController()
@@ -30,7 +30,7 @@ export async function uninterrupted<T>(work: (signal: AbortSignal) => Promise<T>
   }
 }
 
-/** Has a dialogue on the terminal. Ctrl-C and Ctrl-D at a question end the command with a line of text. */
+/** Runs a dialogue on the terminal. Ctrl-C or Ctrl-D at a prompt aborts the command with a message. */
 export async function onTerminal<T>(
   dialogue: (ask: (question: string) => Promise<string>) => Promise<T>,
 ): Promise<T> {

@@ -1,4 +1,4 @@
-/** `quorumbeat keygen`: makes keys. */
+/** `quorumbeat keygen`: generates keys. */
 
 import type { Result } from "../../protocol/result.ts"
 import { createCredential, createNodeKey, createReceiverKey, createRingKey } from "../host/files/key.ts"
@@ -6,31 +6,31 @@ import { CommandFailure, exitStatus, print, usageFailure } from "./command.ts"
 import { command } from "./command-line/parse.ts"
 
 export const keygen = command("keygen", {
-  summary: "make a key or credential",
-  about: `Makes a key and writes it to FILE, which only its owner can read (mode 0400). An existing file is never overwritten.
-Without an option, it is the Ed25519 key of a node (JWK), and the command prints the public key for cluster.toml.`,
+  summary: "generate a key or credential",
+  about: `Generates a key and writes it to FILE, which only its owner can read (mode 0400). An existing file is never overwritten.
+By default it generates a node's Ed25519 key (JWK) and prints the public key for cluster.toml.`,
   words: ["FILE"],
   options: {
     witness: {
       about:
         "Ed25519 key of the witness (JWK), for its secret WITNESS_KEY. Prints the public key for cluster.toml",
     },
-    ring: { about: "ring key that all nodes share. Copy the file to all nodes over a secure channel" },
+    ring: { about: "ring key shared by all nodes. Copy the file to all nodes over a secure channel" },
     credential: {
-      about: "credential of an operator at the witness. Prints its SHA-256 for OPERATOR_CREDENTIAL_SHA256",
+      about: "operator credential for the witness. Prints its SHA-256 for OPERATOR_CREDENTIAL_SHA256",
     },
     receivers: {
       about:
-        "key that seals the secrets of alert receivers in the witness's storage, for its secret RECEIVER_KEY",
+        "key that encrypts the secrets of alert receivers in the witness's storage, for its secret RECEIVER_KEY",
     },
     id: {
       value: "N",
       range: [1, 255],
-      about: "number of a ring key or receivers' key, 1 to 255 (default 1). A new key needs another number",
+      about: "id of a ring key or receiver key, 1 to 255 (default 1). A new key needs a new id",
     },
   },
   examples: ["keygen --ring --id 2 /etc/quorumbeat/ring-2.key"],
-  exitStatus: "0 the key was made; 1 it was not, with the reason; 2 wrong options.",
+  exitStatus: "0 the key was generated; 1 failed, with the reason; 2 usage error.",
   async run({ words: [file], values }) {
     if ([values.ring, values.witness, values.credential, values.receivers].filter(Boolean).length > 1) {
       throw usageFailure("--ring, --witness, --credential and --receivers cannot be combined")

@@ -1,4 +1,4 @@
-/** Default paths, and the options that several commands have for them. */
+/** Default paths, and the path options that several commands share. */
 import type { Options } from "./command-line/description.ts"
 
 export const defaultPaths = {
@@ -12,7 +12,7 @@ export const defaultPaths = {
   qnetd: "/etc/quorumbeat/qnetd",
   qnetdState: "/var/lib/quorumbeat/qnetd",
   qnetdStatusSocket: "/run/quorumbeat-qnetd/status.sock",
-  /** Where corosync-qnetd-tool asks. */
+  /** The socket that corosync-qnetd-tool connects to. */
   qnetdSocket: "/run/corosync-qnetd/corosync-qnetd.sock",
 } as const
 

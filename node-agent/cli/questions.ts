@@ -1,4 +1,4 @@
-/** Questions to the agents of other nodes, which this node's agent hands on (SPEC LN13). */
+/** Queries to the agents of other nodes, which the local agent forwards (SPEC LN13). */
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { nodeId } from "../../protocol/units.ts"
 import type { NodeStatus } from "../core/status.ts"

@@ -1,6 +1,6 @@
 /**
  * `quorumbeat simulate`: shows what this cluster does when parts of it fail. Only this command loads the
- * simulation, so the agent does not carry it.
+ * simulation, so the agent does not pay for it.
  */
 
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
@@ -14,39 +14,39 @@ import { aligned } from "./table.ts"
 export const simulate = command("simulate", {
   summary: "show what a cluster does when parts of it fail",
   about: `Shows what a cluster does when parts of it fail permanently. It runs the configuration in virtual time, with the core
-and the witness of this program. For each service it prints the node that runs it afterwards, and the longest time
-without one.`,
+and the witness of this program. For each service it prints the node that runs it afterwards, and the longest
+downtime.`,
   words: ["FILE"],
   options: {
     down: {
       value: "PARTS",
       about:
-        "let these parts fail together: the name of a node, site:NAME, witness, wan (all connections between " +
+        "fail these parts together: a node name, site:NAME, witness, wan (all connections between " +
         "sites) or wan:SITE (the connections of one site)",
     },
-    "all-single": { about: "let each part fail alone (the default)" },
-    "all-double": { about: "let each pair of parts fail: together, and one after the other in both orders" },
+    "all-single": { about: "fail each part on its own (the default)" },
+    "all-double": { about: "fail each pair of parts: together, and one after the other in both orders" },
     tries: {
       value: "N",
       range: [1, 1_000],
       about:
-        "number of moments and clock errors to try per failure; the worst result counts " +
+        "number of timings and clock errors to try per failure; the worst result is shown " +
         "(default: 6, and fewer with more than 9 nodes)",
     },
     seed: { value: "N", range: [0, 1_000_000_000], default: "1", about: "seed for random choices" },
-    "wan-ms": { value: "N", range: [1, 10_000], default: "10", about: "delay between sites in ms, one way" },
+    "wan-ms": { value: "N", range: [1, 10_000], default: "10", about: "one-way delay between sites in ms" },
     "witness-ms": {
       value: "N",
       range: [1, 10_000],
       default: "30",
-      about: "time in ms between a request to the witness and its answer",
+      about: "round-trip time to the witness in ms",
     },
   },
   examples: ["simulate cluster.toml --down site:north"],
-  notes: `The time that a service itself needs to start is not included, nor the time that writes wait for a lost replica, which
-\`quorumbeat config check\` shows. Services in mode manual are left out, because the cluster does not start them.`,
-  exitStatus: `0 done; 1 an invariant was broken (please report it), or the cluster does not form; 2 wrong options or
-configuration.`,
+  notes: `The times include neither the service's own start time nor the time that writes wait for a lost replica, which
+\`quorumbeat config check\` shows. Services in manual mode are left out, because the cluster does not start them.`,
+  exitStatus: `0 success; 1 an invariant was violated (please report it), or the cluster does not form; 2 usage or
+  configuration error.`,
   async run({ words: [file], values }) {
     const settings: WhatIfOptions = {
       tries: values.tries,
@@ -57,7 +57,7 @@ configuration.`,
     const config = readConfiguration(file)
     const down = values.down === undefined ? undefined : readParts(config, values.down)
     if (config.services.every(({ mode }) => mode === "manual"))
-      throw usageFailure("the cluster has no service in mode automatic, so there is nothing to show")
+      throw usageFailure("the cluster has no service in automatic mode, so there is nothing to show")
     const single = values["all-single"] || (down === undefined && !values["all-double"])
     return printOutcomes(config, { down, single, double: values["all-double"] }, settings)
   },
@@ -83,7 +83,7 @@ async function printOutcomes(
   ]
   const widths = columnWidths(config, faults)
   const printRow = (...cells: readonly string[]): void => print(aligned([cells], widths).join())
-  printRow("LOST", "SERVICE", "ACTIVE", "WITHOUT")
+  printRow("LOST", "SERVICE", "ACTIVE", "DOWNTIME")
   const stopped: { readonly fault: string; readonly isAll: boolean; readonly isDouble: boolean }[] = []
   const violations: string[] = []
   for (const [index, fault] of faults.entries()) {

@@ -29,18 +29,20 @@ function parseDuration(text: string): number {
 }
 
 /**
- * Reads a time whose date has exactly one meaning. `Date.parse` alone takes 03.04.2027 for the 4th of March,
- * the 31st of April for the 1st of May, and a date without a year for one in 2001.
+ * Reads a time whose date is unambiguous. `Date.parse` alone reads 03.04.2027 as the 4th of March,
+ * the 31st of April as the 1st of May, and a date without a year as one in 2001.
  */
 export function readTime(option: string, text: string, alternative = ""): WallTime {
   const clear = unambiguous(text)
   const time = Date.parse(clear ?? "")
   if (Number.isNaN(time))
     throw usageFailure(
-      `${option} ${text}: expected ${alternative}a time that begins with year, month and day, for example 2026-12-01T08:00:00Z`,
+      `${option} ${text}: expected ${alternative}a time that starts with year, month and day, for example 2026-12-01T08:00:00Z`,
     )
   if (clear !== text)
-    warn(`${option} ${text} is read as ${new Date(time).toISOString()}; begin with the year to be sure`)
+    warn(
+      `${option} ${text} is read as ${new Date(time).toISOString()}; put the year first to avoid ambiguity`,
+    )
   return wallTime(time)
 }
 
@@ -54,14 +56,14 @@ function unambiguous(text: string): string | undefined {
     return hasNamedDate(text) || /^\s*\d{4}([-/. ]\d\d?)?(\s*$|[T ]\d+:)/.test(text) ? text : undefined
   if (first.length >= 4) return exists(Number(first), Number(second), Number(third)) ? text : undefined
   const [month = 0, dayOfMonth = 0] = [Number(first), Number(second)].toSorted((a, b) => a - b)
-  // With two digits for the year, 27/12/31 may begin with it, and so may 11/11/27.
+  // With a two-digit year, the year could come first in 27/12/31, and also in 11/11/27.
   const isClear = third.length === 4 ? dayOfMonth > 12 || dayOfMonth === month : Number(second) > 12
   const year = new Date(`1/1/${third}`).getFullYear()
   if (!isClear || !exists(year, month, dayOfMonth)) return undefined
   return text.replace(date, `${year}/${month}/${dayOfMonth}`)
 }
 
-/** Whether the text has the name of a month, a year, and no day that the month lacks. */
+/** Whether the text has a month name and a year, and its day, if any, exists in that month. */
 function hasNamedDate(text: string): boolean {
   const month = months.findIndex((name) => text.toLowerCase().includes(name)) + 1
   const numbers = text.replace(/\d+:[\d:.]+( ?[a-z]*[-+][\d:]+)?/i, "").match(/\d+/g) ?? []

@@ -6,9 +6,9 @@ import { command } from "./command-line/parse.ts"
 
 export const version = command("version", {
   summary: "print the version",
-  about: "Prints the version of this program and of the Node it runs on.",
+  about: "Prints the version of this program and of the Node.js runtime.",
   json: "document",
-  exitStatus: "0 done; 2 wrong use.",
+  exitStatus: "0 success; 2 usage error.",
   run({ show }) {
     const { version } = packageJson
     const { node } = process.versions

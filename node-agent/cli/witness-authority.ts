@@ -1,4 +1,4 @@
-/** The option `--witness-ca` of all commands that speak to the witness. */
+/** The option `--witness-ca` of all commands that talk to the witness. */
 
 import { existsSync } from "node:fs"
 import { readAuthorities } from "../host/files/authorities.ts"
@@ -10,19 +10,19 @@ export const authorityOption = {
   "witness-ca": {
     value: "FILE",
     about:
-      "certificates of the private authority that issued the witness's certificate, as PEM " +
+      "PEM certificates of the private CA that issued the witness's certificate " +
       `(default ${defaultPaths.witnessAuthority}, if it exists)`,
   },
 } as const satisfies Options
 
-/** The file to use, which was checked. `undefined` if the system's authorities are enough. */
+/** The validated CA file, or `undefined` if the system's CAs are enough. */
 export function authorityFile(file: string | undefined): string | undefined {
   const path = file ?? (existsSync(defaultPaths.witnessAuthority) ? defaultPaths.witnessAuthority : undefined)
   if (path !== undefined) authoritiesIn(path)
   return path
 }
 
-/** Makes this process accept certificates of the private authority too. */
+/** Makes this process trust the private CA too. */
 export function trustAuthority(file: string | undefined): void {
   const path = authorityFile(file)
   if (path === undefined) return

@@ -9,12 +9,12 @@ import { configOption } from "./paths.ts"
 import { corosyncClusterHere } from "./qnetd/corosync-file.ts"
 import { authorityOption, trustAuthority } from "./witness-authority.ts"
 
-/** For requests that a credential of one cluster does not allow. */
+/** For requests that a per-cluster credential is not allowed to make. */
 export const operatorCredentialOption = {
   "credential-file": {
     value: "FILE",
     required: true,
-    about: "credential of the witness's operator (quorumbeat keygen --credential)",
+    about: "operator credential for the witness (quorumbeat keygen --credential)",
   },
 } as const satisfies Options
 
@@ -22,7 +22,7 @@ export const credentialOptions = {
   "credential-file": {
     value: "FILE",
     required: true,
-    about: "credential of the witness's operator, or one of this cluster",
+    about: "operator credential for the witness, or a credential for this cluster",
   },
   ...authorityOption,
 } as const satisfies Options
@@ -48,7 +48,7 @@ export function findWitness(
 ): WitnessApi {
   const url = values.url ?? witness?.url
   if (url !== undefined) return { url, cluster: name, credential }
-  const advice = "url" in values ? "; add a table [witness] or give --url" : ""
+  const advice = "url" in values ? "; add a [witness] table or use --url" : ""
   throw usageFailure(`cluster ${name} has no witness${advice}`)
 }
 
@@ -59,7 +59,7 @@ export function findWitnessHere(values: Values<typeof witnessOptions>): WitnessA
   return findWitness(cluster, values)
 }
 
-/** Also makes this process trust the witness's private authority, if it has one. */
+/** Also makes this process trust the witness's private CA, if it has one. */
 export function readCredential(values: CredentialValues): string {
   trustAuthority(values["witness-ca"])
   return readSecretInput(values["credential-file"])

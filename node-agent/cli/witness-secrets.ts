@@ -1,6 +1,6 @@
 /**
- * The secret files of `quorumbeat witness`. Odd content is a warning, because a witness that does not start
- * takes its vote from all its clusters.
+ * The secret files of `quorumbeat witness`. Suspicious content is only a warning, because a witness that
+ * refuses to start costs all its clusters a vote.
  */
 import { createHash, randomBytes } from "node:crypto"
 import { readSecret } from "../host/files/key.ts"
@@ -11,7 +11,7 @@ import { usageFailure, warn } from "./command.ts"
 export function readCredentialDigest(path: string): string {
   const text = readText(path)
   const [line, ...others] = meaningfulLines(text)
-  const advice = "make another with `quorumbeat keygen --credential FILE`"
+  const advice = "generate a new one with `quorumbeat keygen --credential FILE`"
   if (line === undefined) {
     warn(`${path}: the file is empty, so nobody can sign in as the operator; ${advice}`)
     return randomBytes(32).toString("hex")
@@ -20,7 +20,7 @@ export function readCredentialDigest(path: string): string {
     warn(`${path}: the credential has ${others.length + 1} lines, which no request can carry; ${advice}`)
   else if (!/^[!-~]+$/.test(line))
     warn(
-      `${path}: the credential has a space or a character outside ASCII, which not all clients can send; ${advice}`,
+      `${path}: the credential has a space or a non-ASCII character, which not all clients can send; ${advice}`,
     )
   return createHash("sha256")
     .update(others.length > 0 ? text.trim() : line)
@@ -30,7 +30,7 @@ export function readCredentialDigest(path: string): string {
 /** The keys in one file, in their order. */
 export function readReceiverKeys(path: string): readonly string[] {
   const keys = meaningfulLines(readText(path))
-  if (keys.length === 0) warn(`${path}: the file is empty, and is ignored`)
+  if (keys.length === 0) warn(`${path}: the file is empty and is ignored`)
   if (keys.length > 1)
     warn(`${path}: found ${keys.length} keys, which are used in this order; the newest must be the first`)
   return keys

@@ -19,13 +19,13 @@ const serveOptions = {
   listen: {
     value: "HOST:PORT",
     default: "127.0.0.1:8787",
-    about: "address for the nodes. Plain HTTP; use a proxy for HTTPS",
+    about: "address to listen on. Plain HTTP; use a proxy for HTTPS",
   },
-  "state-dir": { value: "DIR", required: true, about: "directory for its data, used by this witness only" },
+  "state-dir": { value: "DIR", required: true, about: "data directory, used only by this witness" },
   key: { value: "FILE", required: true, about: "its Ed25519 key (quorumbeat keygen --witness)" },
   "next-key": {
     value: "FILE",
-    about: "the key that will replace it, while clusters change over (quorumbeat key rotate-witness)",
+    about: "the key that will replace it, during a rotation (quorumbeat key rotate-witness)",
   },
   ...operatorCredentialOption,
   "receiver-key": {
@@ -35,13 +35,13 @@ const serveOptions = {
       "key for the secrets of alert receivers (quorumbeat keygen --receivers). Can be repeated, the newest " +
       "first. Without it, a key is derived from the witness's own",
   },
-  "allow-private-receivers": { about: "let alerts go to private addresses" },
+  "allow-private-receivers": { about: "allow sending alerts to private addresses" },
   "posts-per-second": { value: "N", about: "requests per second that one cluster may make (default 40)" },
   "allow-origin": {
     value: "ORIGIN",
     multiple: true,
     about:
-      "let pages of this origin, for example https://status.example.com, use its API in a browser. Can be repeated",
+      "let web pages from this origin, for example https://status.example.com, call the API. Can be repeated",
   },
 } as const satisfies Options
 
@@ -52,12 +52,12 @@ const moveOptions = {
   location: {
     value: "REGION",
     about:
-      `where Cloudflare creates the witness of the cluster (${Object.keys(locations).join(", ")}). Choose a region ` +
-      "without a site. Default: near this computer",
+      `where Cloudflare creates the cluster's witness (${Object.keys(locations).join(", ")}). Choose a region ` +
+      "that has no site. Default: near this computer",
   },
   jurisdiction: {
     value: "NAME",
-    about: "fail unless the data of the cluster stays in this jurisdiction, for example eu",
+    about: "fail unless the cluster's data stays in this jurisdiction, for example eu",
   },
 } as const satisfies Options
 
@@ -74,7 +74,7 @@ network with the sites.`,
   run: ({ values }) => serve(values),
   actions: {
     register: action({
-      summary: "tell the witness about a new or changed cluster",
+      summary: "register a new or changed cluster with the witness",
       options: registerOptions,
       examples: ["witness register --credential-file operator.credential"],
       run: ({ values }) => register(values),
@@ -88,20 +88,20 @@ network with the sites.`,
     "key-status": action({
       summary: "show which clusters still need the old key of the witness, during a key rotation",
       options: requestOptions,
-      exitStatus: "0 none does; 1 some do, or the request failed; 2 wrong use.",
+      exitStatus: "0 none does; 1 some do, or the request failed; 2 usage error.",
       run: ({ values }) => showKeyStatus(values),
     }),
     accept: coreAction({
       summary:
         "make the cluster trust the current witness after it was restored or set up again. " +
-        "Make sure first that the old one no longer runs",
+        "First make sure that the old one is no longer running",
       command: () => ({ kind: "witness-accept" }),
     }),
     reclaim: coreAction({
       summary:
-        "make the witness accept this node again after a copy of its machine has posted. " +
-        "Make sure first that no other copy runs",
-      risk: () => "if another copy of this node still runs, services will run twice",
+        "make the witness accept this node again after a copy of its machine has contacted it. " +
+        "First make sure that no other copy is running",
+      risk: () => "if another copy of this node is still running, services will run twice",
       command: () => ({ kind: "witness-reclaim" }),
     }),
   },
@@ -178,19 +178,17 @@ async function showKeyStatus(values: Values<typeof requestOptions>): Promise<num
     print(`the witness has one key, ${former}`)
     return exitStatus.done
   }
-  print(`former key ${former}\nnext key   ${next}`)
+  print(`old key  ${former}\nnext key ${next}`)
   for (const { cluster, nodes, receivers } of clusters) {
-    if (nodes.length > 0) print(`${cluster}: the former key is still needed for ${nodes.join(", ")}`)
+    if (nodes.length > 0) print(`${cluster}: the old key is still needed for ${nodes.join(", ")}`)
     if (receivers)
-      print(
-        `${cluster}: the former key still encrypts the secrets of its alert receivers; set a RECEIVER_KEY`,
-      )
+      print(`${cluster}: the old key still encrypts the secrets of its alert receivers; set a RECEIVER_KEY`)
   }
   if (clusters.length > 0) {
-    print("a node that has the next key may be named for five more minutes")
+    print("a node may still be listed for five minutes after it has switched to the next key")
     return exitStatus.failed
   }
-  print("no cluster needs the former key any more: put the next one in its place")
+  print("no cluster needs the old key any more: replace it with the next key")
   return exitStatus.done
 }
 
@@ -202,7 +200,7 @@ async function applyRules(
   if (applied.kind === "error") {
     throw new CommandFailure(
       exitStatus.failed,
-      `registered, but not its alert rules: ${withFileName(applied.error, path)}`,
+      `the cluster is registered, but its alert rules were not applied: ${withFileName(applied.error, path)}`,
     )
   }
 }

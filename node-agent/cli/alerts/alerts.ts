@@ -26,22 +26,22 @@ const byOption = {
 } as const satisfies Options
 
 const silenceOptions = {
-  for: { value: "TIME", required: true, about: "how long, for example 30m or 2h" },
-  reason: { value: "TEXT", required: true, about: "why" },
+  for: { value: "TIME", required: true, about: "duration, for example 30m or 2h" },
+  reason: { value: "TEXT", required: true, about: "reason for the silence" },
   from: { value: "TIME", about: "start later, for example at 2026-12-01T08:00:00Z" },
-  maintenance: { about: "the work is planned" },
+  maintenance: { about: "mark the silence as planned maintenance" },
   ...byOption,
 } as const satisfies Options
 
 export const alerts = command("alerts", {
   summary: "incidents, silences, alert rules and deliveries",
   about: "Shows and changes incidents, silences, alert rules and deliveries of the cluster at the witness.",
-  exitStatus: "0 done; 1 refused or failed, with the reason; 2 wrong use.",
+  exitStatus: "0 success; 1 refused or failed, with the reason; 2 usage error.",
   ignoresOtherOptions: true,
   actions: {
     list: request({
       summary: "list the open incidents",
-      options: { all: { about: "also incidents that have ended" } },
+      options: { all: { about: "include incidents that have ended" } },
       ask: (api, _, { all }) => call(api, "GET", `incidents?state=${all ? "all" : "live"}`),
       text: screen.incidents,
     }),
@@ -102,7 +102,7 @@ export const alerts = command("alerts", {
       options: {
         receiver: {
           value: "NAME",
-          about: "instead, all notifications that could not be delivered to this receiver",
+          about: "resend all notifications that could not be delivered to this receiver",
         },
       },
       ask(api, [id, ...more], { receiver }) {
@@ -156,7 +156,7 @@ function request<Answer, const Described extends Options, const Names extends re
     async run({ words, values, show }) {
       const api = findWitnessHere(values as Values<typeof witnessOptions>)
       const answer = await ask(api, words, values as Values<Described>)
-      // Only errors in rules name lines, and the first word is their file then.
+      // Only errors in rules have line numbers, and for those the first word is the rules file.
       if (answer.kind === "error")
         throw new CommandFailure(exitStatus.failed, withFileName(answer.error, words[0] ?? ""))
       const { value } = answer
@@ -185,7 +185,7 @@ function call(api: WitnessApi, method: ApiCall["method"], path: string, value?: 
   })
 }
 
-/** An empty file, perhaps left by a command that failed, must not end all notifications. */
+/** An empty file, perhaps left by a command that failed, must not disable all notifications. */
 async function applyRules(api: WitnessApi, text: string, { yes }: { readonly yes: boolean }): Asking {
   if (yes) return putRules(api, text)
   const checked = await checkRules(api, text)

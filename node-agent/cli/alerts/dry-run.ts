@@ -7,17 +7,15 @@ import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { type DryRun, dryRun, type EventAnswer, type SilenceAnswer } from "../../paging/dry-run.ts"
 import { checkRules } from "./rules-file.ts"
 
-/**
- * The notifications that would have been sent, the number of events, and the duration of the replay in ms.
- */
+/** The notifications that would have been sent, the number of events, and the replay time in ms. */
 export interface Rehearsal extends DryRun {
   readonly events: number
   readonly milliseconds: number
-  /** Of the witness, about the rules. */
+  /** The witness's warnings about the rules. */
   readonly warnings: readonly string[]
 }
 
-/** Half of the witness's maximum, because the processor time of its requests is limited. */
+/** Half of the witness's maximum, because its CPU time per request is limited. */
 const eventsPerPage = 250
 
 /** `text` contains the rules. The witness checks first whether it would accept them. */

@@ -1,4 +1,4 @@
-/** A file with alert rules on its way to the witness. */
+/** Reads a file of alert rules and sends it to the witness. */
 import type { Result } from "../../../protocol/result.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { rulesBytesMax } from "../../paging/page.ts"

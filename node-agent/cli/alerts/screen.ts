@@ -1,4 +1,4 @@
-/** The output of `quorumbeat alerts`: answers of the witness as lines for people. */
+/** Formats the witness's answers for `quorumbeat alerts`. */
 import type { Rehearsal } from "./dry-run.ts"
 
 interface IncidentAnswer {
@@ -151,7 +151,7 @@ export function rehearsal({ events, notifications, isCut, milliseconds, warnings
   return [
     ...warningLines({ warnings }),
     ...lines,
-    `${events} events of seven days, ${notifications.length}${more} notifications${counts.length === 0 ? "" : `: ${counts.join(", ")}`}; replayed in ${milliseconds} ms`,
+    `${events} events in seven days, ${notifications.length}${more} notifications${counts.length === 0 ? "" : `: ${counts.join(", ")}`}; replayed in ${milliseconds} ms`,
   ].join("\n")
 }
 

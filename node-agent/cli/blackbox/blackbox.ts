@@ -1,4 +1,4 @@
-/** `quorumbeat blackbox`: keeps, shows and replays the last minutes of this node. */
+/** `quorumbeat blackbox`: saves, shows and replays this node's flight record. */
 
 import { readFileSync } from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -12,13 +12,13 @@ import { differenceLines, flightLines } from "./screen.ts"
 import { recordedTrace } from "./trace.ts"
 
 export const blackbox = command("blackbox", {
-  summary: "keep, read and replay the last minutes of this node",
-  about: `The agent remembers the last minutes of its work: events, messages between nodes, and effects. It writes them to a
-file in <state directory>/blackbox when it loses a right or fails, or when you ask for it.`,
+  summary: "save, read and replay this node's flight record",
+  about: `The agent records the last few minutes in memory: events, messages between nodes, and effects. It writes them to a
+file in <state directory>/blackbox when it loses a lease, quorum or a ticket, when it fails, or when you ask for it.`,
   examples: ["blackbox show /var/lib/quorumbeat/blackbox/2026-12-01T08-00-00.000Z-asked.flight"],
   notes:
     "A record contains no keys, but it does contain the configuration and the messages between the nodes.",
-  exitStatus: "0 done; 1 failed, or the replay differs; 2 wrong use; 3 no agent answers.",
+  exitStatus: "0 success; 1 failed, or the replay differs; 2 usage error; 3 agent unreachable.",
   ignoresOtherOptions: true,
   actions: {
     keep: action({
@@ -32,7 +32,7 @@ file in <state directory>/blackbox when it loses a right or fails, or when you a
     show: printing("print a record step by step", flightLines),
     trace: printing("print a record as `quorumbeat agent --trace` writes it, for check-trace", recordedTrace),
     replay: action({
-      summary: "give the recorded events to this program's core and compare the effects",
+      summary: "feed the recorded events to this program's core and compare the effects",
       words: ["FILE"],
       run: ({ words: [file] }) => report(file, readRecord(file)),
     }),
@@ -53,7 +53,10 @@ function printing(summary: string, linesOf: (record: FlightRecord) => Iterable<s
 function report(file: string, record: FlightRecord): number {
   const { steps, differences } = replay(record)
   if (differences.length > 0) {
-    const lines = [`${file}: ${steps} steps replayed, with other effects`, ...differenceLines(differences)]
+    const lines = [
+      `${file}: ${steps} steps replayed, with different effects`,
+      ...differenceLines(differences),
+    ]
     throw new CommandFailure(exitStatus.failed, lines.join("\n"))
   }
   print(`${steps} steps replayed, with the same effects`)

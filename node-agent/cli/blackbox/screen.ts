@@ -66,7 +66,7 @@ function eventWords({ event, opened }: RecordStep, names: ReadonlyMap<number, st
   return `<- ${from} on ${event.link}: ${body === undefined ? "dropped" : frameWords(body)}`
 }
 
-/** The same frame is sealed once and sent over several links. */
+/** The same frame is encrypted once and sent over several links. */
 function effectWords(effect: NodeEffect, sealed: Uint8Array[], names: ReadonlyMap<number, string>): string {
   if (effect.kind !== "send") return words(effect)
   const to = names.get(effect.to) ?? String(effect.to)

@@ -13,7 +13,7 @@ export function* recordedTrace({ segments, heading }: FlightRecord): Generator<s
     for (const { node, recorded, effects } of playSteps(segment)) {
       now = recorded.at
       const wall = wallTime(heading.wall - (heading.monotonic - now))
-      // A record does not name the boot of its machine, so only the wall clock relates it to others.
+      // A record has no boot id, so only the wall clock relates it to others.
       if (isFirst) yield* tracer.startLines(node, `record of ${heading.node}`, wall, clock)
       isFirst = false
       if ("done" in effects) yield* tracer.stepLines(node, recorded.event, effects.done, now)

@@ -10,7 +10,7 @@ export interface Option {
    * without a value is a flag.
    */
   readonly value?: string | readonly string[]
-  /** The value is a whole number within these bounds. */
+  /** The value is an integer within these bounds. */
   readonly range?: readonly [min: number, max: number]
   readonly default?: string | readonly string[]
   readonly required?: true
@@ -82,7 +82,7 @@ export interface Description<
    * `actions`, it runs when none is named.
    */
   run?(invocation: Invocation<Described, Names>): number | Promise<number>
-  /** Reports a wrong command line and returns the exit status, where status 2 would mean something else. */
+  /** Reports a usage error and returns the exit status, for commands where 2 means something else. */
   onWrongUse?(message: string): number
 }
 
@@ -90,7 +90,7 @@ export interface Description<
 export function action<const Described extends Options, const Names extends readonly string[] = []>(
   description: Description<Described, Names>,
 ): Description {
-  // The parser makes the invocation from the same words and options.
+  // The parser builds the invocation from the same words and options.
   return description as Description
 }
 

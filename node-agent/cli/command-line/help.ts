@@ -25,7 +25,7 @@ function textOf(block: Block): string {
   }
 }
 
-const usualExitStatus = "0 done; 1 refused or failed, with the reason; 2 wrong use; 3 no agent answers."
+const usualExitStatus = "0 success; 1 refused or failed, with the reason; 2 usage error; 3 agent unreachable."
 
 export function blocksOf(entry: Entry): readonly Block[] {
   const { summary, about = sentenceOf(summary), notes, exitStatus = usualExitStatus } = entry.description

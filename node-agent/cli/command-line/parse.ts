@@ -59,7 +59,7 @@ function dispatch(
     return exitStatus.done
   }
   if (actions.size > 0) {
-    // The value of a misspelt option must not be reported as an unknown action.
+    // The value of a misspelled option must not be reported as an unknown action.
     for (const token of tokens) if (token.kind === "option") optionOf(path, token, options)
     if (first !== undefined) throw unknownWord(path, "action", first.value, [...actions.keys()])
   }

@@ -1,6 +1,6 @@
 /**
- * Services that are stopped for a change, while a node that may still run them is away (SPEC LC8): whether
- * the agent would accept the change, and whether the service starts again after it.
+ * Services that must stop for a change while a node that may still run them is down (SPEC LC8): whether the
+ * agent would accept the change, and whether the service restarts afterwards.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ServiceName } from "../../../protocol/units.ts"
@@ -8,10 +8,10 @@ import type { UnprovedStop } from "../../host/control/messages.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 
-/** Time in ms until the status shows what was just done. */
+/** Time in ms for the status to reflect the last command. */
 const patience = 2_000
 
-/** Fails if a node that is away may still run one of the services. Agents of 0.1.0 do not tell. */
+/** Fails if an absent node may still run one of the services. Agents of 0.1.0 do not report this. */
 export async function refuseAbsentOwners(
   runtimeDirectory: string,
   services: readonly ServiceName[],
@@ -31,16 +31,13 @@ function obstacle({ service, nodes }: UnprovedStop): string {
   const names = nodes.join(" and ")
   const commands = nodes.map((name) => `quorumbeat fence confirm ${name} --yes`).join("; ")
   return (
-    `service ${service} cannot be changed or removed while ${names} ${nodes.length === 1 ? "is" : "are"} away, because it may ` +
-    `still run there. Start the agent of ${names}. If that is not possible, make sure that the machine is off, run ` +
+    `service ${service} cannot be changed or removed while ${names} ${nodes.length === 1 ? "is" : "are"} absent, because it may ` +
+    `still be running there. Start the agent of ${names}. If that is not possible, make sure that the machine is off, run ` +
     `${commands}, and repeat this command. The service may need the same confirmation again to start after the change`
   )
 }
 
-/**
- * Says which services wait for a person. A confirmation counts for one membership, and the change makes a new
- * one.
- */
+/** Lists blocked services. A confirmation is valid for one membership, and the change starts a new one. */
 export async function nameBlocked(runtimeDirectory: string, services: readonly ServiceName[]): Promise<void> {
   const deadline = performance.now() + patience
   while (services.length > 0 && performance.now() < deadline) {

@@ -22,7 +22,7 @@ import { warningsOf } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
 
 export interface Change {
-  /** The next configuration, and where it comes from. */
+  /** The new configuration, and the file that it comes from. */
   readonly text: string
   readonly file: string
   readonly runtimeDirectory: string
@@ -43,9 +43,9 @@ export function applyConfiguration(
 }
 
 /**
- * Shows the difference and, with `yes`, makes the change, in steps if it takes more than one. Services that
- * are removed or changed stop before it, and those that the cluster still has start again. Resolves when the
- * change is active, or when it has failed.
+ * Shows the difference and, with `yes`, applies the change, in several steps if necessary. Services that are
+ * removed or changed stop first, and those that remain restart afterwards. Resolves when the change is active
+ * or has failed.
  */
 export async function applyText(change: Change, consent: Consent): Promise<number> {
   const { runtimeDirectory, file, text } = change
@@ -60,25 +60,24 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   if (unknown !== undefined) throw usageFailure(`--destroyed ${unknown}: the cluster has no such site`)
   const former = await fetchConfigurationText(runtimeDirectory)
   const own = siteId((await fetchStatus(runtimeDirectory)).status.node.site)
-  if (destroyed.includes(own))
-    throw usageFailure(`--destroyed ${own}: the agent that answers here is of this site`)
+  if (destroyed.includes(own)) throw usageFailure(`--destroyed ${own}: this node belongs to that site`)
   const plan = (next: ClusterConfig, file: string) => stepsTo(active, next, file, former, { destroyed, own })
   const left = stepsOfRepetition(active, change, read.value, plan)
   if (left !== undefined) destroyed = active.nextStep?.destroyed ?? destroyed
-  else if (active.nextStep !== undefined)
-    print("this replaces the steps that are left of an unfinished change")
+  else if (active.nextStep !== undefined) print("this replaces the remaining steps of an unfinished change")
   const steps = left ?? plan(read.value, text)
   const noted = readNote(runtimeDirectory, read.value.checksum)?.stopped ?? []
   if (steps.length === 0) {
-    const same = `nothing differs from the active configuration, version ${active.version}`
+    const same = `no differences from the active configuration, version ${active.version}`
     if (noted.length === 0) throw new CommandFailure(exitStatus.failed, same)
     print(same)
   }
   const here = stepsAt(steps, own)
-  if (steps.length > 1) print(`the change takes ${steps.length} steps, each with a version of its own`)
+  if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {
     await showStep(step, runtimeDirectory, destroyed)
-    if (index >= here.length && step.change.site !== undefined) print(`ordered at site ${step.change.site}`)
+    if (index >= here.length && step.change.site !== undefined)
+      print(`must be applied at site ${step.change.site}`)
     await refuseForeignKey(step, runtimeDirectory)
   }
   for (const site of destroyed) print(planWithout(site, active))
@@ -96,27 +95,24 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   if (added.length > 0)
     print(
       `now copy cluster.toml and ring.key from ${dirname(defaultPaths.config)} here to ${added.join(" and ")}, ` +
-        `make ${defaultPaths.state} there, and start its agent`,
+        `create ${defaultPaths.state} there, and start its agent`,
     )
   return exitStatus.done
 }
 
-/** `quorumbeat config resume`: makes the steps that are left of a change, or says what they wait for. */
+/** `quorumbeat config resume`: applies the remaining steps of a change, or reports what they wait for. */
 export async function resumeChange(runtimeDirectory: string): Promise<number> {
   const active = await fetchConfiguration(runtimeDirectory)
   const last = stepsLeft(active).at(-1)
   if (last === undefined) {
-    print("no change is unfinished")
+    print("there is no unfinished change")
     return exitStatus.done
   }
   const text = withVersion(last.text, active.version)
   return applyText({ text, file: defaultPaths.config, runtimeDirectory }, { yes: true })
 }
 
-/**
- * The steps that are left if the command repeats one that has made some or all of them. Undefined for a new
- * change.
- */
+/** The remaining steps if this command repeats a partly or fully applied one. Undefined for a new change. */
 function stepsOfRepetition(
   active: ClusterConfig,
   { text, runtimeDirectory }: Change,
@@ -128,7 +124,7 @@ function stepsOfRepetition(
     atVersion(text, version)?.config.checksum === checksum
   const left = stepsLeft(active)
   if (leadsTo(left.at(-1)?.to ?? active)) return left
-  // Agents before 0.3.0 do not tell which steps are left.
+  // Agents before 0.3.0 do not report the remaining steps.
   if (readNote(runtimeDirectory, next.checksum)?.steps.includes(active.checksum) !== true) return undefined
   const again = atVersion(text, active.version + 1)
   return again && plan(again.config, again.text)
@@ -138,7 +134,7 @@ function planWithout(site: SiteId, { services, timings }: ClusterConfig): string
   const replicated = services.filter(({ replicas }) => replicas === true).map(({ name }) => name)
   const loss = replicated.length === 0 ? "" : `; writes to ${replicated.join(", ")} that only it had are lost`
   const seconds = Math.ceil(timings.mandateTtl / 1000)
-  return `site ${site} counts as destroyed: its votes end ${seconds} s after the command, and then the change is made${loss}`
+  return `site ${site} is treated as destroyed: its votes expire ${seconds} s after the command, and then the change is made${loss}`
 }
 
 async function checkRealTime(runtimeDirectory: string): Promise<void> {
@@ -146,8 +142,8 @@ async function checkRealTime(runtimeDirectory: string): Promise<void> {
   if (missing.length === 0) return
   throw new CommandFailure(
     exitStatus.failed,
-    `the profile energy needs real-time scheduling on every node: ${missing.join("; ")}. ` +
-      "Start these agents with the unit of the package, as root, and repeat the command",
+    `the energy profile needs real-time scheduling on every node: ${missing.join("; ")}. ` +
+      "Start these agents as root, with the packaged systemd unit, and repeat the command",
   )
 }
 
@@ -162,7 +158,7 @@ async function showStep(step: Step, runtimeDirectory: string, destroyed: readonl
   for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, to))
 }
 
-/** A service that a later step adds again starts with it, even if an operator had stopped it before. */
+/** A service that a later step adds again would start, even if an operator had stopped it. */
 async function refuseToStart(
   [first, ...others]: readonly Step[],
   runtimeDirectory: string,
@@ -176,7 +172,7 @@ async function refuseToStart(
   if (stopped !== undefined)
     throw new CommandFailure(
       exitStatus.failed,
-      `service ${stopped} is stopped, and the change would start it: start it first, or take it out of the file`,
+      `service ${stopped} is stopped, and the change would start it: start it first, or remove it from the file`,
     )
 }
 
@@ -185,7 +181,7 @@ function planFor(name: ServiceName, next: ClusterConfig): string {
   return `service ${name} stops before the change${isLeft ? ", and starts again after it" : ""}`
 }
 
-/** Those that no operator has stopped. */
+/** The services that no operator has stopped. */
 async function wantedOf(
   runtimeDirectory: string,
   names: ConfigChange["replacedServices"],

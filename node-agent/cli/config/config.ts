@@ -1,4 +1,4 @@
-/** `quorumbeat config`: checks a configuration, and makes it that of the running cluster. */
+/** `quorumbeat config`: checks a configuration, and applies it to the running cluster. */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -21,16 +21,16 @@ import { readConfiguration } from "./this-node.ts"
 import { warningsOf } from "./warnings.ts"
 
 export const config = command("config", {
-  summary: "check a configuration, or change that of the running cluster",
+  summary: "check a configuration, or apply it to the running cluster",
   exitStatus:
-    "0 done; 1 refused or failed, with the reason; 2 wrong use, or FILE is not usable; 3 no agent answers.",
+    "0 success; 1 refused or failed, with the reason; 2 usage error or invalid FILE; 3 agent unreachable.",
   ignoresOtherOptions: true,
   actions: {
     check: action({
       summary: "check a configuration",
-      about: `Reads the configuration and prints what it means, with its checksum, which must be the same on every node. The proof
+      about: `Reads the configuration and prints a summary with its checksum, which must be the same on every node. The proof
 sheet below shows every inequality with its numbers, the longest outage of each service after each kind of fault, and
-what the witness costs. Lines that begin with "warning:" name what is allowed but probably not intended. If the file has
+what the witness costs. Lines that begin with "warning:" point out settings that are valid but probably unintended. If the file has
 errors, the command prints them all, with line and key.`,
       words: ["FILE"],
       options: {
@@ -41,7 +41,7 @@ errors, the command prints them all, with line and key.`,
         },
       },
       exitStatus:
-        "0 usable, also with warnings; 1 with --resources, this machine lacks something; 2 not usable.",
+        "0 valid, possibly with warnings; 1 with --resources, something is missing on this machine; 2 invalid.",
       run({ words: [file], values }) {
         const configuration = readConfiguration(file)
         print(describe(configuration))
@@ -55,38 +55,38 @@ errors, the command prints them all, with line and key.`,
     apply: action({
       summary: "change the configuration of the running cluster",
       about: `Changes the configuration of the running cluster to FILE. Checks the file and shows the difference. With --yes it also
-orders the change through the ring of this node's site, and waits until the change is active. FILE has the next version.
-What cannot change at once is changed in several versions. If the command is interrupted, the cluster finishes the change
-or gives it up, and starts the services again. You can repeat the command at any time.`,
+submits the change to the ring of this node's site, and waits until it is active. FILE must have the next version number.
+A change that cannot be made in one step uses several versions. If the command is interrupted, the cluster completes or
+abandons the change, and restarts the services. You can repeat the command at any time.`,
       words: ["FILE"],
       options: {
-        yes: { about: "make the change" },
+        yes: { about: "apply the change" },
         destroyed: {
           value: "SITE",
           multiple: true,
           about:
-            "you have made sure that no machine of this site still runs, and that none will start again with " +
+            "confirm that no machine of this site is still running, and that none will start again with " +
             "its current state. The cluster continues without waiting for the site. Can be repeated",
         },
         ...agentOption,
       },
       exitStatus:
-        "0 active, or without --yes: can be applied; 1 refused, with the reason; 2 not usable; 3 no agent answers.",
+        "0 active, or without --yes: can be applied; 1 refused, with the reason; 2 invalid; 3 agent unreachable.",
       run: ({ words: [file], values: { yes, destroyed, "runtime-dir": directory } }) =>
         applyConfiguration(file, directory, { yes, destroyed: destroyed.map(siteId) }),
     }),
     resume: action({
-      summary: "make the remaining steps of an unfinished change, or say what they wait for",
+      summary: "apply the remaining steps of an unfinished change, or show what they wait for",
       options: agentOption,
       run: ({ values }) => resumeChange(values["runtime-dir"]),
     }),
     fetch: action({
       summary: "write the configuration of the running cluster to a file",
-      about: `Writes the configuration of the running cluster to FILE, with its comments. Use it to get a copy to edit, or to drop a
-change of cluster.toml that the cluster has not accepted.`,
+      about: `Writes the configuration of the running cluster to FILE, with its comments. Use it to get a copy to edit, or to discard an
+edit of cluster.toml that the cluster has not accepted.`,
       words: ["FILE"],
       options: agentOption,
-      exitStatus: "0 written; 1 not written; 2 wrong use; 3 no agent answers.",
+      exitStatus: "0 written; 1 not written; 2 usage error; 3 agent unreachable.",
       run: ({ words: [file], values }) => fetchTo(file, values["runtime-dir"]),
     }),
   },
@@ -99,7 +99,7 @@ async function fetchTo(file: string, runtimeDirectory: string): Promise<number> 
   } catch (cause) {
     throw new CommandFailure(exitStatus.failed, `${file}: ${reasonOf(cause)}`)
   }
-  print(`${file} has the configuration of the running cluster`)
+  print(`wrote the configuration of the running cluster to ${file}`)
   return exitStatus.done
 }
 

@@ -5,13 +5,13 @@
 
 import { timingsTable } from "./text/cluster-text.ts"
 
-/** `publicKey` belongs to the node that is being set up, so that one of the three nodes is right at once. */
+/** `publicKey` is the key of the node being set up, so that node's entry needs no editing. */
 export function exampleConfig(node: string, publicKey: string): string {
   return `# Quorumbeat cluster configuration, the same file on every node.
-# \`quorumbeat config check\` finds every mistake in it. docs/configuration.md has every key.
+# \`quorumbeat config check\` validates it. docs/configuration.md describes every key.
 
 cluster = "example"
-version = 1                # raise it by one with each change
+version = 1                # increment it with each change
 profile = "industrial"     # or energy: faster, needs SCHED_FIFO; or relaxed: for shared or wireless machines
 
 ${timingsTable}
@@ -41,7 +41,7 @@ site = "a"
 links = ["10.0.0.3"]
 public_key = "replace with the public key of a3"
 
-# A service runs on one node at a time. This one is a floating address.
+# A service runs on one node at a time. This one is a virtual IP.
 # [[service]]
 # name = "web"
 #

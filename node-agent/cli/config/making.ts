@@ -1,6 +1,6 @@
 /**
- * Makes the steps of a change. Each step goes to the cluster with those after it, so the command only speeds
- * the change up and reports on it (SPEC LC23).
+ * Applies the steps of a change. Each step is sent to the cluster together with the later ones, so the
+ * command only speeds the change up and reports its progress (SPEC LC23).
  */
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { NextStep } from "../../../protocol/configuration/cluster.ts"
@@ -13,20 +13,20 @@ import { orderWithStops, readNote, removeNote, startNoted, writeNote } from "./o
 import { awaitQuorum, awaitStep, type Order, orderStep } from "./ordering.ts"
 import { type Step, stepsAt, stoppable } from "./steps.ts"
 
-/** Time limit in ms for a ring that has just been started. */
+/** Timeout in ms for a ring that has just started to reach quorum. */
 const startTimeout = 15_000
-/** Time limit in ms until links are known to work: those that the step before has added, and others. */
+/** Timeouts in ms for links to prove that they work: links added by the previous step, and existing ones. */
 const newLinksTimeout = 20_000
 const knownLinksTimeout = 10_000
 
 export interface Making {
   readonly runtimeDirectory: string
   readonly destroyed: readonly SiteId[]
-  /** Of the file that the operator applies. A repetition of the command has the same. */
+  /** Checksum of the applied file. It identifies a repeated command. */
   readonly checksum: string
 }
 
-/** Resolves when the last step is active. Without steps, it finishes what an interrupted command has left. */
+/** Resolves when the last step is active. Without steps, it cleans up after an interrupted command. */
 export async function makeSteps(steps: readonly Step[], making: Making): Promise<void> {
   const { runtimeDirectory, checksum, destroyed } = making
   const status = await awaitQuorum(runtimeDirectory, steps.length === 0 ? 0 : startTimeout)
@@ -42,7 +42,7 @@ export async function makeSteps(steps: readonly Step[], making: Making): Promise
   } else {
     const note = readNote(runtimeDirectory, checksum) ?? { checksum, steps: [], stopped: [] }
     writeNote(runtimeDirectory, { ...note, steps: [...note.steps, ...steps.map(({ to }) => to.checksum)] })
-    // After the first step, the way to a running service leads through the others.
+    // After the first step, a stopped service may only come back through the remaining steps.
     await uninterrupted((signal) =>
       inTurn(orders, own, (order) =>
         orderWithStops(order, checksum, order.step === first ? signal : undefined),
@@ -62,7 +62,7 @@ export function ordersOf(steps: readonly Step[], own: SiteId, making: Making): r
     const { from, text, change } = step
     if (nextStep !== undefined && !fits(documentOf(text, nextStep))) {
       print(
-        `the steps after version ${step.to.version} are too long to go with it: do not interrupt the command`,
+        `the steps after version ${step.to.version} are too large to be sent with it: do not interrupt the command`,
       )
       nextStep = undefined
     }
@@ -107,12 +107,12 @@ async function inTurn(
 function orderedElsewhere({ from, to, change }: Step): CommandFailure {
   return new CommandFailure(
     exitStatus.failed,
-    `version ${from.version} is active, and a node of site ${change.site} has to order the next step: ` +
+    `version ${from.version} is active, and a node of site ${change.site} must apply the next step: ` +
       `repeat the command there, with version = ${to.version} in the file`,
   )
 }
 
-/** Says what is left to do after a later step has failed. */
+/** Adds recovery advice to the failure of a later step. */
 function unfinished({ from, change }: Step, cause: unknown): unknown {
   if (!(cause instanceof CommandFailure)) return cause
   const givingUp = change.losesPaths
@@ -120,7 +120,7 @@ function unfinished({ from, change }: Step, cause: unknown): unknown {
     : "apply another file"
   return new CommandFailure(
     cause.status,
-    `${cause.message}\nthe change is unfinished after version ${from.version}. The cluster goes on as soon as it can; ` +
-      `with agents before 0.3.0, repeat the command. To give the change up, ${givingUp}`,
+    `${cause.message}\nthe change is unfinished after version ${from.version}. The cluster continues as soon as it can; ` +
+      `with agents before 0.3.0, repeat the command. To abandon the change, ${givingUp}`,
   )
 }

@@ -1,7 +1,7 @@
 /**
- * A change in a ring with agents before 0.3.0, which stop no service for it (SPEC LC24). The command stops
- * and starts the services as an operator would. It does not let a signal end it in between, and keeps a note
- * from which the same command resumes after it was killed.
+ * Applies a change in a ring with agents older than 0.3.0, which do not stop services for it (SPEC LC24). The
+ * command stops and starts the services as an operator would. It defers signals in between, and stores a note
+ * from which the same command can resume after it was killed.
  */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
@@ -15,13 +15,13 @@ import { refuseAbsentOwners } from "./absent-owners.ts"
 import { awaitQuorum, freshStatus, type Order, orderStep } from "./ordering.ts"
 import { stoppable } from "./steps.ts"
 
-/** Time limit in ms for the ring to form again after the change, and for a stop to begin. */
+/** Timeout in ms for the ring to form again after the change, and for a stop to begin. */
 const ringTimeout = 120_000
 
 const noteSchema = v.object({
-  /** Of the file that the operator applies. */
+  /** Checksum of the applied file. */
   checksum: v.string(),
-  /** Checksums of its steps. With any other active configuration, another change has come in between. */
+  /** Checksums of its steps. Any other active configuration means that another change intervened. */
   steps: v.array(v.string()),
   /** Services that the command has stopped, and has to start again. */
   stopped: v.array(v.pipe(v.string(), v.transform(serviceName))),
@@ -31,13 +31,13 @@ export type Note = v.InferOutput<typeof noteSchema>
 
 const notePath = (runtimeDirectory: string): string => join(runtimeDirectory, "unfinished-change.json")
 
-/** What a command has left that applied the file with this checksum. */
+/** The note left by an earlier command that applied the file with this checksum. */
 export function readNote(runtimeDirectory: string, checksum: string): Note | undefined {
   try {
     const note = v.parse(noteSchema, JSON.parse(readFileSync(notePath(runtimeDirectory), "utf8")))
     return note.checksum === checksum ? note : undefined
   } catch {
-    // There is no note, or none of a command: nothing is to be resumed.
+    // The note is missing or invalid, so there is nothing to resume.
     return undefined
   }
 }
@@ -50,11 +50,11 @@ export function removeNote(runtimeDirectory: string): void {
   removeQuietly(notePath(runtimeDirectory))
 }
 
-/** `signal` ends the wait for the stop. The services then start again, as after any other failure. */
+/** `signal` aborts the wait for the stop. The services then restart, as after any other failure. */
 export async function orderWithStops(order: Order, checksum: string, signal?: AbortSignal): Promise<void> {
   const { step, runtimeDirectory, destroyed } = order
   try {
-    // For almost any other reason to refuse the change, the agent does so first, and nothing stops in vain.
+    // Try first without stopping: the agent reports almost all other refusals before this one.
     await orderStep(order).catch(async (cause: unknown) => {
       if (!(cause instanceof Refusal && cause.reason === "service-not-replaceable")) throw cause
       await stopServices(runtimeDirectory, stoppable(step, destroyed), checksum, signal)
@@ -79,7 +79,7 @@ async function stopServices(
   const services = await open()
   const maintained = services.find(({ maintenance }) => maintenance)
   if (maintained !== undefined)
-    throw failure(`service ${maintained.name} has to stop for the change, and is in maintenance`)
+    throw failure(`service ${maintained.name} must stop for the change, but is in maintenance`)
   // The others are stopping, because an operator has just stopped them.
   const wanted = services
     .filter(({ expected, state }) => expected !== false || state === "stopped")
@@ -89,7 +89,7 @@ async function stopServices(
   writeNote(runtimeDirectory, { checksum, steps, stopped: [...new Set([...noted, ...wanted])] })
   for (const service of wanted)
     print((await commandAgent(runtimeDirectory, { kind: "service-stop", service })).message)
-  // A stop that is under way ends by the timeouts of its resources.
+  // A stop in progress is bounded by the timeouts of its resources.
   let deadline = performance.now() + ringTimeout
   for (let left = await open(); left.length > 0; left = await open()) {
     signal?.throwIfAborted()
@@ -101,9 +101,7 @@ async function stopServices(
   }
 }
 
-/**
- * Starts the services that this command, or the same one before, has stopped, as far as the cluster has them.
- */
+/** Restarts the services that this command or an earlier run of it stopped, if they still exist. */
 export async function startNoted(runtimeDirectory: string, checksum: string): Promise<void> {
   const { steps = [], stopped = [] } = readNote(runtimeDirectory, checksum) ?? {}
   if (stopped.length === 0) return
@@ -122,7 +120,7 @@ export async function startNoted(runtimeDirectory: string, checksum: string): Pr
   writeNote(runtimeDirectory, { checksum, steps, stopped: [] })
 }
 
-/** The status may be from before the change, after which a node alone asks the witness again. */
+/** Retries, because the status may predate the change, after which a lone node asks the witness again. */
 async function start(runtimeDirectory: string, service: ServiceName): Promise<void> {
   const deadline = performance.now() + ringTimeout
   for (;;) {

@@ -1,7 +1,7 @@
 /**
- * A change of several nodes, or at several sites, as one change after the other (SPEC LC1). Where the number
- * of nodes changes, a tie-breaker goes first and comes last, because the votes would change too much at once
- * (SPEC LC3). The files in between are made of the tables that people wrote, so comments stay.
+ * Splits a change to several nodes or sites into consecutive changes (SPEC LC1). If the number of nodes
+ * changes, tie-breakers are removed first and restored last, or the votes would change too much in one step
+ * (SPEC LC3). The intermediate files reuse the operator's tables, so comments are preserved.
  */
 import { canonicalJson } from "../../../protocol/canonical.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -33,7 +33,7 @@ export function filesOneByOne(
     file = withTableOf(file, text, "node", name)
     files.push(file)
   }
-  // The next file itself takes the last node away.
+  // The target file itself removes the last node.
   for (let gone = 1; gone < removed.length; gone++)
     files.push(removed.slice(gone).reduce((all, { name }) => withTableOf(all, former, "node", name), text))
   const counted = [...added, ...removed].map(({ site }) => site)
@@ -43,7 +43,7 @@ export function filesOneByOne(
   return hasTies ? [former, ...files, text].map((each) => withoutTieBreakers(each, counted)) : files
 }
 
-/** Sites whose votes or links differ, apart from nodes that come or go. */
+/** Sites whose votes or links differ, apart from added and removed nodes. */
 function changedSites(active: ClusterConfig, next: ClusterConfig): SiteId[] {
   const described = ({ sites, nodes }: ClusterConfig, other: ClusterConfig, site: SiteId): string => {
     const { policy, tieBreaker } = sites.find(({ name }) => name === site) ?? {}

@@ -1,4 +1,4 @@
-/** Hands one step of a change to the agent, and waits until it is active (SPEC LC). */
+/** Submits one step of a change to the agent, and waits until it is active (SPEC LC). */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NextStep } from "../../../protocol/configuration/cluster.ts"
 import type { SiteId } from "../../../protocol/units.ts"
@@ -10,21 +10,21 @@ import type { Step } from "./steps.ts"
 
 export interface Order {
   readonly step: Step
-  /** The rest of the change, which the cluster then makes by itself (SPEC LC23). */
+  /** The rest of the change, which the cluster then applies automatically (SPEC LC23). */
   readonly nextStep: NextStep | undefined
   readonly runtimeDirectory: string
   readonly destroyed: readonly SiteId[]
-  /** Time limit in ms for refusals that end by themselves, and for steps that others order. */
+  /** Timeout in ms for transient refusals, and for steps that other sites order. */
   readonly timeout: number
 }
 
 /**
- * Refusals that end by themselves: links are being measured, other sites take the last step up, a site that
- * was just destroyed is not silent yet, or the cluster is making this step already.
+ * Transient refusals: links are being measured, other sites are catching up with the last step, a site that
+ * was just destroyed is not silent yet, or the cluster is already applying this step.
  */
-const passing = ["links-unproven", "site-behind", "witness-needed", "site-answers", "under-way"]
-/** Refusals that the length of the later steps may have caused. */
-const ofLength = ["too-long", "older-agent"]
+const transient = ["links-unproven", "site-behind", "witness-needed", "site-answers", "under-way"]
+/** Refusals that may be caused by the size of the later steps. */
+const sizeRefusals = ["too-long", "older-agent"]
 
 /** Resolves when the step is active, whoever has ordered it. */
 export async function orderStep(order: Order): Promise<void> {
@@ -47,17 +47,17 @@ export async function orderStep(order: Order): Promise<void> {
     const refusal = new Refusal(result)
     const status = await freshStatus(runtimeDirectory)
     if (announceActive(step, status)) return
-    if (nextStep !== undefined && ofLength.includes(refusal.reason)) return orderAlone(order)
+    if (nextStep !== undefined && sizeRefusals.includes(refusal.reason)) return orderAlone(order)
     if (isStoppingFor(step, status)) return afterStops(order)
-    // A node alone asks the witness again after each step.
+    // A lone node asks the witness again after each step.
     const isRejoining = refusal.reason === "no-quorum" && status.configuration.unfinished !== undefined
-    if (!(passing.includes(refusal.reason) || isRejoining) || performance.now() > deadline) throw refusal
+    if (!(transient.includes(refusal.reason) || isRejoining) || performance.now() > deadline) throw refusal
     await sleep(300)
   }
 }
 
 async function orderAlone(order: Order): Promise<void> {
-  print("the later steps are too long to go with this one: do not interrupt the command")
+  print("the later steps are too large to be sent with this one: do not interrupt the command")
   await orderStep({ ...order, nextStep: undefined })
 }
 
@@ -65,9 +65,9 @@ function isStoppingFor({ to }: Step, { configuration: { changing } }: NodeStatus
   return changing?.version === to.version && changing.services.length > 0
 }
 
-/** An earlier command, or the cluster itself, is making the step. Its outcome is known after the stops. */
+/** An earlier command, or the cluster itself, is applying the step. The outcome is known after the stops. */
 async function afterStops(order: Order): Promise<void> {
-  print(`services are being stopped for version ${order.step.to.version} already`)
+  print(`services are already being stopped for version ${order.step.to.version}`)
   while (isStoppingFor(order.step, await freshStatus(order.runtimeDirectory))) await sleep(200)
   await orderStep(order)
 }
@@ -77,7 +77,7 @@ async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus
   for (;;) {
     const status = await freshStatus(runtimeDirectory).catch((cause: unknown) => {
       if (!(cause instanceof CommandFailure)) throw cause
-      const outcome = "the other nodes finish the change or give it up, and start the services again"
+      const outcome = "the other nodes will complete or abandon the change, and restart the services"
       throw new CommandFailure(cause.status, `${cause.message}\n${outcome}`)
     })
     if (announceActive(step, status)) return
@@ -85,7 +85,7 @@ async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus
       ({ kind, id }) => kind === "configuration-abandoned" && !before.some((each) => each.id === id),
     )
     if (abandoned === undefined && status.configuration.changing !== undefined) continue
-    const reason = abandoned?.detail ?? "the agent has started again"
+    const reason = abandoned?.detail ?? "the agent has restarted"
     throw new CommandFailure(exitStatus.failed, `version ${step.to.version} is not active: ${reason}`)
   }
 }
@@ -98,18 +98,16 @@ export async function awaitStep({ step, runtimeDirectory, timeout }: Order): Pro
   return true
 }
 
-/**
- * Says so if the step is active, or the cluster is past it. Throws if another change has taken its version.
- */
+/** Prints a message if the step is active or superseded. Throws if another change took its version. */
 function announceActive({ to }: Step, { configuration: { version, checksum } }: NodeStatus): boolean {
   if (version < to.version) return false
   if (version === to.version && checksum !== to.checksum)
-    throw new CommandFailure(exitStatus.failed, `another change came first, and is version ${version}`)
+    throw new CommandFailure(exitStatus.failed, `another change was applied first, as version ${version}`)
   print(`configuration version ${to.version} is active`)
   return true
 }
 
-/** Longest wait in ms for a new status. The agent gives one every second at least. */
+/** Timeout in ms for a new status. The agent refreshes it at least once a second. */
 const statusTimeout = 5_000
 
 /** A status from after this call. */
@@ -120,12 +118,15 @@ export async function freshStatus(runtimeDirectory: string): Promise<NodeStatus>
     const { status, age_ms: age } = await fetchStatus(runtimeDirectory, "often")
     if (asked - age >= from) return status
     if (asked - from > statusTimeout)
-      throw new CommandFailure(exitStatus.unreachable, "the agent does not report: see quorumbeat status")
+      throw new CommandFailure(
+        exitStatus.unreachable,
+        "the agent is not updating its status: see quorumbeat status",
+      )
     await sleep(50)
   }
 }
 
-/** Resolves without quorum after `timeout`, because the agent then says what is wrong. */
+/** Resolves without quorum after `timeout`, because the agent then reports what is wrong. */
 export async function awaitQuorum(runtimeDirectory: string, timeout: number): Promise<NodeStatus> {
   const deadline = performance.now() + timeout
   for (;;) {

@@ -1,6 +1,7 @@
 /**
  * The proof sheet of a configuration shows in numbers why the cluster is safe and makes progress: each
- * inequality of SPEC T, Q and V, the longest time without each service after each kind of fault, and what the
+ * inequality of SPEC T, Q and V, the worst-case downtime of each service after each kind of fault, and what
+ * the
  * witness costs.
  */
 
@@ -25,11 +26,11 @@ import { aligned } from "../table.ts"
 
 export function proofSheet(config: ClusterConfig): string {
   return [
-    ...section("how long others wait for a lease to end (Q1)", stretchedTimes(config)),
+    ...section("how long others wait for a lease to expire (Q1)", stretchedTimes(config)),
     ...section("timings", timings(config)),
     ...section("votes", [...siteVotes(config), ...ticketVotes(config)]),
     ...config.services.flatMap((service) =>
-      section(`longest time without ${service.name} after one fault; its start comes on top`, [
+      section(`worst-case downtime of ${service.name} after one fault, excluding its own start time`, [
         ...proof(config, service),
         ...faults(config, service),
       ]),
@@ -110,7 +111,7 @@ function cost(config: ClusterConfig): readonly string[] {
   const longest = Math.floor(voiceTtl / 3)
   const needed =
     fittingInterval <= longest
-      ? `set summary_interval_ms and renewal_ms to ${fittingInterval} or more; otherwise the witness asks for up to ${longest} when 40 % of the quota are used (A5)`
+      ? `set summary_interval_ms and renewal_ms to ${fittingInterval} or more; otherwise the witness asks for up to ${longest} when 40 % of the quota is used (A5)`
       : `it would need ${fittingInterval}, and voice_ttl_ms allows ${longest} (T8): use the paid plan`
   return [
     useLine("healthy ", healthy),
@@ -119,7 +120,7 @@ function cost(config: ClusterConfig): readonly string[] {
     fitsFreePlan
       ? "free plan, degraded: one cluster fits all day"
       : `free plan, degraded: does not fit all day at summary_interval_ms ${summaryInterval}: ${needed}`,
-    `paid plan: ${dollars(healthyMonth)} a month for a healthy cluster, ${dollars(degradedMonth)} for one that is degraded all month; $5 for the account, which include much of it`,
+    `paid plan: ${dollars(healthyMonth)} a month for a healthy cluster, ${dollars(degradedMonth)} for one that is degraded all month; $5 for the account, which covers much of it`,
     `the free plan allows ${count(freePlan.requests)} requests and ${count(freePlan.rowsWritten)} rows written a day for the whole account; the cron trigger takes ${count(cronUse.objectRequests)} and ${count(cronUse.rowsWritten)}`,
   ]
 }

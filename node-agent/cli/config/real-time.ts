@@ -1,6 +1,6 @@
 /**
- * Which machines are not good enough for the profile `energy` (SPEC LC10). A starting agent checks that for
- * itself. Before the profile changes while agents run, each of them is asked.
+ * Finds machines that cannot run the `energy` profile (SPEC LC10). An agent checks this itself at startup;
+ * before a live change of the profile, every agent is asked.
  */
 import { fetchStatus } from "../agent-client.ts"
 import type { Row } from "../doctor/doctor.ts"

@@ -1,4 +1,4 @@
-/** What `config check` says about services with replicas at several sites. */
+/** The output of `config check` for services with replicas at several sites. */
 
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter } from "../../../protocol/configuration/votes.ts"
@@ -26,7 +26,7 @@ function linesOf(config: ClusterConfig, service: ServiceConfig): readonly string
   const why = obstacleOf(config, service)
   const time = gradeOf(config, service).takeover.site
   if (why !== undefined || time === undefined) return [`site loss not survived: ${why}`, ...cost]
-  const vote = sites.length === 2 && isWitnessVoter(config, service.ticket) ? ", by the witness's vote" : ""
+  const vote = sites.length === 2 && isWitnessVoter(config, service.ticket) ? " using the witness's vote" : ""
   return [
     `site loss survived while the replicas are in sync: ${sites.length === 2 ? "the other" : "another"} site takes over within ${duration(time)}${vote}, with all writes`,
     ...cost,
@@ -36,7 +36,7 @@ function linesOf(config: ClusterConfig, service: ServiceConfig): readonly string
 function obstacleOf(config: ClusterConfig, service: ServiceConfig): string | undefined {
   const limit = siteLossLimit(config, service)
   if (limit !== undefined) return limitTexts[limit]
-  if (service.mode === "manual") return "an operator has to start it (mode manual)"
+  if (service.mode === "manual") return "an operator has to start it (manual mode)"
   const others = othersOnTicket(config, service)
   const sites = config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
   const bare = sites.filter((site) => !sitesWithNodes(config, service).includes(site))
@@ -44,7 +44,7 @@ function obstacleOf(config: ClusterConfig, service: ServiceConfig): string | und
   return `${bare.join(" or ")} has no replica, and may take the ticket for ${others.join(", ")}`
 }
 
-/** Where `other_sites = "in-sync"` does not give what it is written for. */
+/** Warnings for cases in which `other_sites = "in-sync"` does not have its intended effect. */
 export function siteLossWarnings(config: ClusterConfig, service: ServiceConfig): readonly string[] {
   if (service.otherSites === undefined) return []
   const limit = siteLossLimit(config, service)
@@ -59,7 +59,7 @@ export function siteLossWarnings(config: ClusterConfig, service: ServiceConfig):
     ...(others.length === 0 || limit === "one-site"
       ? []
       : [
-          `ticket ${service.ticket} is also that of ${others.join(", ")}, for which a site keeps it even if ${service.name} cannot run there. Give ${service.name} a ticket of its own`,
+          `ticket ${service.ticket} is shared with ${others.join(", ")}, so a site keeps it even if ${service.name} cannot run there. Give ${service.name} its own ticket`,
         ]),
     ...(support?.kind === "conditional"
       ? [`a takeover by another site keeps all writes only if ${support.condition}`]

@@ -1,4 +1,4 @@
-/** What a ring can guarantee over each of its serial lines and disks alone (SPEC SL4), for `config check`. */
+/** For `config check`: the guarantees of a ring that has only one serial line or disk left (SPEC SL4). */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { linksOf, spareTimings } from "../../../protocol/configuration/spare-links.ts"
 import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
@@ -19,7 +19,7 @@ export function spareLines(config: ClusterConfig, site: SiteId): readonly string
   const detected = heartbeat + 2 * pass + misses * retransmit + lateness
   const guarantee =
     takeovers.length === 0
-      ? `a lost node is noticed within ${seconds(detected)}`
+      ? `a lost node is detected within ${seconds(detected)}`
       : `failover within ${seconds(Math.max(...takeovers))}`
   const first = nodes[0]?.links.length ?? 0
   const count = Math.max(...nodes.map((node) => linksOf(node).length))
@@ -28,7 +28,9 @@ export function spareLines(config: ClusterConfig, site: SiteId): readonly string
     if (joined.length === 0) return []
     const kind = joined[0]?.spares?.[index]?.kind === "serial" ? "serial line" : "disk"
     const names = joined.map(({ name }) => name).join(", ")
-    return [`over the ${kind} of ${names} alone (link ${first + index + 1}): services stay, ${guarantee}`]
+    return [
+      `over the ${kind} of ${names} alone (link ${first + index + 1}): services keep running, ${guarantee}`,
+    ]
   }).flat()
 }
 

@@ -1,9 +1,9 @@
 /**
- * The steps in which a configuration is applied. Most changes are one step. Two steps are needed where two
- * nodes would keep none of their links (SPEC LC9): the first one adds the new links beside a former one. If
- * some nodes keep their address, there are three (`besideOneMoreLink`). Two are also needed where the first
- * one removes what the second one adds again in another form. A witness that several sites need takes a step
- * for each of them (`witness-steps.ts`).
+ * Splits a configuration change into steps. Most changes take one. Two are needed if two nodes would keep
+ * none of their links (SPEC LC9): the first adds the new links alongside an old one. If some nodes keep their
+ * address, three are needed (`besideOneMoreLink`). Two are also needed if the first removes something that
+ * the second adds again in another form. Removing a witness that several sites depend on takes one step for
+ * each site (`witness-steps.ts`).
  */
 
 import {
@@ -38,7 +38,7 @@ export interface Step {
   readonly change: ConfigChange
 }
 
-interface Circumstances {
+interface StepContext {
   /** Sites that an operator confirmed as destroyed (SPEC LC21). */
   readonly destroyed?: readonly SiteId[]
   /** The site at which the command runs. */
@@ -54,14 +54,14 @@ export function stepsTo(
   next: ClusterConfig,
   text: string,
   former: string,
-  { destroyed = [], own }: Circumstances = {},
+  { destroyed = [], own }: StepContext = {},
 ): readonly Step[] {
   const direct = stepTo(active, next, text, destroyed)
   if (isPossible(direct)) return [direct]
-  const parted = partedWith(active, next, former, destroyed)
+  const reduced = withoutReplaced(active, next, former, destroyed)
   const ways = [
     ...besideFormerLinks(active, next, text, former),
-    ...(parted === undefined ? [] : [[parted]]),
+    ...(reduced === undefined ? [] : [[reduced]]),
     ...filesWithoutWitness(active, next, former, own),
     filesOneByOne(active, next, { former, text, own }),
   ]
@@ -72,13 +72,13 @@ export function stepsTo(
   return [direct]
 }
 
-/** The first steps, up to one that another site has to order. A single step is left to the agent's answer. */
+/** The leading steps that this site can order. A single step is always returned, and the agent decides. */
 export function stepsAt(steps: readonly Step[], own: SiteId): readonly Step[] {
   const foreign = steps.findIndex(({ change }) => change.site !== undefined && change.site !== own)
   return foreign === -1 || steps.length === 1 ? steps : steps.slice(0, foreign)
 }
 
-/** The steps that the cluster has yet to make, if the active configuration is one of several (SPEC LC23). */
+/** The steps that remain if the active configuration is an intermediate one (SPEC LC23). */
 export function stepsLeft(active: ClusterConfig): readonly Step[] {
   const { nextStep } = active
   const next = nextStep && readDocument(nextStep.document)
@@ -86,7 +86,7 @@ export function stepsLeft(active: ClusterConfig): readonly Step[] {
   return [stepTo(active, next.config, next.text, nextStep.destroyed), ...stepsLeft(next.config)]
 }
 
-/** Services that the step removes or changes. Those of destroyed sites alone do not run any more. */
+/** Services that the step removes or changes, except those that only destroyed sites could run. */
 export function stoppable({ from, change }: Step, destroyed: readonly SiteId[]): readonly ServiceName[] {
   return change.replacedServices.filter((name) => {
     const ticket = from.services.find((each) => each.name === name)?.ticket
@@ -100,10 +100,7 @@ export function atVersion(text: string, version: number): ReturnType<typeof read
   return read(withVersion(text, version))
 }
 
-/**
- * A step for each file that changes something, with rising versions. Undefined if one of the files cannot be
- * read.
- */
+/** One step per file that changes something, with increasing versions. Undefined if a file is invalid. */
 function chained(
   active: ClusterConfig,
   version: number,
@@ -117,7 +114,7 @@ function chained(
   }
   for (const file of files) {
     let step = add(file)
-    // The later one of two files that mean the same has the comments that are to stay.
+    // Of two equivalent files, keep the later one, which has the comments to preserve.
     if (step?.change.differences.length === 0 && steps.pop() !== undefined) step = add(file)
     if (step === undefined) return undefined
     if (step.change.differences.length > 0) steps.push(step)
@@ -130,11 +127,11 @@ function isPossible({ from, to, change }: Step): boolean {
 }
 
 /**
- * The active file without what cannot become something else at once: tickets that get other sites, with their
- * services (SPEC LC18), services on other terms (SPEC LC8, LC16), and a witness that another one follows
+ * The active file without the parts that cannot change in one step: tickets whose sites change, with their
+ * services (SPEC LC18), services whose terms change (SPEC LC8, LC16), and a witness that is being replaced
  * (SPEC LC14).
  */
-function partedWith(
+function withoutReplaced(
   active: ClusterConfig,
   next: ClusterConfig,
   former: string,
@@ -144,7 +141,7 @@ function partedWith(
   const services = servicesOnOtherTerms(active, next).filter((name) =>
     active.services.some((each) => each.name === name && !tickets.includes(each.ticket)),
   )
-  // The set of nodes that have each write would be lost with such a service.
+  // Removing such a service would lose its in-sync set.
   const isReplicated = active.services.some(
     ({ name, ticket, replicas }) =>
       replicas === true && (tickets.includes(ticket) || services.includes(name)),
@@ -156,7 +153,7 @@ function partedWith(
   return isExchanged ? withoutWitness(rest, active) : rest
 }
 
-/** Files that can come before the last one where nodes would lose all paths: the ways to try, in order. */
+/** Alternative sequences of intermediate files for nodes that would lose all paths, in order of trial. */
 function besideFormerLinks(
   active: ClusterConfig,
   next: ClusterConfig,
@@ -179,7 +176,7 @@ function read(text: string): { readonly text: string; readonly config: ClusterCo
   return config.kind === "ok" ? { text, config: config.value } : undefined
 }
 
-/** Each node's new links, then its former link of this index. */
+/** Each node's new links, then its old link with this index. */
 function besideFormer(active: ClusterConfig, next: ClusterConfig, link: number): NodeLinks {
   return new Map(
     severedNodes(active, next, next).map((node) => {
@@ -190,8 +187,8 @@ function besideFormer(active: ClusterConfig, next: ClusterConfig, link: number):
 }
 
 /**
- * A node that keeps its address cannot have it on the new and on the former link at once. So the nodes first
- * get one more link, with their former addresses and another port, and keep it while the others change.
+ * A node that keeps its address cannot use it on both the new and the old link. So the nodes first get an
+ * extra link, with their old addresses and a different port, and keep it while the other links change.
  */
 function besideOneMoreLink(
   active: ClusterConfig,

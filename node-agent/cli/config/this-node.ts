@@ -13,13 +13,13 @@ export function readConfiguration(path: string): ClusterConfig {
   throw new CommandFailure(exitStatus.usage, config.error.join("\n"))
 }
 
-/** A new cluster may have none of the hazards that an existing one is only warned of (SPEC C20). */
+/** A new cluster is refused for hazards that are only warnings in an existing one (SPEC C20). */
 export function refuseHazards(config: ClusterConfig): void {
   const refusals = hazardRefusals(undefined, config, kinds)
   if (refusals.length > 0) throw new CommandFailure(exitStatus.usage, refusals.join("\n"))
 }
 
-/** Host names may be fully qualified, and upper and lower case are the same in them. */
+/** Host names may be fully qualified and are case-insensitive. */
 export function nodeOfHost(config: ClusterConfig, host: string): NodeConfig | undefined {
   const [short = ""] = host.split(".")
   const exact = nodeNamed(config, short) ?? nodeNamed(config, host)
@@ -37,7 +37,7 @@ function nodeNamed(config: ClusterConfig, name: string): NodeConfig | undefined 
   return config.nodes.find((node) => node.name === name)
 }
 
-/** By `--node`, or by the name of the host. */
+/** Finds this node by `--node`, or else by the host name. */
 export function findSelf(config: ClusterConfig, name: string | undefined): NodeConfig {
   const node = name === undefined ? nodeOfHost(config, hostname()) : nodeNamed(config, name)
   if (node !== undefined) return node

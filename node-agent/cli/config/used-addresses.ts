@@ -1,6 +1,6 @@
 /**
- * Refuses a new virtual IP that a node has as an address of its own (SPEC C22). The file names only the
- * addresses of links, so each node is asked.
+ * Refuses a new virtual IP that a node already has as its own address (SPEC C22). The file lists only link
+ * addresses, so each node is asked.
  */
 
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
@@ -12,10 +12,10 @@ import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { askNode } from "../questions.ts"
 
-/** So many of the longest addresses with their devices fit one question. */
+/** This many addresses of maximum length, with their devices, fit in one query. */
 const addressesPerQuestion = 10
 
-/** A node that does not answer gets a warning and blocks nothing, because it may be down for long. */
+/** A node that does not answer only causes a warning, because it may be down for a long time. */
 export async function refuseUsedAddresses(
   active: ClusterConfig,
   next: ClusterConfig,
@@ -63,7 +63,8 @@ function refuseConflicts(answers: readonly (readonly [node: string, Conflicts])[
   for (const [node, answer] of answers) {
     if (answer.kind === "ok")
       refusals.push(...answer.value.map((use) => `node ${node}: the virtual IP ${use}`))
-    else print(`warning: not checked whether ${node} has a virtual IP as its own address: ${answer.error}`)
+    else
+      print(`warning: could not check whether ${node} has a virtual IP as its own address: ${answer.error}`)
   }
   if (refusals.length === 0) return
   const advice = "a virtual IP must be unused: choose another one, or first remove the address there [C22]"

@@ -40,14 +40,15 @@ function clonedDisks({ resources }: CloneConfig): readonly string[] {
     .map(({ name }) => name)
   if (names.length === 0) return []
   return [
-    `clone = true starts ${names.join(", ")} on all nodes at once, without fencing. This destroys the data of a disk that they share, unless it has a cluster file system`,
+    `clone = true starts ${names.join(", ")} on all nodes at once, without fencing. This destroys the data on a shared disk, unless it has a cluster file system`,
   ]
 }
 
 function falseConfirmations({ agent, parameters }: FenceDevice): readonly string[] {
-  if (agent === "fence_dummy") return ["fence_dummy turns nothing off, so it confirms a node that still runs"]
+  if (agent === "fence_dummy")
+    return ["fence_dummy powers nothing off, so it reports success while the node is still running"]
   if (!/^(1|yes|on|true)$/i.test(parameters.missing_as_off ?? "")) return []
-  return ["with missing_as_off, a misspelt or renamed plug confirms that a node is off while it runs"]
+  return ["with missing_as_off, a misspelled or renamed plug reports a node as off while it is still running"]
 }
 
 /** Not an error, because guests of one host share their power, and each node may have other secrets. */
@@ -59,12 +60,12 @@ function sharedPlugs({ nodes, parameters }: FenceDevice, config: ClusterConfig):
       .map(({ name }) => name)
     if (names.length < 2) return []
     return [
-      `${names.join(", ")} have ${plug === undefined ? "no plug" : `the same plug "${plug}"`}, so the device cannot tell them apart. It may turn off the wrong one and confirm a node that still runs. Give each node its own entry in plugs, or its own device`,
+      `${names.join(", ")} have ${plug === undefined ? "no plug" : `the same plug "${plug}"`}, so the device cannot tell them apart. It may power off the wrong one and report success while the node is still running. Give each node its own entry in plugs, or its own device`,
     ]
   })
 }
 
-/** Finds a table that was copied from an earlier one without a change of its address or plug. */
+/** Finds a table that was copied from an earlier one without changing its address or plug. */
 function copiedDevices(device: FenceDevice, config: ClusterConfig): readonly string[] {
   const { fences = [] } = config
   const earlier = fences.slice(0, fences.indexOf(device)).flatMap((each) => targetsOf(each, config))
@@ -72,12 +73,12 @@ function copiedDevices(device: FenceDevice, config: ClusterConfig): readonly str
     const other = earlier.find((each) => each.machine === machine && each.node !== node)
     if (other === undefined) return []
     return [
-      `it turns off the same machine for ${node} as ${other.device} does for ${other.node}, so it may confirm a node that still runs. Check its parameters and plugs`,
+      `it powers off the same machine for ${node} as ${other.device} does for ${other.node}, so it may report success while the node is still running. Check its parameters and plugs`,
     ]
   })
 }
 
-/** `machine` is all that selects what is turned off. Sites may have the same private addresses. */
+/** `machine` holds everything that selects the target. Sites may reuse the same private addresses. */
 function targetsOf(
   { name: device, agent, nodes, parameters, secretsFile }: FenceDevice,
   config: ClusterConfig,
@@ -94,16 +95,16 @@ function targetsOf(
   )
 }
 
-/** The gate ends the traffic of a lost node's address, but not its writes to a disk. */
+/** The gate blocks the traffic of a lost node's address, but not its writes to a disk. */
 function unfencedData({ proof, replicas, resources }: ServiceConfig): readonly string[] {
-  // Each node has replicated data of its own. On a replicated disk, those of the other resources are too.
+  // Each node has its own copy of replicated data. A replicated disk also covers the other resources' data.
   const [first] = resources
   const isDisk = first !== undefined && kindOf(first).replicas?.isDisk(first)
   const shared = replicas !== true ? resources : isDisk ? [] : resources.slice(1)
   const names = shared.filter((resource) => storageOf(resource) !== "none").map(({ name }) => name)
   if (proof.kind !== "gate" || names.length === 0) return []
   return [
-    `proof = "gate" only blocks the floating address of a lost node. That node may still write the data of ${names.join(", ")} while another node uses them. If nodes share these data, set proof = "watchdog", or "operator" with a fence device`,
+    `proof = "gate" only blocks the virtual IP of a lost node. That node may still write the data of ${names.join(", ")} while another node uses it. If the nodes share this data, set proof = "watchdog", or "operator" with a fence device`,
   ]
 }
 

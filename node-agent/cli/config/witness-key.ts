@@ -1,4 +1,4 @@
-/** The key of the witness in a changed configuration: the witness must have it (SPEC LC20). */
+/** Checks that the witness really has the key that a changed configuration names (SPEC LC20). */
 import { changesWitnessKey, urlAt } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteId } from "../../../protocol/units.ts"
@@ -8,7 +8,7 @@ import { CommandFailure, exitStatus } from "../command.ts"
 import { trustAuthority } from "../witness-authority.ts"
 import type { Step } from "./steps.ts"
 
-/** The public keys of a cluster's witness. The key that the cluster has vouches for them. */
+/** The public keys of a cluster's witness, authenticated by the key that the cluster already trusts. */
 export async function witnessKeysOf(config: ClusterConfig, site: string): Promise<KeysOfWitness> {
   trustAuthority(undefined)
   const keys = await fetchWitnessKeys(urlAt(config, siteId(site)), config.witness?.publicKey)
@@ -16,7 +16,7 @@ export async function witnessKeysOf(config: ClusterConfig, site: string): Promis
   throw new CommandFailure(exitStatus.failed, keys.error)
 }
 
-/** With a wrong key, the cluster would believe no reply of its witness any more. */
+/** With a wrong key, the cluster would reject every reply from its witness. */
 export async function refuseForeignKey({ from, to }: Step, runtimeDirectory: string): Promise<void> {
   const next = to.witness?.publicKey
   if (next === undefined || !changesWitnessKey(from, to)) return
@@ -25,7 +25,7 @@ export async function refuseForeignKey({ from, to }: Step, runtimeDirectory: str
   if (!keys.includes(next))
     throw new CommandFailure(
       exitStatus.failed,
-      `the witness does not have the key ${next}, but ${keys.join(" and ")}: ` +
-        "quorumbeat key rotate-witness takes the right one [LC20]",
+      `the witness does not have the key ${next}, only ${keys.join(" and ")}: ` +
+        "quorumbeat key rotate-witness selects the right one [LC20]",
     )
 }

@@ -1,7 +1,7 @@
 /**
- * How a cluster of several sites gives its witness up (SPEC LC14). The witness goes only when it has a vote
- * at no site, and each site changes its own votes. So each site with an even number of votes gets one vote
- * more first, in a version that one of its own nodes orders.
+ * Removes the witness from a cluster of several sites (SPEC LC14). The witness can go only when it has a vote
+ * at no site, and each site changes its own votes. So each site with an even number of votes first gets one
+ * more vote, in a version that one of its own nodes orders.
  */
 import { exchangesWitness } from "../../../protocol/configuration/change/change.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -10,7 +10,7 @@ import type { SiteId } from "../../../protocol/units.ts"
 import { withoutWitness, withVotes } from "./text/cluster-text.ts"
 
 /**
- * Ways to the next file, each with the files in between. Empty if the witness stays, or has no vote. The site
+ * Alternative sequences of intermediate files. Empty if the witness stays, or has no vote. The site
  * `own` comes first.
  */
 export function filesWithoutWitness(
@@ -32,8 +32,8 @@ export function filesWithoutWitness(
     const chosen = nodes.find(({ id }) => id === breaker) ?? nodes[0]
     if (chosen !== undefined) files.push(withVotes(files.at(-1) ?? former, chosen, chosen.votes + 1))
   }
-  // A next file without a witness may follow at once. Otherwise a version without one comes in between. No
-  // site needs a tie-breaker there, because all numbers of votes are odd.
+  // A next file without a witness may follow directly. Otherwise a version without one comes in between. No
+  // site needs a tie-breaker there, because all vote totals are odd.
   const without = withoutWitness(files.at(-1) ?? former, { ...active, nodes: [] })
   return [files, [...files, without]]
 }

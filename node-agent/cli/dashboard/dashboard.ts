@@ -1,4 +1,4 @@
-/** `quorumbeat dashboard`: serves pages about this cluster to a browser. */
+/** `quorumbeat dashboard`: serves a web interface for this cluster. */
 
 import { readFileSync } from "node:fs"
 import type { Server } from "node:http"
@@ -19,13 +19,13 @@ import { Views } from "./views.ts"
 
 export const dashboard = command("dashboard", {
   summary: "show and operate the cluster in a browser",
-  about: `Serves pages that show this cluster live and operate it, until the command is interrupted. Prints a link for your browser.
-Each link works once. Press Enter for another one, or type a person's name first: the history says who did what.`,
+  about: `Serves a web interface for watching and operating this cluster, until the command is interrupted. Prints a link for your browser.
+Each link works once. Press Enter for another one, or type a user's name first: the history records who did what.`,
   options: {
     listen: {
       value: "HOST:PORT",
       default: "127.0.0.1:9406",
-      about: "address for browsers. Any but a loopback address needs a certificate",
+      about: "address to listen on. A non-loopback address needs a certificate",
     },
     "tls-cert": { value: "FILE", about: "certificate with its chain, as PEM" },
     "tls-key": { value: "FILE", about: "key of the certificate, as PEM" },
@@ -33,7 +33,7 @@ Each link works once. Press Enter for another one, or type a person's name first
   },
   examples: ["dashboard"],
   notes: `From your own computer, forward the port first: ssh -L 9406:127.0.0.1:9406 NODE`,
-  exitStatus: "0 interrupted; 1 the address cannot be used; 2 wrong use; 3 no agent answers.",
+  exitStatus: "0 interrupted; 1 the address cannot be used; 2 usage error; 3 agent unreachable.",
   async run({ values }) {
     const address = parseUdpAddress(values.listen, 9406)
     if (address === undefined)
@@ -50,7 +50,7 @@ Each link works once. Press Enter for another one, or type a person's name first
       sessions,
       views: new Views(runtimeDirectory, wallNow),
       operations: new Operations(runtimeDirectory),
-      assets: assetsFolder(),
+      assets: assetsDirectory(),
       tls,
     })
     await listen(server, address)
@@ -70,7 +70,7 @@ function isLoopback({ host }: UdpAddress): boolean {
 function certificateOf(certFile: string | undefined, keyFile: string | undefined) {
   if (certFile === undefined && keyFile === undefined) return undefined
   if (certFile === undefined || keyFile === undefined)
-    throw usageFailure("--tls-cert and --tls-key belong together")
+    throw usageFailure("--tls-cert and --tls-key must be used together")
   const read = (file: string): string => {
     try {
       return readFileSync(file, "utf8")
@@ -81,8 +81,8 @@ function certificateOf(certFile: string | undefined, keyFile: string | undefined
   return { cert: read(certFile), key: read(keyFile) }
 }
 
-/** Next to the installed program. */
-function assetsFolder(): string {
+/** The assets are installed next to the program. */
+function assetsDirectory(): string {
   return join(import.meta.dirname, "dashboard/assets")
 }
 

@@ -5,7 +5,7 @@ import type { Transition } from "../../host/control/transitions.ts"
 import type { Source } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
 
-/** Lanes show what this node saw. Sentences come from all nodes. */
+/** Lanes show this node's view. The text entries come from all nodes. */
 export function happeningsOf(own: string, sources: readonly Source[]): readonly Happening[] {
   const lanes = sources
     .filter(({ name }) => name === own)

@@ -1,4 +1,4 @@
-/** Carries out what people ask for on the pages, and says what became of it. */
+/** Runs the operations that users request on the dashboard, and reports the outcome. */
 import { execFile } from "node:child_process"
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Answered } from "../../../worker/dashboard/view.ts"
@@ -9,7 +9,7 @@ import { CommandFailure } from "../command.ts"
 import { operatorVariable } from "../operator/name.ts"
 import { checkTargetSite } from "../operator/target-site.ts"
 
-/** What the pages offer. Other commands need a terminal. */
+/** The commands that the dashboard offers. All others need a terminal. */
 const offered = [
   ...["service-start", "service-stop", "service-move", "maintenance-on", "maintenance-off"],
   ...["node-standby", "node-online", "fence-confirm", "ticket-move"],
@@ -39,7 +39,7 @@ export class Operations {
     }
   }
 
-  /** Runs another command of this program, which has more than one step. */
+  /** Runs a multi-step command of this program as a child process. */
   #run(user: string, words: readonly string[]): Promise<Answered> {
     const [program = process.execPath, ...first] = ownProgram()
     const parameters = [...first, ...words, "--runtime-dir", this.#runtimeDirectory]
@@ -52,7 +52,7 @@ export class Operations {
   }
 }
 
-/** `NODE=ADDRESS` for each field of the form. The command refuses what is no node or no address. */
+/** `NODE=ADDRESS` for each field of the form. The command rejects invalid nodes and addresses. */
 function addressesIn(body: unknown): readonly string[] {
   if (typeof body !== "object" || body === null) return []
   return Object.entries(body).map(([node, address]) => {

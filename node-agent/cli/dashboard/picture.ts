@@ -9,7 +9,7 @@ import { nextFailureLines } from "../status/headline.ts"
 import { siteLossWords } from "../status/site-loss.ts"
 import { judge } from "../status/verdict.ts"
 
-/** `now` is an instant of this machine's wall clock. */
+/** `now` is this machine's wall-clock time. */
 export function pictureOf(answer: StatusAnswer, config: ClusterConfig, now: number): Picture {
   const { status } = answer
   const verdict = judge(answer)
@@ -113,7 +113,7 @@ function ticketRow(
   return { name: ticket, holder, epoch, targets: held ? sites.filter((site) => site !== holder) : [] }
 }
 
-/** What arrives from a peer is measured here, what it gets is as it reports. */
+/** The inbound direction is measured here; the outbound direction is reported by the peer. */
 function linkRows({ node, peers }: NodeStatus): readonly LinkRow[] {
   return peers.flatMap((peer) =>
     peer.links.flatMap((link): LinkRow[] => [

@@ -1,4 +1,4 @@
-/** Serves the dashboard of this node to browsers that were invited. */
+/** Serves the dashboard of this node to signed-in browsers. */
 import { readFile } from "node:fs/promises"
 import type { Server } from "node:http"
 import { join } from "node:path"
@@ -19,7 +19,7 @@ export interface DashboardOptions {
   readonly sessions: Sessions
   readonly views: Views
   readonly operations: Operations
-  /** Folder of the browser's scripts and the style. */
+  /** Directory of the browser scripts and the style sheet. */
   readonly assets: string
   /** Certificate and key, as PEM. Undefined: plain HTTP. */
   readonly tls: { readonly cert: string; readonly key: string } | undefined
@@ -33,8 +33,8 @@ const pages: readonly { readonly name: PageName; readonly href: string; readonly
   { name: "changes", href: "changes", label: "Changes" },
 ]
 
-/** Between two looks at the status. The agent reports more often while somebody looks. */
-const lookEvery = 250
+/** In ms. The agent refreshes its status more often while it is being polled. */
+const pollInterval = 250
 /** In bytes. The longest request names an address for each node of a site. */
 const bodyBytesMax = 8_192
 
@@ -104,41 +104,41 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
     if (!(cause instanceof CommandFailure)) throw cause
     return cause.status === exitStatus.usage
       ? page(400, "Bad request", cause.message)
-      : page(503, "The agent does not answer", cause.message)
+      : page(503, "The agent is unreachable", cause.message)
   })
 
   return app
 }
 
 /**
- * Goes on by a page of this server. After a redirect, browsers would not send a strict cookie if the link was
- * in a message or on another page.
+ * Continues through a page of this server rather than a redirect. After a redirect, browsers would not send
+ * a SameSite=Strict cookie if the link was opened from a message or another site.
  */
 function signIn(cookie: string | undefined): Response {
   if (cookie === undefined) {
     const text = "Each link works once. Press Enter where `quorumbeat dashboard` runs to get another one."
-    return page(403, "This link was used", text)
+    return page(403, "This link has already been used", text)
   }
-  const document = plainDocument("Signed in", "assets/", h("p", null, h("a", { href: "./" }, "Go on")))
+  const document = plainDocument("Signed in", "assets/", h("p", null, h("a", { href: "./" }, "Continue")))
   return html(200, document, { "set-cookie": cookie, refresh: "0; url=./" })
 }
 
-/** Server-sent events. A browser that does not read misses views, because each is fetched on demand. */
+/** Server-sent events. A slow browser skips views, because each is fetched on demand. */
 async function* liveViews(views: Views, name: "overview" | "heartbeats", signal: AbortSignal) {
   let last: View | undefined
   while (!signal.aborted) {
-    // The page grows old and says so while the agent does not answer.
+    // While the agent is unreachable, the page shows that its data is stale.
     const view = await views.live(name).catch(() => undefined)
     if (view !== undefined && view.now - view.age !== (last && last.now - last.age))
       yield Buffer.from(`data: ${JSON.stringify(view)}\n\n`)
     last = view ?? last
-    await sleep(lookEvery)
+    await sleep(pollInterval)
   }
 }
 
-async function asset(folder: string, name: string): Promise<Response> {
+async function asset(directory: string, name: string): Promise<Response> {
   const type = Object.hasOwn(types, name) ? types[name] : undefined
-  const content = type && (await readFile(join(folder, name), "utf8").catch(() => undefined))
+  const content = type && (await readFile(join(directory, name), "utf8").catch(() => undefined))
   if (type === undefined || content === undefined) return page(404, "No such file")
   return secured(200, type, content, { "cache-control": "no-cache" })
 }

@@ -1,11 +1,11 @@
 /**
- * Who may use the dashboard: browsers that opened a link, which works once. Nothing is stored, so all
- * sessions end with the command.
+ * Dashboard sessions: a browser signs in by opening a single-use link. Nothing is stored, so all sessions
+ * end when the command exits.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto"
 
 const cookieName = "quorumbeat-session"
-/** A night shift. */
+/** Long enough for a night shift. */
 const idleMax = 12 * 3_600_000
 
 interface Session {
@@ -16,7 +16,7 @@ interface Session {
 export class Sessions {
   readonly #now: () => number
   readonly #isSecure: boolean
-  /** By token: who gets the link. */
+  /** The user of each unused link, by token. */
   readonly #links = new Map<string, string>()
   readonly #sessions = new Map<string, Session>()
 
@@ -25,7 +25,7 @@ export class Sessions {
     this.#isSecure = isSecure
   }
 
-  /** Makes the token of a new link for a person. */
+  /** Creates the token of a new link for a user. */
   invite(user: string): string {
     const token = secret()
     this.#links.set(token, user)
@@ -43,7 +43,7 @@ export class Sessions {
     return `${cookieName}=${id}; Path=/; HttpOnly; SameSite=Strict${secure}`
   }
 
-  /** Whose session it is. */
+  /** The user of the session in these cookies, if it is valid. */
   userOf(cookies: string | undefined): string | undefined {
     const id = cookies?.split(/; */).flatMap((each) => {
       const [name, value = ""] = each.split("=")

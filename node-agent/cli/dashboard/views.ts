@@ -1,4 +1,4 @@
-/** Makes the pages' data from what the agent on this machine answers. */
+/** Builds the data of each page from the local agent's answers. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { Page } from "../../../worker/dashboard/pages/index.ts"
@@ -13,7 +13,7 @@ import { pictureOf } from "./picture.ts"
 
 export type PageName = "overview" | "heartbeats" | "timeline" | "what-if" | "changes"
 
-/** Pages get values several times a second. */
+/** Pages are updated several times a second. */
 const staleAfter = 5_000
 
 export class Views {
@@ -42,7 +42,7 @@ export class Views {
     }
   }
 
-  /** A view that is drawn again and again. */
+  /** A view that is updated continuously. */
   async live(name: "overview" | "heartbeats"): Promise<View> {
     const answer = await fetchStatus(this.#runtimeDirectory, "often")
     const { checksum } = answer.status.configuration
@@ -73,7 +73,7 @@ export class Views {
     return { kind: "timeline", data: { from, until, happenings, gaps } }
   }
 
-  /** Commands that this node's agent took, newest first. */
+  /** Commands that this node's agent received, newest first. */
   async #changes(): Promise<Page> {
     await this.#configuration()
     const entries: readonly HistoryEntry[] = await fetchHistory(

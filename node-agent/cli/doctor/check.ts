@@ -1,20 +1,20 @@
-/** A check of `quorumbeat doctor`: one question about machine or cluster, with a name that never changes. */
+/** A check of `quorumbeat doctor`: one test of the machine or the cluster, with a stable id. */
 import type { Machine } from "./machine.ts"
 
 export type Verdict = "pass" | "warn" | "fail"
 
 export interface Finding {
   readonly verdict: Verdict
-  /** What was found, with its figure. */
+  /** The observation, with the measured value. */
   readonly found: string
-  /** A command, or what a person does. Missing if nothing is wrong. */
+  /** A command or a manual step. Absent if nothing is wrong. */
   readonly fix?: string
 }
 
 export interface Check {
-  /** Programs and people refer to a check by this name. */
+  /** Scripts and users refer to the check by this id. */
   readonly id: string
-  /** What happens to a cluster where this is wrong. */
+  /** Why the check matters to the cluster. */
   readonly why: string
   /** No findings: the check does not apply here. */
   readonly find: (machine: Machine) => readonly Finding[] | Promise<readonly Finding[]>

@@ -1,4 +1,4 @@
-/** `quorumbeat doctor`: looks for what delays heartbeats, loses frames or spoils the next failover. */
+/** `quorumbeat doctor`: finds problems that delay heartbeats, lose frames or endanger the next failover. */
 
 import { existsSync } from "node:fs"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
@@ -20,17 +20,17 @@ export interface Row extends Finding {
 }
 
 export const doctor = command("doctor", {
-  summary: "check this machine and its cluster for what spoils a failover",
-  about: `Checks this machine and its cluster for what delays heartbeats, loses frames or spoils the next failover. Each finding says
-why it matters and which command helps. Checks that do not apply to this machine say nothing. Run it as root, or it sees less.`,
+  summary: "check this machine and its cluster for problems that endanger a failover",
+  about: `Checks this machine and its cluster for problems that delay heartbeats, lose frames or endanger the next failover. Each
+  finding says why it matters and how to fix it. Checks that do not apply are skipped. Run it as root, or it sees less.`,
   options: {
-    "before-join": { about: "the machine is no node yet: check all its network interfaces" },
+    "before-join": { about: "the machine is not a node yet: check all its network interfaces" },
     all: {
-      about: "also let the other nodes check themselves; print what fails, and what differs between nodes",
+      about: "also run the checks on the other nodes; print the problems and the differences between nodes",
     },
-    only: { multiple: true, value: "ID", about: "run this check alone; can be repeated" },
-    config: { value: "FILE", default: defaultPaths.config, about: "configuration of the cluster" },
-    node: { value: "NAME", about: "this node, if its name is not that of the host" },
+    only: { multiple: true, value: "ID", about: "run only this check; can be repeated" },
+    config: { value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
+    node: { value: "NAME", about: "name of this node (default: the host name)" },
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory of the agent" },
     ...agentOption,
   },
@@ -38,7 +38,8 @@ why it matters and which command helps. Checks that do not apply to this machine
   examples: ["doctor --only firewall --only links"],
   notes: `Checks:
 ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id }) => id).join(", ")]))}`,
-  exitStatus: "0 no check fails; 1 one fails; 2 wrong use or configuration; 3 with --all, no agent answers.",
+  exitStatus:
+    "0 no check failed; 1 a check failed; 2 usage or configuration error; 3 agent unreachable (--all).",
   async run({ values, show }) {
     const chosen = chosenChecks(values.only)
     const node = values["before-join"] ? undefined : nodeIn(values.config, values.node)
@@ -68,7 +69,7 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
   },
 })
 
-/** A node that does not answer counts as a check that fails. */
+/** A node that does not answer is treated as a failed check. */
 function printAll(all: readonly NodeFindings[], show: Show): number {
   const differences = differencesBetween(all)
   show({ nodes: all, differences }, () => [
@@ -80,12 +81,12 @@ function printAll(all: readonly NodeFindings[], show: Show): number {
     differences.length === 0 ? "No check differs between the nodes." : "Differences between nodes:",
     ...differences.map((difference) => `  ${difference}`),
   ])
-  const isWell = ({ rows }: NodeFindings): boolean =>
+  const hasPassed = ({ rows }: NodeFindings): boolean =>
     typeof rows !== "string" && rows.every(({ verdict }) => verdict !== "fail")
-  return all.every(isWell) ? exitStatus.done : exitStatus.failed
+  return all.every(hasPassed) ? exitStatus.done : exitStatus.failed
 }
 
-/** A node whose agent does not answer is checked without it, and `agent` says so. */
+/** If the agent is unreachable, the checks run without it and the `agent` check reports that. */
 function agentFailure(cause: unknown): CommandFailure {
   if (!(cause instanceof CommandFailure)) throw cause
   return cause
@@ -93,7 +94,7 @@ function agentFailure(cause: unknown): CommandFailure {
 
 function nodeIn(path: string, name: string | undefined): Machine["node"] {
   if (!existsSync(path))
-    throw usageFailure(`${path}: no such file. Use --before-join if this machine is no node yet`)
+    throw usageFailure(`${path}: no such file. Use --before-join if this machine is not a node yet`)
   const config = readConfiguration(path)
   return { config, self: findSelf(config, name) }
 }

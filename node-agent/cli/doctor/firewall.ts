@@ -1,9 +1,9 @@
-/** Firewall chains that drop a port of the ring. Pure: it reads what `nft` and `iptables-save` print. */
+/** Firewall chains that drop a port of the ring. Pure: parses the output of `nft` and `iptables-save`. */
 
-/** A chain that sees incoming datagrams and drops what no rule accepts. */
+/** An input chain whose policy is to drop. */
 export interface ClosingChain {
   readonly name: string
-  /** False if surely no rule accepts new datagrams to this port. */
+  /** False if it is certain that no rule accepts new datagrams to this port. */
   readonly mayAccept: (port: number) => boolean
   readonly command: (port: number) => string
 }
@@ -59,7 +59,7 @@ function entriesIn(rules: string): readonly Entry[] {
   }
 }
 
-/** Whether new datagrams of a peer to this port surely do not match. */
+/** Whether this expression certainly does not match a peer's new datagrams to this port. */
 function excludes({ match }: Expression, port: number): boolean {
   const { payload, meta, ct } = match?.left ?? {}
   if (payload?.field === "dport") return payload.protocol === "tcp" || !includes(match?.right, port)

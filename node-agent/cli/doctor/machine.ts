@@ -1,7 +1,7 @@
 /**
- * What the checks can look at: files of the kernel, programs, the configuration and the agent.
+ * The inputs of the checks: kernel files, commands, the configuration and the agent.
  *
- * `root` stands before every path, so that recorded files of another machine can be checked.
+ * `root` is prepended to every path, so that recorded files of another machine can be checked.
  */
 import { execFile } from "node:child_process"
 import { lookup } from "node:dns/promises"
@@ -32,24 +32,24 @@ export interface RingInterface {
 export interface Machine {
   /** The contents without the last line break. Undefined if there is no such file, or it cannot be read. */
   readonly read: (path: string) => string | undefined
-  /** The entries of a folder. Empty if there is none. */
+  /** The entries of a directory. Empty if it does not exist. */
   readonly list: (path: string) => readonly string[]
-  /** Standard output. Undefined if the program is missing, fails or takes too long. */
+  /** Standard output. Undefined if the command is missing, fails or takes too long. */
   readonly ask: (program: string, ...parameters: readonly string[]) => Promise<string | undefined>
   readonly clock: () => Promise<ClockHealth>
-  /** Times in ms of some writes that wait for the disk. Undefined if this user may not write there. */
-  readonly writeTimes: (folder: string) => readonly number[] | undefined
-  /** Share of the file system that is free. Undefined if the folder is missing. */
-  readonly freeSpace: (folder: string) => number | undefined
+  /** Times in ms of a few synchronous writes. Undefined if this user may not write there. */
+  readonly writeTimes: (directory: string) => readonly number[] | undefined
+  /** Share of the file system that is free. Undefined if the directory is missing. */
+  readonly freeSpace: (directory: string) => number | undefined
   /** The addresses of a host name. Empty if it has none. */
   readonly addressesOf: (host: string) => Promise<readonly string[]>
   readonly interfaces: readonly RingInterface[]
   readonly stateDirectory: string
   /** Undefined before the machine is a node. */
   readonly node: { readonly config: ClusterConfig; readonly self: NodeConfig } | undefined
-  /** Undefined if no agent answers. */
+  /** Undefined if the agent is unreachable. */
   readonly agent: StatusAnswer | undefined
-  /** This user may not ask the agent. */
+  /** This user has no permission to query the agent. */
   readonly isForbidden?: boolean
 }
 
@@ -66,7 +66,7 @@ export function machineAt(
     try {
       return readFileSync(join(root, path), "utf8").replace(/\n$/, "")
     } catch {
-      // A file of the kernel that is missing or that this user may not read: its check does not apply.
+      // If a kernel file is missing or unreadable for this user, its check does not apply.
       return undefined
     }
   }
@@ -89,10 +89,10 @@ export function machineAt(
       )
     },
     clock: readClockHealth,
-    writeTimes: (folder) => writeTimesIn(join(root, folder)),
-    freeSpace: (folder) => {
+    writeTimes: (path) => writeTimesIn(join(root, path)),
+    freeSpace: (path) => {
       try {
-        const { bavail, blocks } = statfsSync(join(root, folder))
+        const { bavail, blocks } = statfsSync(join(root, path))
         return blocks === 0 ? undefined : bavail / blocks
       } catch {
         return undefined
@@ -107,7 +107,7 @@ export function machineAt(
   }
 }
 
-/** Those that have the node's addresses. Before the machine is a node: all that may carry the ring. */
+/** The interfaces with the node's addresses. If it is not a node yet, all that could carry the ring. */
 function interfacesOf(self: NodeConfig | undefined): readonly RingInterface[] {
   const all = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
     addresses.map(({ address, internal }) => ({ name, address, internal })),
@@ -125,8 +125,8 @@ function interfacesOf(self: NodeConfig | undefined): readonly RingInterface[] {
   })
 }
 
-function writeTimesIn(folder: string): readonly number[] | undefined {
-  const path = join(folder, `.doctor-${process.pid}`)
+function writeTimesIn(directory: string): readonly number[] | undefined {
+  const path = join(directory, `.doctor-${process.pid}`)
   try {
     const file = openSync(path, "wx")
     try {

@@ -1,15 +1,15 @@
-/** Checks of the other nodes, which their agents run, and what differs between nodes. */
+/** Runs the checks on the other nodes through their agents, and compares the results. */
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { askNode } from "../questions.ts"
 import type { Row } from "./doctor.ts"
 
 export interface NodeFindings {
   readonly node: string
-  /** A text says why there are none. */
+  /** A string is the reason why there are no findings. */
   readonly rows: readonly Row[] | string
 }
 
-/** The nodes are asked at the same time. */
+/** Queries all nodes in parallel. */
 export function findingsOfOthers(
   runtimeDirectory: string,
   { status }: StatusAnswer,
@@ -23,10 +23,10 @@ export function findingsOfOthers(
   )
 }
 
-/** Checks that find the same on nodes that are set up alike, also where all is well. */
+/** Checks whose findings should be identical on all nodes, even when they pass. */
 const alike = ["kernel", "cpu-governor"]
 
-/** One line for each check that came to another verdict on some nodes, or found something else. */
+/** One line for each check whose verdict or finding differs between nodes. */
 export function differencesBetween(all: readonly NodeFindings[]): readonly string[] {
   const answered = all.flatMap(({ node, rows }) => (typeof rows === "string" ? [] : [{ node, rows }]))
   const ids = new Set(answered.flatMap(({ rows }) => rows.map(({ id }) => id)))

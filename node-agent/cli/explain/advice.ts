@@ -1,4 +1,4 @@
-/** What to do about reasons in the status. `explain.ts` has the rest, and needs the whole core. */
+/** Advice for reasons in the status. Separate from `explain.ts`, which loads the whole core. */
 import { partsOf } from "../../core/quorum/witness-trouble.ts"
 import { claims, type Explanation, refusals, unable, witness } from "./reasons.ts"
 
@@ -11,7 +11,7 @@ export function wordOf(text: string): string {
   return code === "refused" && argument !== "" ? argument : code === "set-back" ? code : word
 }
 
-/** What to do about a reason of the witness as the status has it; undefined if it is not known. */
+/** Advice for a witness reason as it appears in the status; undefined if the reason is unknown. */
 export function witnessAdvice(reason: string): string | undefined {
   const word = wordOf(reason)
   const tables: readonly Reasons[] =
@@ -19,7 +19,7 @@ export function witnessAdvice(reason: string): string | undefined {
   return tables.find((table) => Object.hasOwn(table, word))?.[word]?.advice
 }
 
-/** What to do about an obstacle; undefined if a newer agent named it. */
+/** Advice for an obstacle; undefined if only a newer agent knows the cause. */
 export function unableAdvice(cause: string): string | undefined {
   const reasons: Reasons = unable
   return Object.hasOwn(reasons, cause) ? reasons[cause]?.advice : undefined

@@ -48,12 +48,11 @@ function explainedEvents(): Readonly<Record<string, Explanation>> {
 }
 
 export const explain = command("explain", {
-  summary: "say why a service runs where it runs, or what a short reason means",
-  about: `SERVICE: says why the service runs where it runs, or why it does not, and how it got there: what went silent, the new
-membership, what had to be waited for, and what would have made it faster. The agent's core decides it all again from its
-flight record.
-
-REASON: says what a short reason means that \`quorumbeat status\`, the log or an alert shows, and what to do about it. Also
+  summary: "explain why a service runs where it runs, or what a short reason means",
+  about: `SERVICE: explains why the service runs where it runs, or why it does not, and how it got there: which node went silent,
+  the new membership, what the cluster had to wait for, and what would have made it faster. It replays the agent's flight
+  record to find out.
+  REASON: explains a short reason shown by \`quorumbeat status\`, the log or an alert, and what to do about it. Also
 explains messages of Corosync and Pacemaker, such as "Token has not been received". Without REASON it lists all of them.`,
   words: ["[SERVICE|REASON]..."],
   options: {
@@ -69,7 +68,7 @@ explains messages of Corosync and Pacemaker, such as "Token has not been receive
     ...agentOption,
   },
   examples: ["explain web", "explain refused:unknown-cluster"],
-  exitStatus: "0 done; 1 no such service or reason; 2 wrong use; 3 no agent answers.",
+  exitStatus: "0 success; 1 no such service or reason; 2 usage error; 3 agent unreachable.",
   async run({ words, values }) {
     const lines = words.length === 1 ? await serviceLines(words[0] ?? "", values) : undefined
     if (lines !== undefined) print(lines.join("\n"))

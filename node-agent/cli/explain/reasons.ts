@@ -25,19 +25,19 @@ type Words<Reason extends string> = Reason extends string
 
 const register =
   "Run `quorumbeat witness register --credential-file FILE` with the cluster.toml that the nodes use."
-export const nothing = "Nothing is to be done."
+export const nothing = "No action is needed."
 const reclaim =
   "Make sure that no other copy of this machine runs, then run `quorumbeat witness reclaim --yes` here."
-const recordAnew = "correct its clock, stop its agent, remove its state.json, and start the agent again."
+const resetRecord = "correct its clock, stop its agent, remove its state.json, and start the agent again."
 
-/** Datagrams that were refused. `status --all` counts them after `dropped`. */
+/** Why datagrams were dropped. `status --all` shows the counts after `dropped`. */
 export const dropped: Readonly<Record<DropReason | "foreign" | "oversized" | "shed", Explanation>> = {
   "too-short": {
-    means: "A datagram was shorter than any that nodes send.",
+    means: "A datagram was too short to come from a node.",
     advice: "Look for another program that sends to the ring's port.",
   },
   "too-long": {
-    means: "A datagram was longer than any that nodes send.",
+    means: "A datagram was too long to come from a node.",
     advice: "Look for another program that sends to the ring's port.",
   },
   "not-ours": {
@@ -45,15 +45,15 @@ export const dropped: Readonly<Record<DropReason | "foreign" | "oversized" | "sh
     advice: "Look for another program that sends to the ring's port.",
   },
   version: {
-    means: "A node speaks no version of the protocol that this node speaks.",
-    advice: "Upgrade the older node: neighbouring versions work together.",
+    means: "The sender has no protocol version in common with this node.",
+    advice: "Upgrade the older node: adjacent versions are compatible.",
   },
   "wrong-cluster": {
     means: "A node of another cluster sends to this one.",
     advice: "Give each cluster its own port or network, and check the addresses in both files.",
   },
   "unknown-node": {
-    means: "A datagram names a sender that the configuration does not have.",
+    means: "A datagram came from a node that is not in the configuration.",
     advice: "If the node was removed, stop its agent; otherwise give all nodes the same cluster.toml.",
   },
   "not-for-us": {
@@ -61,35 +61,34 @@ export const dropped: Readonly<Record<DropReason | "foreign" | "oversized" | "sh
     advice: "Check whether two nodes have each other's address, or the same id.",
   },
   "unknown-key": {
-    means: "A datagram was sealed with a ring key that this node does not have.",
+    means: "A datagram was encrypted with a ring key that this node does not have.",
     advice:
-      "If the node was away while the key was changed, copy `ring.key` to it from another node and restart its agent.",
+      "If the node was down during a key rotation, copy `ring.key` to it from another node and restart its agent.",
   },
   "no-session": {
-    means: "A datagram came before both nodes had agreed on keys, as after a restart.",
+    means: "A datagram arrived before the two nodes had agreed on session keys, for example after a restart.",
     advice: nothing,
   },
   "stale-incarnation": {
-    means: "A datagram was sent to or by a node as it was before its last restart.",
+    means: "A datagram was sent to or by a previous incarnation of a node, from before its last restart.",
     advice:
-      "If the number keeps growing, look for a node that others show as `down` although its agent runs. It has " +
-      `started without a record while its clock was behind: ${recordAnew}`,
+      "If the count keeps rising, look for a node that others show as `down` although its agent is running. It has " +
+      `started without a record while its clock was behind: ${resetRecord}`,
   },
   replayed: {
     means: "A datagram arrived a second time, too late or too often.",
-    advice:
-      "If the number keeps growing, look for a loop in the network, or for someone who repeats datagrams.",
+    advice: "If the count keeps rising, look for a loop in the network, or for a replay attack.",
   },
   forged: {
-    means: "A datagram was not sealed with the ring key that it names, or was changed on its way.",
-    advice: "Compare the ring keys of the nodes; if they are equal, someone sends forged datagrams.",
+    means: "A datagram was not encrypted with the ring key that it names, or was modified in transit.",
+    advice: "Compare the ring keys of the nodes; if they are identical, someone is sending forged datagrams.",
   },
   malformed: {
-    means: "A genuine datagram has contents that this version cannot read.",
+    means: "An authentic datagram has contents that this version cannot read.",
     advice: "Check that the versions of the agents are at most one apart.",
   },
   foreign: {
-    means: "A datagram came from an address that the configuration does not have.",
+    means: "A datagram came from an address that is not in the configuration.",
     advice: "Find its sender, or correct the node's address in cluster.toml.",
   },
   oversized: {
@@ -102,41 +101,41 @@ export const dropped: Readonly<Record<DropReason | "foreign" | "oversized" | "sh
   },
 }
 
-/** What keeps a node from running a service (`unable` in JSON), or made it stop one. */
+/** Why a node cannot run a service (`unable` in JSON), or had to stop one. */
 export const unable: Readonly<Record<Cause, Explanation>> = {
   "no-control": {
-    means: "The control process of the agent is away, so nothing can be started.",
-    advice: "It is started again by itself; if it stays away, read the agent's log.",
+    means: "The agent's control process is not running, so nothing can be started.",
+    advice: "It is restarted automatically; if it stays down, read the agent's log.",
   },
   "no-gate": {
-    means: "The node has no gate, the kernel rule that fences floating addresses.",
-    advice: "Install nftables and let the agent run as root; `quorumbeat status` names the reason.",
+    means: "The node has no gate, the kernel rule that fences virtual IPs.",
+    advice: "Install nftables and run the agent as root; `quorumbeat status` shows the reason.",
   },
   "no-watchdog": {
     means: "The watchdog that fences the service is not armed on the node.",
-    advice: "Check that the device exists and no other program has it; `status --all` names the reason.",
+    advice: "Check that the device exists and no other process has it open; `status --all` shows the reason.",
   },
   "no-interface": {
-    means: "The interface for the floating address does not exist on the node.",
+    means: "The interface for the virtual IP does not exist on the node.",
     advice:
       "Check the address and its prefix. Otherwise create the interface, or name it with `device` in the resource.",
   },
   "no-carrier": {
-    means: "The interface for the floating address has no link.",
-    advice: "Check the cable and the port of the switch.",
+    means: "The interface for the virtual IP has no link.",
+    advice: "Check the cable and the switch port.",
   },
   "address-in-use": {
-    means: "Another machine answers at the floating address.",
+    means: "Another machine is already using the virtual IP.",
     advice: "Find that machine with `arping` and remove the address there.",
   },
   "own-address": {
     means:
-      "The node has the virtual IP as an address of its own, which the agent did not add and leaves alone.",
+      "The node already has the virtual IP as one of its own addresses; the agent did not add it and will not touch it.",
     advice: "Correct the address in cluster.toml, or remove it from the node's network configuration.",
   },
   isolated: {
     means:
-      "The interface for the virtual IP has a link, but the node reaches nobody there. Another node does.",
+      "The interface for the virtual IP has a link, but the node cannot reach any host through it, while another node can.",
     advice: "Check the VLAN of the node's switch port, and the uplink of that switch or hypervisor.",
   },
   "no-program": {
@@ -144,28 +143,30 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     advice: "Install it on the node, or correct its path in cluster.toml.",
   },
   "external-service": {
-    means: "A service outside the cluster that a resource needs is unreachable from the node, or refuses it.",
+    means: "An external service that a resource needs is unreachable from the node, or denies it access.",
     advice: "`quorumbeat status` names the service; check the route to it and the node's credentials.",
   },
   "cannot-write": {
-    means: "The agent cannot write a file without which it starts no service.",
-    advice: "Free some space or repair the disk; the agent tries again by itself.",
+    means: "The agent cannot write a file that it needs before it can start a service.",
+    advice: "Free some space or repair the disk; the agent retries automatically.",
   },
   "right-ended": {
-    means: "The right to start the service ended before the start began.",
-    advice: "It is tried again by itself; if it happens often, the machine is too slow for the profile.",
+    means: "The node's lease expired before it could start the service.",
+    advice:
+      "The start is retried automatically; if this happens often, the machine is too slow for the profile.",
   },
   disabled: {
-    means: "The service would do damage as it is configured, so no node starts it.",
-    advice: "`quorumbeat config check` names the cause; correct cluster.toml and apply it.",
+    means: "The service would do damage as configured, so no node starts it.",
+    advice: "`quorumbeat config check` shows the cause; correct cluster.toml and apply it.",
   },
   "found-active": {
-    means: "The service ran on a node whose agent had not started it, and is stopped there.",
+    means:
+      "The service was found running on a node whose agent had not started it, and is being stopped there.",
     advice: "Make sure that nothing but Quorumbeat starts it, for example an enabled systemd unit.",
   },
 }
 
-/** Why the witness's vote is missing: faults on the way to it, and answers that do not count. */
+/** Why the witness's vote is missing: connection faults and invalid answers. */
 export const witness: Readonly<
   Record<Words<WitnessFault> | Words<QuarantineReason> | "set-back" | "first-contact", Explanation>
 > = {
@@ -190,8 +191,8 @@ export const witness: Readonly<
     advice: "Check the DNS servers of this node (`resolvectl query NAME`).",
   },
   tls: {
-    means: "No encrypted connection to the witness came about.",
-    advice: "Check that `url` in cluster.toml leads to the witness and not to another server.",
+    means: "The TLS handshake with the witness failed.",
+    advice: "Check that `url` in cluster.toml points to the witness and not to another server.",
   },
   "certificate-expired": {
     means: "The certificate of the witness has expired.",
@@ -203,56 +204,56 @@ export const witness: Readonly<
   },
   "certificate-revoked": {
     means: "The certificate of the witness was revoked.",
-    advice: "Give the witness a new certificate.",
+    advice: "Install a new certificate on the witness.",
   },
   "certificate-unknown-issuer": {
-    means: "This node does not trust the authority that issued the certificate of the witness.",
-    advice: "Name the authority's file with `--witness-ca`, or install it in the system.",
+    means: "This node does not trust the CA that issued the witness's certificate.",
+    advice: "Pass the CA certificate with `--witness-ca`, or add it to the system's trust store.",
   },
   "certificate-wrong-name": {
-    means: "The certificate of the witness is for another name.",
-    advice: "Use a name in `url` that the certificate has.",
+    means: "The certificate of the witness is for a different host name.",
+    advice: "Use a host name in `url` that the certificate covers.",
   },
   oversized: {
-    means: "The answer was longer than any of a witness.",
-    advice: "Check that `url` in cluster.toml leads to the witness and not to another server.",
+    means: "The answer was too long to come from a witness.",
+    advice: "Check that `url` in cluster.toml points to the witness and not to another server.",
   },
   "not-signed": {
     means: "The answer was not signed by a witness.",
     advice: "Look for a proxy that changes or replaces answers.",
   },
   "wrong-signature": {
-    means: "The answer was signed with another key than the witness's in cluster.toml.",
+    means: "The answer was signed with a key other than the witness key in cluster.toml.",
     advice:
-      "Compare `public_key` of `[witness]` with the key that the witness uses. If that was replaced, put the former " +
-      "one back, and let the cluster change over first: `quorumbeat key rotate-witness`.",
+      "Compare `public_key` of `[witness]` with the key that the witness uses. If it was replaced, put the old " +
+      "one back and switch the cluster to the new key first: `quorumbeat key rotate-witness`.",
   },
   "wrong-type": {
     means: "The answer was signed for another purpose.",
     advice: "Look for a proxy that changes or replaces answers.",
   },
   malformed: {
-    means: "The witness's answer cannot be read by this version.",
+    means: "This version cannot read the witness's answer.",
     advice: "Upgrade the older of the two: deploy the witness first, then the agents.",
   },
   "other-cluster": {
     means: "The answer was meant for another cluster.",
-    advice: "Look for a proxy that stores answers.",
+    advice: "Look for a caching proxy.",
   },
   "other-addressee": {
     means: "The answer was meant for another node.",
-    advice: "Look for a proxy that stores answers.",
+    advice: "Look for a caching proxy.",
   },
   "other-echo": {
-    means: "The answer belongs to an earlier question.",
-    advice: "Look for a proxy that stores answers.",
+    means: "The answer belongs to an earlier request.",
+    advice: "Look for a caching proxy.",
   },
   garbage: {
     means: "The answer is not from a witness.",
-    advice: "Check that `url` in cluster.toml leads to the witness, and look for a proxy in between.",
+    advice: "Check that `url` in cluster.toml points to the witness, and look for a proxy in between.",
   },
   busy: {
-    means: "Earlier questions to the witness still wait for their answers.",
+    means: "Earlier requests to the witness are still pending.",
     advice: "Check the network and the proxy between this node and the witness.",
   },
   "no-witness": {
@@ -260,28 +261,30 @@ export const witness: Readonly<
     advice: nothing,
   },
   "no-key": {
-    means: "The node's private key cannot be read, so it cannot sign questions to the witness.",
-    advice: "Restore the key file of this node with its mode 0600; the agent's log names the file.",
+    means: "The node's private key cannot be read, so it cannot sign requests to the witness.",
+    advice: "Restore this node's key file with mode 0600; the agent's log names the file.",
   },
   "first-contact": {
-    means: "The node met a witness for the first time and cannot know what the other half was granted.",
-    advice: "Start the other nodes; if they will not come, run `quorumbeat witness accept`.",
+    means:
+      "The node has contacted a witness for the first time and cannot know what the other half was granted.",
+    advice: "Start the other nodes; if they will not come back, run `quorumbeat witness accept`.",
   },
   "no-pin": {
     means: "The node lost its record and no longer knows which witness the cluster trusts.",
-    advice: "Wait for the other nodes; if they will not come, run `quorumbeat witness accept`.",
+    advice: "Wait for the other nodes; if they will not come back, run `quorumbeat witness accept`.",
   },
   "other-object": {
-    means: "Another witness answers than the one that the cluster knows.",
-    advice: "When you are sure that the former one is gone, run `quorumbeat witness accept` at each site.",
+    means: "The witness that answers is not the one that the cluster knows.",
+    advice: "When you are sure that the old witness is gone, run `quorumbeat witness accept` at each site.",
   },
   "set-back": {
-    means: "The witness has an older state of a lease than nodes have seen, as after a restored backup.",
-    advice: "When you are sure that the former one is gone, run `quorumbeat witness accept` at each site.",
+    means:
+      "The witness has older lease state than the nodes have seen, for example after a restore from backup.",
+    advice: "When you are sure that the old witness is gone, run `quorumbeat witness accept` at each site.",
   },
 }
 
-/** The witness's own words, which follow `refused:`. A test compares them with the witness. */
+/** The witness's error codes, which follow `refused:`. A test checks them against the witness. */
 export const refusals = {
   "unknown-cluster": {
     means: "The witness does not know this cluster.",
@@ -292,23 +295,23 @@ export const refusals = {
     advice: `If the node was removed from the cluster, stop its agent. Otherwise: ${register}`,
   },
   "signature-invalid": {
-    means: "This node signs with another key than the one that is registered for it.",
+    means: "This node signs with a key other than the one registered for it.",
     advice: `Compare \`public_key\` of the node with \`quorumbeat init\`. ${register}`,
   },
   "site-mismatch": {
-    means: "The witness knows this node as one of another site.",
+    means: "The witness has this node registered in a different site.",
     advice: register,
   },
   "node-mismatch": {
-    means: "The document names another node than the one that signed it.",
-    advice: "Check that each node has a private key of its own.",
+    means: "The document names a node other than the one that signed it.",
+    advice: "Check that each node has its own private key.",
   },
   "wrong-cluster": {
     means: "The document was signed for another cluster.",
-    advice: "Look for a proxy that changes the address of requests.",
+    advice: "Look for a proxy that changes request URLs.",
   },
   "counter-not-rising": {
-    means: "The witness has already taken a newer document of this node.",
+    means: "The witness has already accepted a newer document from this node.",
     advice: reclaim,
   },
   "version-not-supported": {
@@ -320,11 +323,11 @@ export const refusals = {
     advice: "Look for a proxy that changes requests.",
   },
   "algorithm-not-allowed": {
-    means: "The document was signed in another way than with Ed25519.",
+    means: "The document was signed with an algorithm other than Ed25519.",
     advice: "Look for a proxy that changes requests.",
   },
   "type-not-allowed": {
-    means: "The signed document is not a summary of a node.",
+    means: "The signed document is not a node summary.",
     advice: "Look for a proxy that changes requests.",
   },
   "document-malformed": {
@@ -332,8 +335,9 @@ export const refusals = {
     advice: "Deploy the new witness first, then upgrade the agents.",
   },
   "rate-limited": {
-    means: "The cluster has sent more requests than the witness takes.",
-    advice: "Wait a minute; if it stays, look for a second copy of a node or another user of the credential.",
+    means: "The cluster has sent more requests than the witness allows.",
+    advice:
+      "Wait a minute; if it persists, look for a second copy of a node or another user of the credential.",
   },
   "witness-key-not-set": {
     means: "The witness has no private key.",
@@ -341,22 +345,22 @@ export const refusals = {
   },
   "witness-key-invalid": {
     means: "The private key of the witness cannot be used.",
-    advice: "Set its secret WITNESS_KEY to a key of `quorumbeat keygen --witness FILE`.",
+    advice: "Set its secret WITNESS_KEY to a key generated by `quorumbeat keygen --witness FILE`.",
   },
   unavailable: {
-    means: "The witness is not available at the moment.",
-    advice: "It is asked again by itself; if it stays, look at the status of its platform.",
+    means: "The witness is temporarily unavailable.",
+    advice: "The agent retries automatically; if it persists, check the status of its platform.",
   },
 } as const satisfies Readonly<Record<string, Explanation>>
 
-/** Why the witness did not grant a claim. Most are the normal outcome when two claim the same lease. */
+/** Why the witness did not grant a claim. Most are the normal outcome of contention for a lease. */
 export const claims: Readonly<Record<RefusalReason, Explanation>> = {
   "held-by-other": {
-    means: "Others hold the lease: the other half of the site, or another site.",
-    advice: "Repair the network between the nodes; the lease is free when its holder is gone.",
+    means: "The lease is held by the other half of the site, or by another site.",
+    advice: "Repair the network between the nodes; the lease becomes free when its holder is gone.",
   },
   "not-waited": {
-    means: "The lease of the former holder may still last.",
+    means: "The previous holder's lease may not have expired yet.",
     advice: nothing,
   },
   "ring-sequence-not-greater": {
@@ -368,19 +372,19 @@ export const claims: Readonly<Record<RefusalReason, Explanation>> = {
     advice: nothing,
   },
   "epoch-too-low": {
-    means: "The lease was granted at a higher number since.",
+    means: "The lease has since been granted at a higher epoch.",
     advice: nothing,
   },
   "epoch-mismatch": {
-    means: "The lease has another number than the claim.",
+    means: "The epoch in the claim differs from the epoch of the lease.",
     advice: nothing,
   },
   "not-the-holder": {
-    means: "The node wanted to renew or release a lease that it does not hold.",
+    means: "The node tried to renew or release a lease that it does not hold.",
     advice: nothing,
   },
   "lost-arbitration": {
-    means: "Two asked for the lease at the same time, and the other one got it.",
+    means: "Two claims for the lease arrived at the same time, and the other one won.",
     advice: nothing,
   },
   "unknown-lease": {
@@ -388,26 +392,26 @@ export const claims: Readonly<Record<RefusalReason, Explanation>> = {
     advice: register,
   },
   "memo-too-large": {
-    means: "The plan for the services is too long to be kept at the witness.",
+    means: "The plan for the services is too large to be stored at the witness.",
     advice: "Use fewer services, or shorter names.",
   },
   "counter-not-rising": {
-    means: "A newer claim of this node was already decided.",
+    means: "A newer claim from this node has already been decided.",
     advice: nothing,
   },
   "node-runs-elsewhere": {
-    means: "This agent has met no peer since its start, while its site reports the node as a member.",
+    means: "This agent has not reached any peer since it started, but its site reports the node as a member.",
     advice:
       "If this machine is a copy, shut it down; if the other nodes are off, wait up to 45 s or run " +
       "`quorumbeat witness reclaim --yes`.",
   },
   "challenge-mismatch": {
-    means: "The node trusts another witness than the one that answered.",
+    means: "The node trusts a witness other than the one that answered.",
     advice: "See `quorumbeat explain other-object`.",
   },
   "configuration-older": {
-    means: "The witness knows a newer configuration than the nodes.",
-    advice: "Give the nodes that configuration with `quorumbeat config apply FILE --yes`.",
+    means: "The witness has a newer configuration than the nodes.",
+    advice: "Apply that configuration to the nodes with `quorumbeat config apply FILE --yes`.",
   },
   "configuration-newer": {
     means:
@@ -416,7 +420,7 @@ export const claims: Readonly<Record<RefusalReason, Explanation>> = {
     advice: `Start the other nodes with the new file. If that is not possible: ${register}`,
   },
   "set-back": {
-    means: "The witness has an older state than the node has seen.",
+    means: "The witness has older state than the node has seen.",
     advice: "See `quorumbeat explain witness-quarantined`.",
   },
   "not-entitled": {

@@ -18,7 +18,7 @@ export interface Where {
   readonly stateDirectory: string
 }
 
-/** `at` is an instant of the wall clock; undefined: now. */
+/** `at` is a wall-clock time; undefined means now. */
 export async function explainService(
   { outlook = [] }: NodeStatus,
   service: Service,
@@ -37,7 +37,7 @@ export async function explainService(
     return [
       ...lines,
       "",
-      `It got no other node since ${timeOf(beginOf(record))}. \`quorumbeat history --service ${service.name}\` goes further back.`,
+      `It has not moved since ${timeOf(beginOf(record))}. \`quorumbeat history --service ${service.name}\` goes further back.`,
     ]
   return [...lines, ...(lines.length === 0 ? [] : [""]), ...takeoverLines(service.name, takeover, timeOf)]
 }
@@ -49,7 +49,7 @@ function presentLines(
   const next = outlook.find(({ service }) => service === name)
   const where =
     owner === undefined
-      ? `${name} runs nowhere at this site: it is ${state}`
+      ? `${name} is not running at this site: it is ${state}`
       : `${name} is ${state} on ${owner}`
   return [
     `${where}${reason === undefined ? "" : `, because: ${reason}`}.`,
@@ -61,14 +61,14 @@ function presentLines(
 
 function preferenceLines(preferred: string | undefined, owner: string | undefined): readonly string[] {
   if (preferred === undefined) return []
-  const then = preferred === owner ? "" : `, and it returns there as soon as ${preferred} is able to run it`
+  const then = preferred === owner ? "" : `, and it fails back as soon as ${preferred} is able to run it`
   return [`An operator moved it to ${preferred}${then}.`]
 }
 
-/** A clone has no owner, and its record says nothing that its state does not. */
+/** A clone has no owner, and the flight record adds nothing to its status. */
 export function cloneLines({ name, instances }: CloneStatus): readonly string[] {
   return [
-    `${name} is a clone: it runs on all its nodes at once.`,
+    `${name} is a clone: it runs on all its nodes simultaneously.`,
     ...instances.map(
       ({ node, state, reason }) => `${node}: ${state}${reason === "" ? "" : `, because: ${reason}`}`,
     ),
@@ -79,7 +79,7 @@ function beginOf({ segments }: FlightRecord): Instant {
   return segments[0]?.steps[0]?.at ?? instant(0)
 }
 
-/** The account of a takeover, with what took the longest. */
+/** The timeline of a failover, and its longest phase. */
 function takeoverLines(
   service: string,
   { from, to, epoch, lastHeard, left, view, assignedAt, ranAt }: Takeover,
@@ -94,58 +94,60 @@ function takeoverLines(
       : [
           {
             took: elapsed(begin, left.at),
-            what: "to notice it",
+            what: "detecting the failure",
             advice: "A faster profile sends heartbeats more often.",
           },
           {
             took: elapsed(left.at, view.at),
-            what: "to agree on a new membership",
-            advice: "Look at the round trips of the links (quorumbeat ping --all).",
+            what: "agreeing on a new membership",
+            advice: "Check the round-trip times of the links (quorumbeat ping --all).",
           },
           {
             took: waited,
-            what: "to wait for leases of the former membership",
+            what: "waiting for the previous membership's leases to expire",
             advice: "A faster profile has shorter leases.",
           },
           view.quorum === "needs-witness"
             ? {
                 took: elapsed(view.activeAt, assignedAt),
-                what: "to get the witness's vote",
-                advice: "With a third node, the site needs no vote of the witness.",
+                what: "getting the witness's vote",
+                advice: "With a third node, the site does not need the witness's vote.",
               }
             : {
                 took: elapsed(view.activeAt, assignedAt),
-                what: `to prove that ${from} had stopped, or to start services that come before`,
-                advice: "Look at `proof`, fence devices and `after` of the service.",
+                what: `fencing ${from}, or starting services that are ordered before it`,
+                advice: "Check the fence devices and the service's `proof` and `after`.",
               },
           ...(ranAt === undefined
             ? []
             : [
                 {
                   took: elapsed(assignedAt, ranAt),
-                  what: "to start the service",
-                  advice: "Its resources need this time.",
+                  what: "starting the service",
+                  advice: "This is how long its resources take to start.",
                 },
               ]),
         ]
   const longest = parts.toSorted((a, b) => b.took - a.took)[0]
   return [
-    `${timeOf(assignedAt)}  ${service} went ${from === undefined ? "" : `from ${from} `}to ${to}:`,
+    `${timeOf(assignedAt)}  ${service} moved ${from === undefined ? "" : `from ${from} `}to ${to}:`,
     ...(left === undefined || lastHeard === undefined
       ? []
-      : [`${after(lastHeard)}  ${from} was heard for the last time`]),
+      : [`${after(lastHeard)}  ${from} was last heard from`]),
     ...(left === undefined ? [] : [`${after(left.at)}  the ring ended: ${left.reason}`]),
     ...(left === undefined || view === undefined
       ? []
       : [
           `${after(view.at)}  ${view.members.join(", ")} became the new membership, ${quorumWords[view.quorum]}`,
-          ...(waited === 0 ? [] : [`${after(view.activeAt)}  leases of the former membership had ended`]),
+          ...(waited === 0 ? [] : [`${after(view.activeAt)}  the previous membership's leases expired`]),
         ]),
     `${after(assignedAt)}  ${service} was assigned to ${to} (epoch ${epoch})`,
-    ranAt === undefined ? "           it did not run within this record" : `${after(ranAt)}  it ran`,
+    ranAt === undefined
+      ? "           the record ends before it was running"
+      : `${after(ranAt)}  it was running`,
     ...(longest === undefined
       ? []
-      : [`Most of the time (${duration(longest.took)}) went by ${longest.what}. ${longest.advice}`]),
+      : [`Most of the time (${duration(longest.took)}) was spent ${longest.what}. ${longest.advice}`]),
   ]
 }
 
@@ -161,7 +163,7 @@ const quorumWords = {
   minority: "without quorum",
 } as const
 
-/** The agent's memory, which it writes to a file for this. */
+/** The agent's in-memory flight record, which it writes to a temporary file. */
 async function presentRecord(runtimeDirectory: string): Promise<FlightRecord> {
   const path = await keepRecordAt(runtimeDirectory)
   try {
@@ -177,19 +179,19 @@ function readRecord(path: string): FlightRecord {
   return record.value
 }
 
-/** The first record that was kept after that time. */
+/** The first saved record that covers the given time. */
 function recordOf(stateDirectory: string, at: number): FlightRecord {
-  const folder = join(stateDirectory, "blackbox")
-  const names = (existsSync(folder) ? readdirSync(folder) : [])
+  const directory = join(stateDirectory, "blackbox")
+  const names = (existsSync(directory) ? readdirSync(directory) : [])
     .filter((name) => name.endsWith(".flight"))
     .toSorted()
   for (const name of names) {
-    const record = readRecord(join(folder, name))
+    const record = readRecord(join(directory, name))
     const { wall, monotonic } = record.heading
     if (wall >= at && wall - (monotonic - beginOf(record)) <= at) return record
   }
   throw new CommandFailure(
     exitStatus.failed,
-    `${folder}: no flight record is of that time. \`quorumbeat history\` says what happened`,
+    `${directory}: no flight record covers that time. \`quorumbeat history\` shows what happened`,
   )
 }

@@ -5,49 +5,50 @@ import type { RevokeReason } from "../../core/service/coordinator/reasons.ts"
 import type { ReplicaStatus } from "../../core/service/replicas/status.ts"
 import { type Explanation, nothing } from "./reasons.ts"
 
-const soon = "It passes within a second; if it stays, look for links with loss and for busy machines."
+const soon =
+  "This normally takes under a second; if it persists, look for packet loss and overloaded machines."
 
 export const memberships: Readonly<Record<Membership["kind"] | "leaving", Explanation>> = {
   booting: {
-    means: "The agent has just started and waits until no right of its former life can count.",
+    means: "The agent has just started and is waiting for any leases from before its restart to expire.",
     advice: nothing,
   },
-  gather: { means: "The nodes agree on who belongs to the ring.", advice: soon },
+  gather: { means: "The nodes are agreeing on the members of the ring.", advice: soon },
   commit: { means: "The new ring is being formed.", advice: soon },
-  recovery: { means: "The nodes of the new ring exchange what they know.", advice: soon },
+  recovery: { means: "The nodes of the new ring are exchanging their state.", advice: soon },
   operational: { means: "The node is a member of a ring.", advice: nothing },
-  leaving: { means: "The agent hands its services over and ends.", advice: nothing },
+  leaving: { means: "The agent is handing over its services and shutting down.", advice: nothing },
 }
 
 export const phases: Readonly<Record<Phase | "blocked", Explanation>> = {
   unknown: {
-    means: "The agent has not looked yet whether the service runs on its node.",
-    advice: "It passes by itself; if it stays, read the log of that agent.",
+    means: "The agent has not yet probed whether the service is running on its node.",
+    advice: "This is temporary; if it persists, read that agent's log.",
   },
-  stopped: { means: "The service does not run.", advice: "The last column of the status says why." },
+  stopped: { means: "The service is not running.", advice: "The last column of the status says why." },
   starting: { means: "The resources of the service are being started.", advice: nothing },
-  running: { means: "The service runs.", advice: nothing },
+  running: { means: "The service is running.", advice: nothing },
   stopping: { means: "The resources of the service are being stopped.", advice: nothing },
   failed: {
     means: "The service could not be stopped, so it may still run on that node.",
-    advice: "End it there by hand, or turn the node off.",
+    advice: "Stop it there by hand, or power the node off.",
   },
   blocked: {
-    means: "Nothing proves that a lost node has stopped the service, so it is not started elsewhere.",
+    means: "A lost node has not been fenced and may still run the service, so it is not started elsewhere.",
     advice: "Make sure that the node is off, then run `quorumbeat fence confirm NODE --yes`.",
   },
 }
 
 export const roles: Readonly<Record<ReplicaStatus["role"], Explanation>> = {
-  primary: { means: "The instance takes writes.", advice: nothing },
+  primary: { means: "The instance accepts writes.", advice: nothing },
   opening: {
-    means: "The instance becomes the primary, and waits until all replicas in sync have its first write.",
-    advice: "If it stays, read what the service's own program printed in the log of that agent.",
+    means: "The instance is being promoted, and waits until all in-sync replicas have its first write.",
+    advice: "If it persists, read the service's own output in that agent's log.",
   },
-  following: { means: "The replica receives from the primary and keeps up with it.", advice: nothing },
+  following: { means: "The replica replicates from the primary and keeps up with it.", advice: nothing },
   waiting: {
-    means: "The replica does not keep up with the primary, or there is none.",
-    advice: "If it stays, read what the service's own program printed in the log of that agent.",
+    means: "The replica is not keeping up with the primary, or there is no primary.",
+    advice: "If it persists, read the service's own output in that agent's log.",
   },
   away: { means: "The node of the replica is not in the ring.", advice: "Start its agent." },
 }
@@ -56,62 +57,66 @@ export const placements: Readonly<
   Record<RevokeReason | "configuration-mismatch" | "no-mandate" | "manual" | "in-maintenance", Explanation>
 > = {
   "ticket-moves": {
-    means: "The service stops, because an operator hands its ticket to another site.",
+    means: "The service is stopping because an operator is moving its ticket to another site.",
     advice: nothing,
   },
   "mandate-changed": {
-    means: "The service stops and starts again, because the site got the ticket a second time.",
+    means: "The service is restarting because the site was granted the ticket again.",
     advice: "If it happens often, check the network between the sites.",
   },
   "active-at-another-site": {
-    means: "The service stops, because another site runs it by a newer right.",
+    means: "The service is stopping because another site runs it under a newer grant.",
     advice: "Look for the alert `dual-active`, and check the data of the service.",
   },
   "owner-lacks-writes": {
-    means: "The service moves, because another node became its primary and took writes that this one lacks.",
+    means:
+      "The service is moving because another node became its primary and accepted writes that this one lacks.",
     advice: nothing,
   },
-  "owner-departs": { means: "The service moves, because the agent of its node ends.", advice: nothing },
+  "owner-departs": {
+    means: "The service is moving because its node's agent is shutting down.",
+    advice: nothing,
+  },
   "stop-ordered": {
     means: "An operator has stopped the service.",
     advice: "`quorumbeat service start SERVICE` starts it again.",
   },
   "configuration-changes": {
-    means: "The service stops for a change of its configuration, and starts again after it.",
+    means: "The service is stopping for a change to its configuration, and restarts afterwards.",
     advice: nothing,
   },
   "owner-standby": {
-    means: "The service moves, because its node is in standby.",
-    advice: "`quorumbeat node online NODE` ends that.",
+    means: "The service is moving because its node is in standby.",
+    advice: "`quorumbeat node online NODE` ends standby.",
   },
   "owner-lacks-companion": {
-    means: "The service moves to a node on which the services of its `only_with` run.",
-    advice: "`quorumbeat status` names the one that does not run, and why.",
+    means: "The service is moving to a node that runs the services in its `only_with`.",
+    advice: "`quorumbeat status` shows which one is not running, and why.",
   },
   "owner-is-turned-off": {
-    means: "The service moves, because its node cannot stop another service and is turned off.",
+    means: "The service is moving because its node failed to stop another service and is being powered off.",
     advice: "Find out why that other service did not stop.",
   },
   "owner-cannot-start": {
-    means: "The service moves, because its node is unable to run it.",
-    advice: "`quorumbeat status` names what is in the way there.",
+    means: "The service is moving because its node is unable to run it.",
+    advice: "`quorumbeat status` shows why.",
   },
   "move-ordered": { means: "An operator has moved the service to another node.", advice: nothing },
   failback: {
-    means: "The service goes back to an earlier one of its nodes (`failback_after_s`).",
+    means: "The service is failing back to a more preferred node (`failback_after_s`).",
     advice: nothing,
   },
   "configuration-mismatch": {
     means: "Members have different configurations, so no service is started, stopped or moved.",
     advice: "Give all nodes the same cluster.toml.",
   },
-  "no-mandate": { means: "Another site has the ticket of the service.", advice: nothing },
+  "no-mandate": { means: "Another site holds the service's ticket.", advice: nothing },
   manual: {
-    means: "The service is in manual mode and starts only when an operator says so.",
+    means: "The service is in manual mode and starts only on an operator's command.",
     advice: "Run `quorumbeat service start SERVICE`, or `quorumbeat service auto SERVICE`.",
   },
   "in-maintenance": {
-    means: "The service is left alone, whatever happens to it.",
-    advice: "`quorumbeat maintenance off` ends that.",
+    means: "The service is in maintenance, so the cluster does not act on it.",
+    advice: "`quorumbeat maintenance off` ends maintenance.",
   },
 }

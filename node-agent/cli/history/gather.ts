@@ -16,11 +16,11 @@ export interface Source {
 
 export interface Gathered {
   readonly sources: readonly Source[]
-  /** Who could not be asked, or has more than it could send, in words. */
+  /** Messages about sources that were unreachable or sent only part of their history. */
   readonly gaps: readonly string[]
 }
 
-/** Nodes of other sites answer too, if they are heard. */
+/** Nodes of other sites answer too, if they are reachable. */
 export async function gatherHistory(
   runtimeDirectory: string,
   since: WallTime,

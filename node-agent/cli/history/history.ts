@@ -1,4 +1,4 @@
-/** `quorumbeat history`: what happened in the cluster, in sentences. */
+/** `quorumbeat history`: the history of the cluster as readable text. */
 
 import { oneLine } from "../../../protocol/printable.ts"
 import { agentOption, fetchConfiguration } from "../agent-client.ts"
@@ -11,19 +11,19 @@ import { gatherHistory } from "./gather.ts"
 import { mergeHistories } from "./merge.ts"
 
 export const history = command("history", {
-  summary: "say what happened in the cluster",
-  about: `Says what happened in the cluster, in the order in which it happened. Asks the agents of all nodes through the ring. Each
-keeps what it saw for weeks. Names in brackets say who saw it.`,
+  summary: "show what happened in the cluster",
+  about: `Shows what happened in the cluster, in chronological order. Queries the agents of all nodes through the ring. Each agent
+  keeps its history for weeks. The names in brackets show who recorded an entry.`,
   options: {
     since: {
       value: "TIME",
       default: "24h",
-      about: "begin so long ago (30m, 12h, 7d) or at a time (2026-12-01T08:00:00Z)",
+      about: "start this long ago (30m, 12h, 7d) or at a time (2026-12-01T08:00:00Z)",
     },
-    service: { value: "NAME", about: "only what is about this service, and new memberships" },
+    service: { value: "NAME", about: "show only entries about this service, and new memberships" },
     "credential-file": {
       value: "FILE",
-      about: "also ask the witness, with the operator's credential or one of this cluster",
+      about: "also query the witness, with the operator credential or a credential for this cluster",
     },
     ...authorityOption,
     ...agentOption,
@@ -31,7 +31,7 @@ keeps what it saw for weeks. Names in brackets say who saw it.`,
   json: "lines",
   examples: ["history --since 2h --service web"],
   exitStatus:
-    "0 done; 2 wrong use; 3 no agent answers. Nodes that do not answer are named on standard error.",
+    "0 success; 2 usage error; 3 agent unreachable. Nodes that do not answer are listed on standard error.",
   async run({ values, show, isJson }) {
     const { "runtime-dir": runtimeDirectory, "credential-file": file } = values
     const since = readPastTime("--since", values.since)
@@ -47,7 +47,7 @@ keeps what it saw for weeks. Names in brackets say who saw it.`,
       print(`nothing happened${service === undefined ? "" : ` to ${service}`} since ${timeText(since)}`)
     for (const each of told)
       show(each, () => `${timeText(each.at_ms)}  ${oneLine(each.text)}  [${each.by.join(" ")}]`)
-    for (const gap of gaps) process.stderr.write(`not complete: ${oneLine(gap)}\n`)
+    for (const gap of gaps) process.stderr.write(`incomplete: ${oneLine(gap)}\n`)
     return exitStatus.done
   },
 })

@@ -1,6 +1,6 @@
 /**
- * One ordered list from the histories of several nodes. What several nodes saw alike, such as a new
- * membership, becomes one entry.
+ * Merges the histories of several nodes into one ordered list. Something that several nodes recorded, such
+ * as a new membership, becomes one entry.
  */
 
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
@@ -12,14 +12,14 @@ import { sentenceOf } from "./sentences.ts"
 export interface Told {
   readonly at_ms: WallTime
   readonly text: string
-  /** What it is about: the name of a service, node, site, ticket or link. */
+  /** The name of a service, node, site, ticket or link. */
   readonly subject: string
   readonly severity: "info" | "warning" | "critical"
-  /** Who noted it. */
+  /** The sources that recorded the entry. */
   readonly by: readonly string[]
 }
 
-/** Nodes note the same change up to a second apart, and their clocks differ by some more. */
+/** Nodes record the same change up to a second apart, and clock offsets add to that. */
 const sameWithinMs = 10_000
 
 /**

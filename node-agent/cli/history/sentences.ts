@@ -1,16 +1,16 @@
-/** Says in a sentence what an entry of the history means. */
+/** Describes a history entry in one sentence. */
 
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { eventSentence } from "../../../protocol/events/display.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
 import type { Transition } from "../../host/control/transitions.ts"
 
-/** Undefined for what another entry tells better, and for states as a starting agent finds them. */
+/** Undefined if another entry covers it better, and for the initial states that a starting agent finds. */
 export function sentenceOf(entry: HistoryEntry): string | undefined {
   if (entry.kind === "change") return changeSentence(entry.change)
   if (entry.kind === "command") {
     const { by, what, result } = entry.command
-    return `${by === "" ? "somebody" : by} gave the command ${what} (${result})`
+    return `${by === "" ? "an unknown user" : by} ran the command ${what} (${result})`
   }
   return knownEntry(entry.event.kind)?.history === "omit" ? undefined : eventSentence(entry.event)
 }

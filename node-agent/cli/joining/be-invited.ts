@@ -1,4 +1,4 @@
-/** `quorumbeat join` without a token: shows a code, and waits for the node where a person types it. */
+/** `quorumbeat join` without a token: shows a code, and waits for the node on which the user enters it. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { Caller } from "../../host/joining/caller.ts"
 import { createCode, readCode } from "../../host/joining/code.ts"
@@ -11,10 +11,10 @@ import { inviteDefaults } from "./invite.ts"
 
 /** In ms. */
 const askEvery = 1_000
-/** Strangers, who do not know the code, can answer too. Few connections are open at once. */
+/** Limits open connections, because hosts that do not know the code can answer too. */
 const askedAtOnceMax = 8
 
-/** Returns what speaks to the inviting node. `name` is shown by `quorumbeat discover`. */
+/** Returns a client for the inviting node. `name` is shown by `quorumbeat discover`. */
 export async function beInvited(name: string | undefined): Promise<Caller> {
   const code = createCode()
   const keys = readCode(code)
@@ -25,7 +25,7 @@ export async function beInvited(name: string | undefined): Promise<Caller> {
 
   quorumbeat invite ${code}
 
-or type the code where \`quorumbeat init\` or \`quorumbeat invite\` waits for this machine`)
+or enter the code into a waiting \`quorumbeat init\` or \`quorumbeat invite\``)
   const responder = new Responder({
     answer: (question) => (question.code === undefined ? { is: "joining", node: name } : undefined),
     unusable: (reason) =>

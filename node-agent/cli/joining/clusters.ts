@@ -1,4 +1,4 @@
-/** How a node is added to a cluster that runs, and to one that is only being made. */
+/** Adds a node to a running cluster, or to a new one that has not started yet. */
 
 import { existsSync } from "node:fs"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
@@ -30,11 +30,11 @@ export interface ClusterFiles {
   readonly runtimeDirectory: string
   /** The node whose machine is replaced. Without it, the cluster gains a node. */
   readonly replaced?: string | undefined
-  /** Called before the file of a cluster that does not run yet is changed. */
+  /** Called before changing the file of a cluster that is not running yet. */
   readonly changed: (config: ClusterConfig) => Promise<void>
 }
 
-/** A cluster whose agents run: its ring orders the change. */
+/** A cluster whose agents are running. Its ring orders the change. */
 export class RunningCluster {
   readonly #files: ClusterFiles
 
@@ -47,11 +47,11 @@ export class RunningCluster {
   }
 
   async open(): Promise<void> {
-    // The agent listens already.
+    // The agent is already listening.
   }
 
   close(): void {
-    // The agent goes on.
+    // The agent keeps listening.
   }
 
   /** The agent counts datagrams from addresses that are not in its configuration. */
@@ -64,12 +64,12 @@ export class RunningCluster {
     const { text, active } = await currentFile(runtimeDirectory, configFile)
     refuseUnfinished(active)
     if (active.nodes.some(({ name, publicKey }) => name === node.name && publicKey === node.publicKey)) {
-      // An interrupted join has added the node, which lacks only its files.
+      // An interrupted join has already added the node; only its files are missing.
       const { status } = await fetchStatus(runtimeDirectory)
       const isDown = status.peers.some(({ name, state }) => name === node.name && state === "down")
       const refusal = isDown
         ? refusalOfMachine(node, replaced ?? node.name, active)
-        : `the agent of ${node.name} runs on another machine`
+        : `the agent of ${node.name} is running on another machine`
       return refusal === undefined ? ok(this.#admission(text)) : err(refusal)
     }
     if (replaced !== undefined) {
@@ -115,13 +115,13 @@ export class NewCluster {
     const config = readConfiguration(this.#files.configFile)
     if (config.nodes.length === 1) return config
     const message =
-      "no agent runs here, and only a running cluster can gain a third node; start the agent first"
+      "no agent is running here, and a third node can only join a running cluster; start the agent first"
     throw new CommandFailure(exitStatus.failed, message)
   }
 
   async open(): Promise<void> {
     const [first, ...others] = this.#files.self.links
-    // A further link that is not set up yet fails only the test of that link.
+    // An additional link that is not set up yet only fails its own test.
     for (const link of [
       ...(first === undefined ? [] : [first]),
       ...others.filter(({ host }) => hasAddress(host)),

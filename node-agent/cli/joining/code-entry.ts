@@ -1,4 +1,4 @@
-/** Lets a machine join that shows a code, while `quorumbeat invite` or `init` waits for a new node. */
+/** Admits a machine by the code that it shows, while `quorumbeat invite` or `init` waits for a new node. */
 import { readFileSync } from "node:fs"
 import { createInterface } from "node:readline"
 import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
@@ -8,7 +8,7 @@ import { Responder } from "../../host/joining/discovery/responder.ts"
 import type { Door } from "../../host/joining/door.ts"
 import { print } from "../command.ts"
 
-/** Whether a person can type here. The kernel stops a job in the background that reads from the terminal. */
+/** Whether the user can type here. The kernel stops a background job that reads from the terminal. */
 export function canType(): boolean {
   if (!process.stdin.isTTY) return false
   const [, , group, , , foreground] =
@@ -22,7 +22,7 @@ export class CodeEntry {
   readonly #terminal: { close(): void } | undefined
   #responder: Responder | undefined
 
-  /** `place` is where the door is. A person can type a code at any time. */
+  /** `place` is the address of the join server. The user can enter a code at any time. */
   constructor(door: Door, place: UdpAddress) {
     this.#door = door
     this.#place = place
@@ -32,7 +32,7 @@ export class CodeEntry {
     this.#terminal = terminal
   }
 
-  /** The machine with this code finds the door from now on, instead of the one before. */
+  /** Lets the machine with this code find the join server. Replaces any previous code. */
   admit({ search, secret }: CodeKeys): void {
     const { host, port } = this.#place
     this.#door.know(search, secret)

@@ -1,4 +1,4 @@
-/** `quorumbeat discover`: shows which machines on the local network may be found. */
+/** `quorumbeat discover`: lists the discoverable machines on the local network. */
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { type Answer, discoveryPort } from "../../host/joining/discovery/messages.ts"
@@ -17,16 +17,16 @@ interface Machine {
 
 export const discover = command("discover", {
   summary: "find agents and machines that are ready to join, on the local network",
-  about: `Asks all machines on the networks of this one, by IPv4 broadcast and IPv6 multicast, and shows which of them answer:
-machines that wait in \`quorumbeat join\`, and agents that were started with --discoverable. All others are silent.
+  about: `Queries all local networks, by IPv4 broadcast and IPv6 multicast, and shows which machines answer:
+machines waiting in \`quorumbeat join\`, and agents that were started with --discoverable. All others are silent.
 
-Anybody on the network can answer, so an answer proves nothing. To let a machine join, read the code on the machine itself.`,
+Any host on the network can answer, so an answer proves nothing. To let a machine join, read the code on the machine itself.`,
   options: {
-    seconds: { value: "N", range: [1, 60], default: "3", about: "how long to ask, 1 to 60" },
+    seconds: { value: "N", range: [1, 60], default: "3", about: "how long to search, 1 to 60" },
   },
   json: "document",
   examples: ["discover"],
-  exitStatus: "0 a machine was found; 1 none was, with what may be the reason; 2 wrong options.",
+  exitStatus: "0 a machine was found; 1 none was, with possible reasons; 2 usage error.",
   async run({ values, show }) {
     const found = new Map<string, Machine>()
     const search = new Search(undefined, (answer, address) => note(found, answer, address))
@@ -39,7 +39,7 @@ Anybody on the network can answer, so an answer proves nothing. To let a machine
     const problems = [
       ...[...search.problems].map(
         ([device, reason]) =>
-          `${device}: ${reason}${reason === "EPERM" ? ", by a firewall of this machine" : ""}`,
+          `${device}: ${reason}${reason === "EPERM" ? ", blocked by this machine's firewall" : ""}`,
       ),
       ...devicesWithoutCarrier().map((device) => `${device}: no carrier`),
     ]
@@ -49,7 +49,7 @@ Anybody on the network can answer, so an answer proves nothing. To let a machine
   },
 })
 
-/** So many that a person can read them. Strangers can answer as often as they like. */
+/** Keeps the list readable, because any host can answer any number of times. */
 const machinesMax = 200
 const addressesMax = 8
 
@@ -70,14 +70,14 @@ function lineOf({ addresses, version, state, node, cluster }: Machine): string {
   const what =
     state === "agent"
       ? `agent${name}${cluster === undefined ? "" : ` of cluster ${cluster}`}`
-      : `machine${name} that waits in \`quorumbeat join\`, and shows its code there`
+      : `machine${name} waiting in \`quorumbeat join\`, which shows its code there`
   return `${addresses.join(", ")}  version ${version}  ${what}`
 }
 
 function noAnswer(asked: ReadonlySet<string>): string {
-  if (asked.size === 0) return `no network could be asked, with UDP ${discoveryPort}`
+  if (asked.size === 0) return `could not query any network on UDP ${discoveryPort}`
   return (
-    `no machine answers on ${[...asked].join(", ")}. Only machines that wait in \`quorumbeat join\` and agents with ` +
-    `--discoverable answer, and UDP ${discoveryPort} has to be open in the firewalls of both sides`
+    `no machine answers on ${[...asked].join(", ")}. Only machines waiting in \`quorumbeat join\` and agents with ` +
+    `--discoverable answer, and UDP ${discoveryPort} must be open in the firewalls on both sides`
   )
 }

@@ -25,27 +25,27 @@ const options = {
   ...configOption,
   ...nodeOption,
   key: { value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
-  "ring-key": { value: "FILE", default: defaultPaths.ringKey, about: "ring key that all nodes share" },
-  "new-ring-key": { about: "make the ring key if it is missing" },
+  "ring-key": { value: "FILE", default: defaultPaths.ringKey, about: "ring key shared by all nodes" },
+  "new-ring-key": { about: "generate the ring key if it is missing" },
   "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
 } as const satisfies Options
 
 export const init = command("init", {
   summary: "prepare this machine as a node of a new cluster",
-  about: `On a terminal, on a machine without any of the files below, asks for what a new cluster needs, makes its first node, and
-prints the command for the second. Otherwise prepares this machine as a node of a NEW cluster. Creates what is missing and
-changes nothing that exists:
+  about: `Prepares this machine as a node of a NEW cluster. On a terminal, if none of the files below exist, it asks for the
+  cluster's settings, sets up the first node, and prints the command for the second. Otherwise it creates whichever of these
+  are missing, and changes nothing that exists:
 
   1. the key of this node, whose public key belongs in cluster.toml
-  2. the ring key, only with --new-ring-key: make it on the first node and copy it to the others
-  3. an example of cluster.toml: edit it, copy it to all nodes and run this command again
+  2. the ring key, only with --new-ring-key: generate it on the first node and copy it to the others
+  3. an example cluster.toml: edit it, copy it to all nodes and run this command again
   4. the state directory, marked as new, because a new cluster has no earlier votes
 
 Do NOT run this command on a node that has lost its state directory. Start its agent with an empty one instead. The agent
-then does not vote until everything that it may have promised has expired.`,
+then does not vote until any vote that it may have cast has expired.`,
   options,
   examples: ["init --node a1 --new-ring-key"],
-  exitStatus: "0 ready to start; 1 something is left to do, as printed; 2 wrong options or configuration.",
+  exitStatus: "0 ready to start; 1 more steps are needed, as printed; 2 usage or configuration error.",
   async run({ values }) {
     if (mayAsk(values)) {
       const answers = await askOnTerminal()
@@ -57,9 +57,7 @@ then does not vote until everything that it may have promised has expired.`,
       const name = values.node ?? hostname().split(".")[0] ?? "a1"
       mkdirSync(dirname(values.config), { recursive: true })
       createFileNow(values.config, exampleConfig(name, publicKey), 0o644)
-      print(
-        `${values.config}: an example was written; edit it, copy it to all nodes, then run this command again`,
-      )
+      print(`${values.config}: example written; edit it, copy it to all nodes, then run this command again`)
       return exitStatus.failed
     }
     const config = readConfiguration(values.config)
@@ -67,7 +65,7 @@ then does not vote until everything that it may have promised has expired.`,
     if (self.publicKey !== publicKey) {
       throw usageFailure(`${values.config}: node ${self.name} must have public_key = "${publicKey}"`)
     }
-    // No refusal, because the file may be that of a running cluster, whose node is being set up again.
+    // Only warnings, because the file may belong to a running cluster whose node is being set up again.
     for (const warning of [...hazardWarnings(config, kinds), ...(await addressWarnings(config, self))])
       print(`warning: ${warning}`)
     await prepareState(values["state-dir"], config, self)
@@ -80,7 +78,7 @@ then does not vote until everything that it may have promised has expired.`,
   },
 })
 
-/** Addresses that this machine should have and lacks, and those that it has and should not. */
+/** Warns about addresses that are missing on this machine, and about those that it should not have. */
 async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise<readonly string[]> {
   const { name, site, links, wan, wanBind = wan } = self
   const bound = wanBind === undefined || isWildcard(wanBind) ? links : [...links, wanBind]
@@ -88,14 +86,14 @@ async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise
   return [
     ...bound
       .filter(({ host }) => !hasAddress(host))
-      .map(({ host }) => `${name} has ${host} in the file, but this machine lacks that address`),
+      .map(({ host }) => `${name} has ${host} in the file, but this machine does not have that address`),
     ...(conflicts.kind === "ok"
       ? conflicts.value.map((use) => `the virtual IP ${use}`)
       : [`virtual IPs were not checked on this machine: ${conflicts.error}`]),
   ]
 }
 
-/** Questions are for people at the first node, and only while there is nothing yet. */
+/** Asks only on a terminal, and only if nothing is set up yet. */
 function mayAsk(values: Values<typeof options>): boolean {
   const isTerminal = process.stdin.isTTY && process.stdout.isTTY
   return (
@@ -103,7 +101,7 @@ function mayAsk(values: Values<typeof options>): boolean {
   )
 }
 
-/** Makes the first node, then waits for the second. */
+/** Sets up the first node, then waits for the second. */
 async function beginCluster(answers: Answers, values: Values<typeof options>): Promise<number> {
   const name = values.node ?? hostname().split(".")[0] ?? "a1"
   const publicKey = prepareNodeKey(values.key)

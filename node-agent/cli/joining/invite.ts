@@ -1,4 +1,4 @@
-/** `quorumbeat invite`: lets one more node join this cluster, with a token that works once. */
+/** `quorumbeat invite`: lets one more node join this cluster, with a single-use token. */
 
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../package.json" with { type: "json" }
@@ -25,20 +25,20 @@ export const inviteDefaults = { port: 5408, minutes: 30 } as const
 export const invite = command("invite", {
   summary: "let one more node join this cluster",
   about: `Lets one more node join this cluster: prints the command to run there, and waits until the node has joined. The command
-contains a token, which works once. Both nodes recognize each other by it, and the ring key is sent encrypted.
+contains a single-use token. The nodes authenticate each other with it, and the ring key is sent encrypted.
 
-If nothing can be copied to the new machine, run \`quorumbeat join\` there without a token, and give its CODE here. The
-machines then find each other, if they are on one network.
+If nothing can be copied to the new machine, run \`quorumbeat join\` there without a token, and pass its CODE here. The
+machines then find each other if they are on the same network.
 
-With --replace, the new machine takes the name, the addresses and the votes of a node that is away. Its former machine must
-never start again with its present disk.
+With --replace, the new machine takes over the name, addresses and votes of a node that is down. The old machine must
+never start again with its current disk.
 
-If an agent runs here, the node is added to the running cluster. Otherwise this has to be the only node of a new cluster.`,
+If an agent is running here, the node is added to the running cluster. Otherwise this must be the only node of a new cluster.`,
   words: ["[CODE]"],
   options: {
     ...configOption,
     ...nodeOption,
-    "ring-key": { value: "FILE", default: defaultPaths.ringKey, about: "ring key that all nodes share" },
+    "ring-key": { value: "FILE", default: defaultPaths.ringKey, about: "ring key shared by all nodes" },
     port: {
       value: "N",
       range: [1, 65_535],
@@ -53,19 +53,19 @@ If an agent runs here, the node is added to the running cluster. Otherwise this 
     },
     replace: {
       value: "NODE",
-      about: "let the new machine take the place of this node, whose machine is lost",
+      about: "the new machine replaces the lost machine of this node",
     },
     yes: { about: "with --replace: confirm that the lost machine is off" },
     ...agentOption,
   },
   examples: ["invite"],
-  exitStatus: "0 a node has joined; 1 none has, with the reason; 2 wrong options or configuration.",
+  exitStatus: "0 a node has joined; 1 none has, with the reason; 2 usage or configuration error.",
   async run({ words: [code], values }) {
     const keys = code === undefined ? undefined : readCode(code)
     if (keys?.kind === "error") throw usageFailure(keys.error)
     const self = findSelf(readConfiguration(values.config), values.node)
     if (values.replace !== undefined) await confirmReplacement(values.replace, values)
-    else if (values.yes) throw usageFailure("--yes confirms --replace NODE, which is missing")
+    else if (values.yes) throw usageFailure("--yes can only be used with --replace NODE")
     return admitOne({
       self,
       configFile: values.config,
@@ -87,13 +87,13 @@ async function confirmReplacement(
   const refusal = refusalOfReplacement(name, (await fetchStatus(runtimeDirectory)).status)
   if (refusal !== undefined) throw new CommandFailure(exitStatus.failed, refusal)
   if (!yes)
-    await confirmed(`if the former machine of ${name} still runs or starts again, services may run twice`)
+    await confirmed(`if the old machine of ${name} is still running or starts again, services may run twice`)
 }
 
 export interface Invite extends ClusterFiles {
   readonly port: number
   readonly minutes: number
-  /** That of the machine to let in. Without it, a token is printed. */
+  /** The code of the machine to admit. Without it, a token is printed. */
   readonly code?: CodeKeys | undefined
 }
 
@@ -157,8 +157,8 @@ export async function admitOne(invite: Invite): Promise<number> {
         if (code !== undefined) return entry.admit(code)
         door.know(tokenIdentity, secret)
         print(`\nrun this on ${place}, within ${minutes} minutes:\n\n  quorumbeat join ${token}\n`)
-        if (canType()) print("or run `quorumbeat join` there, and type the code here that it shows\n")
-        print(`waiting for it; end with Ctrl-C, and run \`${again}\` for another token`)
+        if (canType()) print("or run `quorumbeat join` there, and enter the code that it shows here\n")
+        print(`waiting for it; press Ctrl-C to cancel, and run \`${again}\` for another token`)
       },
       (cause) => end(() => reject(new CommandFailure(exitStatus.failed, `port ${port}: ${reasonOf(cause)}`))),
     )

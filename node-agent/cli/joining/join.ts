@@ -1,4 +1,4 @@
-/** `quorumbeat join TOKEN`: checks that this machine can be a node of the cluster, and makes it one. */
+/** `quorumbeat join TOKEN`: checks that this machine can be a node of the cluster, and joins it. */
 
 import { existsSync, mkdirSync } from "node:fs"
 import { hostname } from "node:os"
@@ -28,18 +28,18 @@ const clockDifferenceMax = 1_000
 const clockBehindMax = 60_000
 
 export const join = command("join", {
-  summary: "make this machine a node of a cluster",
-  about: `Makes this machine a node of the cluster that invited it. \`quorumbeat invite\` on a node of the cluster prints the token.
+  summary: "join this machine to a cluster",
+  about: `Joins this machine to the cluster that invited it. \`quorumbeat invite\` on a node of the cluster prints the token.
 
 Without TOKEN, the command shows a code to type on a node of the cluster, and finds that node on the local network. Until
 then, \`quorumbeat discover\` finds this machine.
 
 Before anything changes, the command checks versions, names and clocks, that this machine has the addresses of --link and
---wan and none of the cluster's virtual IPs, and that datagrams of full size arrive in both directions over each link.`,
+--wan and none of the cluster's virtual IPs, and that full-size datagrams arrive in both directions over each link.`,
   words: ["[TOKEN]"],
   options: {
     node: { value: "NAME", about: "name of this node (default: the host name)" },
-    site: { value: "SITE", about: "site of this node (default: that of the inviting node)" },
+    site: { value: "SITE", about: "site of this node (default: the inviting node's site)" },
     link: {
       value: "ADDRESS",
       multiple: true,
@@ -54,8 +54,7 @@ Before anything changes, the command checks versions, names and clocks, that thi
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
     "show-name": { about: "without TOKEN: let `quorumbeat discover` show the name of this machine" },
   },
-  exitStatus:
-    "0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 wrong options.",
+  exitStatus: "0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 usage error.",
   async run({ words: [token], values }) {
     const invitation = token === undefined ? undefined : invitationOf(token)
     refuseFormerFiles([
@@ -77,7 +76,7 @@ Before anything changes, the command checks versions, names and clocks, that thi
     const admission = valueFrom(await caller.join({ name, site, links, wan: values.wan, publicKey }))
     writeFiles(admission, values.config, values["ring-key"])
     const config = readConfiguration(values.config)
-    // Without a record of its own, a node that joins a running cluster votes only after a while.
+    // Without a record, a node that joins a running cluster waits before it votes.
     mkdirSync(values["state-dir"], { recursive: true, mode: 0o700 })
     if (admission.isNew) await prepareState(values["state-dir"], config, findSelf(config, name))
     await caller.joined(name)
@@ -92,12 +91,12 @@ Before anything changes, the command checks versions, names and clocks, that thi
   },
 })
 
-/** With the state of a former node, this one would take up its promises, or not start. */
+/** With a previous node's state, this node would inherit its votes or fail to start. */
 function refuseFormerFiles(paths: readonly string[]): void {
   const found = paths.filter((path) => existsSync(path))
   if (found.length === 0) return
   throw failure(
-    `this machine has files of a cluster: ${found.join(", ")}; move them away if it has left that cluster`,
+    `this machine already has cluster files: ${found.join(", ")}; move them away if it has left that cluster`,
   )
 }
 
@@ -106,7 +105,7 @@ function invitationOf(text: string): Invitation {
   if (token.kind === "error") throw usageFailure(token.error)
   if (token.value.expires * 1_000 > wallNow()) return token.value
   throw failure(
-    "the token has expired, or the clock of this machine is ahead; make another one with `quorumbeat invite`",
+    "the token has expired, or the clock of this machine is ahead; get a new one with `quorumbeat invite`",
   )
 }
 
@@ -117,18 +116,18 @@ function checkWelcome(
 ): void {
   if (commonVersion(versions, protocolVersions) === undefined)
     throw failure(
-      `${node} runs quorumbeat ${program} and this machine ${packageJson.version}, which do not work together; install the same`,
+      `${node} runs quorumbeat ${program} and this machine ${packageJson.version}, which are incompatible; install the same version`,
     )
   print(`versions    ok: ${packageJson.version} here, ${program} on ${node}`)
   const isRepeated = fileWithKey(keyFile, keys?.[name]) !== undefined
   if (nodes.includes(name) && !isRepeated)
     throw failure(
-      `the cluster has a node ${name}; choose another name with --node, or run ` +
-        `\`quorumbeat invite --replace ${name}\` on ${node} if this machine takes the place of that node`,
+      `the cluster already has a node ${name}; choose another name with --node, or run ` +
+        `\`quorumbeat invite --replace ${name}\` on ${node} if this machine replaces that node`,
     )
   print(`name        ok: ${name} ${isRepeated ? "has the key of this machine" : "is free"}`)
   const difference = Math.abs(wallNow() - now)
-  // The first start of a node gets its number from the clock (SPEC D3). Too low a number would count as old.
+  // A node's first incarnation number comes from the clock (SPEC D3). One that is too low would look stale.
   if (now - wallNow() > clockBehindMax)
     throw failure(
       `the clock of this machine is ${Math.round((now - wallNow()) / 1_000)} s behind that of ${node}: set it, and repeat the command`,

@@ -1,4 +1,4 @@
-/** Makes a new cluster from the answers of its operator, with this machine as its first node. */
+/** Creates a cluster from the operator's answers, with this machine as its first node. */
 
 import { mkdirSync } from "node:fs"
 import { dirname } from "node:path"
@@ -24,7 +24,7 @@ export interface FirstNode {
   readonly configFile: string
 }
 
-/** Writes `cluster.toml`. Returns what registers a configuration with the witness, if there is one. */
+/** Writes `cluster.toml`. Returns a function that registers a configuration with the witness, if any. */
 export async function createCluster(
   { cluster, site, link, address, witness }: Answers,
   { name, publicKey, configFile }: FirstNode,

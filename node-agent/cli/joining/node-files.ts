@@ -1,4 +1,4 @@
-/** The files of a node of a new cluster. What exists stays as it is. */
+/** Creates the files of a node of a new cluster. Existing files are left unchanged. */
 import { existsSync, mkdirSync } from "node:fs"
 import { dirname, join } from "node:path"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
@@ -18,11 +18,11 @@ export function prepareNodeKey(path: string): string {
   mkdirSync(dirname(path), { recursive: true })
   const made = createNodeKey(path)
   if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
-  print(`${path}: made; this node's public key is ${made.value}`)
+  print(`${path}: created; this node's public key is ${made.value}`)
   return made.value
 }
 
-/** `isSent`: the nodes that join get the key over their connection. */
+/** `isSent`: joining nodes receive the key over the join connection. */
 export function prepareRingKey(path: string, isWanted: boolean, isSent = false): boolean {
   if (existsSync(path)) {
     const keys = readRingKeys([path])
@@ -30,17 +30,17 @@ export function prepareRingKey(path: string, isWanted: boolean, isSent = false):
     return true
   }
   if (!isWanted) {
-    print(`${path}: missing; copy it from another node, or make it on the first node with --new-ring-key`)
+    print(`${path}: missing; copy it from another node, or generate it on the first node with --new-ring-key`)
     return false
   }
   mkdirSync(dirname(path), { recursive: true })
   const made = createRingKey(path, 1)
   if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
-  print(`${path}: made${isSent ? "" : "; copy it to all other nodes over a secure channel"}`)
+  print(`${path}: created${isSent ? "" : "; copy it to all other nodes over a secure channel"}`)
   return true
 }
 
-/** Marks the state as that of a node which has never voted, so that it may vote at once. */
+/** Marks the state as belonging to a node that has never voted, so that it may vote immediately. */
 export async function prepareState(
   directory: string,
   config: ClusterConfig,
@@ -49,7 +49,7 @@ export async function prepareState(
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const path = join(directory, stateFileName)
   if (existsSync(path)) {
-    print(`${path}: exists already and was left as it is`)
+    print(`${path}: already exists, left unchanged`)
     return
   }
   await replaceState(directory, freshState(config, self, wallNow()))

@@ -1,18 +1,18 @@
-/** What `quorumbeat init` asks on a terminal, for the first node of a new cluster. */
+/** The questions that `quorumbeat init` asks on a terminal, for the first node of a new cluster. */
 import { parseAddress } from "../../../protocol/configuration/address.ts"
 import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { type OwnAddress, ownAddresses } from "../../host/kernel/machine-addresses.ts"
 import { print } from "../command.ts"
 import { onTerminal } from "../interruption.ts"
 
-/** Asks one question and returns the answer without white space around it. */
+/** Asks one question and returns the trimmed answer. */
 export type Ask = (question: string) => Promise<string>
 
 export interface Answers {
   readonly cluster: string
   readonly site: string
   readonly link: string
-  /** Floating address with its prefix length. */
+  /** Virtual IP with its prefix length. */
   readonly address: string | undefined
   readonly witness: { readonly url: string; readonly credentialFile: string } | undefined
 }
@@ -30,15 +30,15 @@ export async function askFor(ask: Ask, own: readonly OwnAddress[]): Promise<Answ
     until(
       () => ask(`Name of ${what} [main]: `).then((text) => text || "main"),
       isName,
-      "a name has lower-case letters, digits and hyphens",
+      "a name consists of lower-case letters, digits and hyphens",
     )
   const [cluster, site] = [await nameOf("the cluster"), await nameOf("this site")]
   const link = await askForLink(ask, own)
-  print("\nA floating address is one that clients use, whichever node is active.")
+  print("\nA virtual IP is the address that clients use, whichever node is active.")
   const address = await until(
-    () => ask(`Floating address, for example ${exampleAddress(own, link)} [none]: `),
+    () => ask(`Virtual IP, for example ${exampleAddress(own, link)} [none]: `),
     (text) => text === "" || isUnused(text, own),
-    "write an unused address of a host, with its prefix length",
+    "enter an unused host address with its prefix length",
   )
   print("\nTwo nodes need a witness, so that either of them can continue alone. Three nodes need none.")
   const url = await until(
@@ -46,7 +46,7 @@ export async function askFor(ask: Ask, own: readonly OwnAddress[]): Promise<Answ
     (text) => text === "" || URL.canParse(text),
     "a URL begins with https://",
   )
-  const credentialFile = url === "" ? "" : await ask("File with the operator's credential at the witness: ")
+  const credentialFile = url === "" ? "" : await ask("File with the operator credential for the witness: ")
   return {
     ...{ cluster, site, link },
     address: address === "" ? undefined : address,
@@ -78,7 +78,7 @@ function isUnused(text: string, own: readonly OwnAddress[]): boolean {
   )
 }
 
-/** Asks again until the answer is right. */
+/** Asks again until the answer is valid. */
 async function until(
   ask: () => Promise<string>,
   isRight: (text: string) => boolean,

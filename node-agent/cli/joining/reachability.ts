@@ -12,12 +12,12 @@ import { inZoneOf, Listener, type Place, probeCount, sendProbe } from "../../hos
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 
-/** In ms. The agent of the other node reports what has arrived once a second. */
+/** In ms. The agent of the other node reports its datagram count once a second. */
 const arrivalTimeout = 4_000
 
 /**
  * Returns the links to store, each with the port that was tested. Without any, the link is the address from
- * which this machine reaches the inviting node. What is no address is left to the checks of the whole file.
+ * which this machine reaches the inviting node. Invalid addresses are left to the validation of the file.
  */
 export async function testedLinks(
   caller: Caller,
@@ -44,14 +44,14 @@ export async function testedLinks(
       listener.close()
     }
   }
-  // A replacement keeps the stored `wan`, which may be that of a router.
+  // A replacement keeps the stored `wan`, which may be a router's address.
   const between =
     wan === undefined || isReplacement ? undefined : parseUdpAddress(bracketed(wan), defaults.wanPort)
   if (between !== undefined) {
     const listener = await listenAt(between, "--wan")
     listener.close()
     print(
-      `wan         ok: this machine has ${between.host}; \`quorumbeat status\` will show if sites reach it`,
+      `wan         ok: this machine has ${between.host}; \`quorumbeat status\` will show whether other sites reach it`,
     )
   }
   return tested
@@ -63,7 +63,7 @@ async function listenAt(own: Place, option: string): Promise<Listener> {
       `${option} ${own.host}: this machine does not have that address; correct it, or set it up first`,
     )
   return await Listener.open(own).catch((cause: unknown) => {
-    throw failure(`port ${own.port} of ${own.host} is not free (${reasonOf(cause)}); does an agent run here?`)
+    throw failure(`port ${own.port} of ${own.host} is in use (${reasonOf(cause)}); is an agent running here?`)
   })
 }
 
@@ -75,7 +75,7 @@ interface Link {
   readonly node: string
 }
 
-/** With datagrams as long as the longest of the ring. */
+/** Uses datagrams of the ring's maximum size. */
 async function testBothWays(
   caller: Caller,
   { own, other, index, node }: Link,
@@ -97,10 +97,10 @@ async function testBothWays(
   print(`network     ok: this machine reaches ${other.host}, UDP ${other.port}`)
 }
 
-async function becomesTrue(look: () => Promise<boolean>): Promise<boolean> {
+async function becomesTrue(poll: () => Promise<boolean>): Promise<boolean> {
   const deadline = performance.now() + arrivalTimeout
   while (performance.now() < deadline) {
-    if (await look()) return true
+    if (await poll()) return true
     await sleep(200)
   }
   return false

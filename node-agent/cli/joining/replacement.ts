@@ -1,7 +1,7 @@
 /**
- * `quorumbeat invite --replace NODE`: a new machine in the place of a lost one. The node keeps its id, votes
- * and addresses, so only its key changes. The new machine has no record, so it votes only after the promises
- * of the former one have ended (SPEC M9, V12).
+ * `quorumbeat invite --replace NODE`: a new machine replaces a lost one. The node keeps its id, votes and
+ * addresses, so only its key changes. The new machine has no record, so it votes only after the old machine's
+ * votes have expired (SPEC M9, V12).
  */
 import { parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -9,12 +9,12 @@ import { defaults } from "../../../protocol/configuration/profiles.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { bracketed, type NewNode } from "../../host/joining/new-node.ts"
 
-/** Why no machine may take the place of this node now; undefined: one may. */
+/** Why this node cannot be replaced now; undefined if it can. */
 export function refusalOfReplacement(
   name: string,
   { cluster, node, peers, rights }: Pick<NodeStatus, "cluster" | "node" | "peers" | "rights">,
 ): string | undefined {
-  if (name === node.name) return `${name} is this node, and its agent runs`
+  if (name === node.name) return `${name} is this node, and its agent is running`
   const peer = peers.find((each) => each.name === name)
   if (peer === undefined)
     return `cluster ${cluster} has no node ${name} to replace: it has ${peers.map((each) => each.name).join(", ")}`
@@ -22,10 +22,11 @@ export function refusalOfReplacement(
     return peers.some((each) => each.site === peer.site && each.name !== name)
       ? `${name} belongs to site ${peer.site}: run this command on another node of that site`
       : `${name} is the only node of site ${peer.site}: remove the site with quorumbeat config apply --destroyed ${peer.site}, and add it again`
-  if (peer.state === "alive") return `${name} is a member of the ring, so its machine runs`
-  if (peer.state === "init") return `${name} was heard ${peer.heard_ms} ms ago, so its machine runs`
+  if (peer.state === "alive") return `${name} is a member of the ring, so its machine is running`
+  if (peer.state === "init")
+    return `${name} was heard from ${peer.heard_ms} ms ago, so its machine is running`
   if (!rights.voice.held)
-    return `site ${node.site} has no quorum, and cannot change its nodes: start its other nodes, or bring the witness back`
+    return `site ${node.site} has no quorum, so it cannot change its nodes: start its other nodes, or bring the witness back`
   return undefined
 }
 
@@ -46,7 +47,7 @@ export function refusalOfMachine(
     .find((host) => !own.includes(host))
   if (other === undefined) return undefined
   return (
-    `${former.name} has the address ${own.join(" and ")}, and not ${other}: give it to this machine, and ` +
+    `${former.name} has the address ${own.join(" and ")}, not ${other}: configure it on this machine and ` +
     `repeat the command with --link ${own[0]}`
   )
 }

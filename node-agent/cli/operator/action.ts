@@ -19,14 +19,14 @@ import { checkTargetSite } from "./target-site.ts"
 
 interface OperatorAction<Described extends Options, Names extends readonly string[]>
   extends Pick<Description<Described, Names>, "summary" | "about" | "words" | "options" | "examples"> {
-  /** What happens if the operator is wrong. The action then needs `--yes`, or a yes on the terminal. */
+  /** The consequence of a mistake. An action with a risk needs `--yes` or confirmation at a prompt. */
   readonly risk?: (words: Words<Names>) => string
 }
 
 /** An action that sends one command to the core and prints its answer. */
 export function coreAction<const Described extends Options, const Names extends readonly string[] = []>(
   description: OperatorAction<Described, Names> & {
-    /** Runs before the confirmation, so that wrong words are refused first. `status` asks the agent. */
+    /** Runs before the confirmation, so invalid arguments are rejected first. `status` queries the agent. */
     readonly command: (
       words: Words<Names>,
       status: () => Promise<NodeStatus>,
@@ -47,7 +47,7 @@ export function coreAction<const Described extends Options, const Names extends 
         values as Values<Described>,
       )
       if (risk !== undefined && !yes) await confirmed(risk(words))
-      // Such an agent would ignore the option.
+      // An agent of 0.1.0 would ignore the option.
       if ("once" in command && isFirstRelease(await fetchStatus(directory))) throw new OlderAgent()
       await checkTargetSite(directory, command)
       const result = await commandAgent(directory, command)
@@ -74,13 +74,13 @@ export function agentAction<const Names extends readonly string[] = []>(
   })
 }
 
-const confirmation = { yes: { about: "confirm that you have made sure" } } as const satisfies Options
+const confirmation = { yes: { about: "do not ask for confirmation" } } as const satisfies Options
 
 type CommonValues = Values<typeof agentOption & typeof confirmation>
 
-/** Asks on a terminal. Elsewhere only `--yes` confirms. */
+/** Prompts on a terminal. Without one, `--yes` is required. */
 export async function confirmed(risk: string): Promise<void> {
-  if (!process.stdin.isTTY || !process.stdout.isTTY) throw usageFailure(`${risk}; make sure, then add --yes`)
+  if (!process.stdin.isTTY || !process.stdout.isTTY) throw usageFailure(`${risk}; if you are sure, add --yes`)
   const answer = await onTerminal((ask) => ask(`${printable(risk)}. Continue? [y/N] `))
   if (!/^y(es)?$/i.test(answer)) throw new CommandFailure(exitStatus.failed, "nothing has changed")
 }

@@ -1,5 +1,5 @@
 /**
- * The commands by which operators change what the cluster does: `service`, `node`, `maintenance`, `ticket`,
+ * The commands with which operators control the cluster: `service`, `node`, `maintenance`, `ticket`,
  * `fence`.
  */
 
@@ -42,14 +42,14 @@ export const service = command("service", {
     start: onService("service-start", "start the service on the node that the configuration prefers"),
     stop: onService("service-stop", "stop the service and keep it stopped"),
     auto: onService("service-automatic", "let the cluster start the service and fail it over"),
-    manual: onService("service-manual", "leave the service as it is until an operator starts or stops it"),
-    cleanup: onService("service-cleanup", "forget the service's failures and try again"),
+    manual: onService("service-manual", "leave the service alone until an operator starts or stops it"),
+    cleanup: onService("service-cleanup", "clear the service's failures and try again"),
     move: coreAction({
       summary: "switchover: stop the service, then start it on another node of the same site",
       about: `Stops the service, then starts it on another node of the same site (switchover). The service fails back to that node
-whenever the node can run it, unless you give --once.`,
+whenever the node can run it, unless you use --once.`,
       words: ["SERVICE", "NODE"],
-      options: { once: { about: "move only now; the service does not fail back to NODE later" } },
+      options: { once: { about: "move once; the service does not fail back to NODE later" } },
       examples: ["service move ledger a2"],
       command: async ([name, target], status, { once }) => ({
         kind: "service-move",
@@ -61,8 +61,7 @@ whenever the node can run it, unless you give --once.`,
     "accept-loss": coreAction({
       summary: "continue with the data of NODE, which lacks writes, because no in-sync replica will return",
       words: ["SERVICE", "NODE"],
-      risk: ([name, target]) =>
-        `writes to ${name} that clients were told of and ${target} does not have are lost`,
+      risk: ([name, target]) => `acknowledged writes to ${name} that ${target} does not have will be lost`,
       command: async ([name, target], status) => ({
         kind: "service-accept-loss",
         service: serviceName(name),
@@ -77,7 +76,7 @@ whenever the node can run it, unless you give --once.`,
     remove: agentAction({
       summary: "stop the service, then remove it from the configuration of the running cluster",
       words: ["SERVICE"],
-      risk: ([name]) => `service ${name} stops, and its part of the configuration is deleted`,
+      risk: ([name]) => `service ${name} will be stopped and deleted from the configuration`,
       run: removeService,
     }),
   },
@@ -93,7 +92,7 @@ function onNode(kind: "node-standby" | "node-online", summary: string): Descript
 
 export const node = command("node", {
   summary: "put a node in standby, bring it back online, or move it to new hardware",
-  about: "Decides whether a node may run services. NODE belongs to the site of the agent on this machine.",
+  about: "Controls whether a node may run services. NODE must be in the same site as this machine.",
   examples: ["node standby a2"],
   notes: `A node stays in standby when its agent restarts. Standby ends when all agents of the site have been stopped.
 ${untilAllMembers}`,
@@ -105,9 +104,9 @@ ${untilAllMembers}`,
     online: onNode("node-online", "let the node run services again; this alone causes no failback"),
     adopt: coreAction({
       summary:
-        "make this machine the node whose state it has, after its disk was moved to new hardware. " +
+        "take over the identity of the node whose state is on this machine, after moving its disk to new hardware. " +
         "If the state comes from a backup, stop the agent and remove state.json first",
-      risk: () => "if the former machine of this node runs, now or later, services can run twice",
+      risk: () => "if this node's old machine is running, now or later, services can run twice (split brain)",
       command: () => ({ kind: "machine-adopt" }),
     }),
   },
@@ -122,26 +121,29 @@ function onMaintenance(kind: "maintenance-on" | "maintenance-off", summary: stri
 }
 
 export const maintenance = command("maintenance", {
-  summary: "make the cluster leave services alone, or act again",
-  about: `Keeps the cluster from acting while people work on the services themselves. Without SERVICE the action applies to the
-whole site; with SERVICE it applies to one service and leaves the setting of the site as it is.`,
+  summary: "turn maintenance mode on or off",
+  about: `Keeps the cluster from acting while you work on the services by hand. Without SERVICE the action applies to the
+whole site; with SERVICE it applies to one service and leaves the site's setting unchanged.`,
   examples: ["maintenance on ledger"],
-  notes: `Leases still expire as usual. If a node loses quorum or the ticket, or its agent stops, its services stop, and they start
-nowhere until maintenance ends. Each site has its own setting: if another site gets the ticket, the services start there.
+  notes: `Leases still expire as usual. If a node loses quorum or the ticket, or its agent stops, its services stop, and they do not start
+anywhere until maintenance ends. Each site has its own setting: if another site gets the ticket, the services start there.
 ${untilAllMembers}`,
   actions: {
-    on: onMaintenance("maintenance-on", "start, stop and fail over nothing, even if monitors or nodes fail"),
-    off: onMaintenance("maintenance-off", "let the cluster act again"),
+    on: onMaintenance(
+      "maintenance-on",
+      "do not start, stop or fail over services, even if monitors or nodes fail",
+    ),
+    off: onMaintenance("maintenance-off", "let the cluster manage services again"),
   },
 })
 
 export const ticket = command("ticket", {
-  summary: "hand a ticket and its services to another site",
+  summary: "move a ticket and its services to another site",
   about: "Moves a ticket, and with it all services that need the ticket, to another site (site switchover).",
   notes: "The services stop here before the other site gets the ticket.",
   actions: {
     move: coreAction({
-      summary: "hand the ticket to the site",
+      summary: "move the ticket to SITE",
       words: ["TICKET", "SITE"],
       examples: ["ticket move main south"],
       command: ([name, site]) => ({ kind: "ticket-move", ticket: ticketName(name), to: siteId(site) }),
@@ -153,7 +155,7 @@ export const fence = command("fence", {
   summary: "confirm that an absent node is down (manual fencing)",
   about: `Tells the cluster that a node no longer runs any service, because it is powered off or because you have seen that its
 services are stopped. Services that wait for the node to be fenced then fail over.`,
-  notes: `The cluster cannot check this. If the node does run its services, they run twice (split brain). A confirmation ends with
+  notes: `The cluster cannot check this. If the node still runs its services, they run twice (split brain). A confirmation expires with
 the current membership: if a node joins or leaves before the failover, confirm again. It covers neither a later start of
 the node's agent nor a later grant of the ticket.`,
   actions: {
@@ -176,7 +178,7 @@ export function findNode(status: NodeStatus, nameOrId: string): NodeId {
   )
 }
 
-/** Finds the node for a service. If the operator named a site, the error names the right command. */
+/** Finds the node for a service. If the operator named a site, the error suggests the right command. */
 function findTarget(status: NodeStatus, service: string, target: string): NodeId {
   const ticket = status.services.find(({ name }) => name === service)?.ticket
   const isSite = status.sites.some(({ name }) => name === target)

@@ -16,22 +16,22 @@ export const key = command("key", {
   summary: "rotate the ring key, or the key of a node or of the witness, while the cluster runs",
   actions: {
     rotate: agentAction({
-      summary: "make a new ring key, or continue the rotation that is under way, and show its progress",
-      about: `Replaces the ring key on all nodes. Each node accepts the new key beside the old one, then encrypts with it, and then
-drops the old one. It takes each step when all nodes have taken the one before.
+      summary: "generate a new ring key, or resume the rotation in progress, and show its progress",
+      about: `Replaces the ring key on all nodes. Each node accepts the new key alongside the old one, then encrypts with it, and then
+drops the old one. Each step starts when all nodes have completed the previous one.
 
 Services, membership and leases are not affected. The agents do this on their own, so you can interrupt the command and
-run it again. While a node is away, the others keep the old key, and the node gets the new one when it returns.`,
+run it again. While a node is down, the others keep the old key, and the node gets the new one when it returns.`,
       examples: ["key rotate"],
       run: rotate,
     }),
     "rotate-node": agentAction({
-      summary: `make a new key for this node to sign its requests to the witness; FILE is the agent's key file (default ${defaultPaths.nodeKey})`,
+      summary: `generate a new key with which this node signs its requests to the witness; FILE is the agent's key file (default ${defaultPaths.nodeKey})`,
       words: ["[FILE]"],
       run: rotateNodeKey,
     }),
     "rotate-witness": agentAction({
-      summary: "switch to the next key of the witness, which its operator has installed there",
+      summary: "switch to the witness's next key, once its operator has installed it",
       run: rotateWitnessKey,
     }),
     status: action({
@@ -45,7 +45,7 @@ run it again. While a node is away, the others keep the old key, and the node ge
       },
     }),
     "leave-out": coreAction({
-      summary: "do not wait for a node that is away and will not return",
+      summary: "stop waiting for a node that is down and will not return",
       words: ["NODE"],
       risk: ([name]) => `if ${name} returns, it is locked out until you copy the new ring key to it`,
       command: async ([name], status) => ({ kind: "key-leave-out", node: findNode(await status(), name) }),
@@ -54,7 +54,7 @@ run it again. While a node is away, the others keep the old key, and the node ge
 })
 
 /** Times in ms. A step takes a second or two. */
-const lookEvery = 300
+const pollInterval = 300
 const patience = 15_000
 
 async function rotate(_words: readonly string[], runtimeDirectory: string): Promise<number> {
@@ -74,10 +74,10 @@ async function rotate(_words: readonly string[], runtimeDirectory: string): Prom
     if (performance.now() - changedAt > patience)
       throw new CommandFailure(
         exitStatus.failed,
-        `waiting for ${status.waits_for.join(", ")}; the change goes on by itself once all nodes are back. ` +
-          "Of a node that will not return: quorumbeat key leave-out NODE",
+        `waiting for ${status.waits_for.join(", ")}; the rotation continues automatically once all nodes are back. ` +
+          "If a node will not return, run: quorumbeat key leave-out NODE",
       )
-    await sleep(lookEvery)
+    await sleep(pollInterval)
   }
 }
 
@@ -86,35 +86,35 @@ function statusLines(status: RingKeyStatus): readonly string[] {
   return [progressOf(status), ...nodes.map(({ node, state }) => `  ${node}: ${stateWords[state]}`)]
 }
 
-/** As it is after `from`. The agent gives its status once a second. */
+/** Waits for a status newer than `from`. The agent refreshes its status once a second. */
 async function ringKeyOf(runtimeDirectory: string, from = 0): Promise<RingKeyStatus> {
   const answer = await fetchStatus(runtimeDirectory)
   if (isFirstRelease(answer)) throw new OlderAgent()
   const { status, age_ms: age } = answer
   if (performance.now() - age < from) {
-    await sleep(lookEvery)
+    await sleep(pollInterval)
     return ringKeyOf(runtimeDirectory, from)
   }
   if (status.ring_key !== undefined) return status.ring_key
-  const reason = "the agent has several --ring-key: its keys are changed by restarts"
+  const reason = "the agent was started with several --ring-key options, so changing its keys needs a restart"
   throw new CommandFailure(exitStatus.failed, reason)
 }
 
 const stateWords: Readonly<Record<RingKeyStatus["nodes"][number]["state"], string>> = {
   lacks: "does not have the new key yet",
-  has: "accepts both keys, and seals with the former one",
-  sends: "seals with the new key",
-  "left-out": "is left out, and does not have the new key",
+  has: "accepts both keys and encrypts with the old one",
+  sends: "encrypts with the new key",
+  "left-out": "is left out and does not have the new key",
 }
 
 function progressOf({ key: name, step, waits_for: waited }: RingKeyStatus): string {
   const waiting = waited.length === 0 ? "" : `; waiting for ${waited.join(", ")}`
   switch (step) {
     case "accepting":
-      return `ring key ${name}: accepted beside the former one${waiting}`
+      return `ring key ${name}: accepted alongside the old key${waiting}`
     case "sending":
-      return `ring key ${name}: in use, and the former one is still accepted${waiting}`
+      return `ring key ${name}: in use; the old key is still accepted${waiting}`
     case "settled":
-      return `ring key ${name}: in use alone`
+      return `ring key ${name}: in use; no other key is accepted`
   }
 }

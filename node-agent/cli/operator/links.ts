@@ -24,27 +24,27 @@ const addressWords = "NODE=ADDRESS..."
 
 export const link = command("link", {
   summary: "add, change or remove a link between the nodes of a site",
-  about: `Changes the networks over which the nodes of this site hear each other, on all of them at once. LINK is the number that
+  about: `Changes the networks over which the nodes of this site communicate, on all nodes together. LINK is the number that
 \`quorumbeat status\` shows. An address without a port gets the default one: 5405 on link 1, 5406 on link 2. A serial line is written
 as a1=serial:/dev/ttyS0, and a shared disk as a1=disk:/dev/disk/by-id/wwn-0x5000c500a1b2c3d4.`,
   examples: ["link add a1=10.1.0.1 a2=10.1.0.2"],
   notes: `Services keep running. A link is removed only if another one is known to work. Set up the addresses on the machines first.`,
   actions: {
     add: agentAction({
-      summary: "add a link; name each node of the site with its address there",
+      summary: "add a link; give the address of each node of the site",
       words: [addressWords],
       run: addLink,
     }),
     change: agentAction({
-      summary: "give nodes other addresses on a link",
+      summary: "change the addresses of nodes on a link",
       words: ["LINK", addressWords],
-      risk: ([number]) => `this takes the former addresses away from link ${number}`,
+      risk: ([number]) => `this removes the old addresses from link ${number}`,
       run: changeLink,
     }),
     remove: agentAction({
       summary: "remove a link",
       words: ["LINK"],
-      risk: ([number]) => `this removes link ${number}, so the nodes will not hear each other over it`,
+      risk: ([number]) => `this removes link ${number}, so the nodes will no longer communicate over it`,
       run: removeLink,
     }),
   },
@@ -76,7 +76,7 @@ async function changeLink(
   })
 }
 
-/** It also gives up an unfinished change to addresses that do not work. */
+/** Also abandons an unfinished change to addresses that do not work. */
 async function removeLink([word = ""]: readonly string[], runtimeDirectory: string): Promise<number> {
   const site = await siteHere(runtimeDirectory)
   const index = indexOf(word, site)
@@ -89,11 +89,11 @@ interface Site {
   /** The node of the agent on this machine. */
   readonly self: string
   readonly nodes: readonly NodeConfig[]
-  /** Number of links that are networks. All nodes of a site have the same. */
+  /** Number of network links, which is the same on all nodes of a site. */
   readonly networks: number
-  /** Number of all links. A node may have fewer spare ones than others. */
+  /** Total number of links. Some nodes may have fewer spare links than others. */
   readonly links: number
-  /** Gives each node the links that the function makes of those it has. */
+  /** Replaces the links of each node with the result of `changed`. */
   readonly apply: (
     changed: (node: NodeConfig, links: readonly AnyLink[]) => readonly AnyLink[],
   ) => Promise<number>
@@ -117,7 +117,7 @@ async function siteHere(runtimeDirectory: string): Promise<Site> {
     apply: (changed) => {
       const links = new Map(nodes.map((node) => [node.id, changed(node, filled(node))]))
       if (nodes.every((node) => isDeepStrictEqual(links.get(node.id), filled(node))))
-        throw usageFailure("the nodes have these addresses already")
+        throw usageFailure("the nodes already have these addresses")
       return applyFile(withLinks(text, active, links, active.version + 1), runtimeDirectory)
     },
   }
@@ -153,7 +153,7 @@ function addressesIn(
   )
 }
 
-/** Other machines are not asked: the status shows whether their addresses answer. */
+/** Other machines are not checked: the status shows whether their addresses respond. */
 function checkOwnAddress({ self }: Site, addresses: ReturnType<typeof addressesIn>): void {
   const [own] = addresses.get(self) ?? []
   if (own === undefined) return

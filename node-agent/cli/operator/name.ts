@@ -1,7 +1,7 @@
-/** Who gives a command, for the history. Nothing is allowed or refused because of it. */
+/** The operator's name for the history. It is never used for authorization. */
 import { userInfo } from "node:os"
 
-/** Programs that run commands for people set it. */
+/** Set by programs that run commands on behalf of a user. */
 export const operatorVariable = "QUORUMBEAT_OPERATOR"
 
 export function operatorName(): string {

@@ -1,5 +1,5 @@
 /**
- * `quorumbeat key rotate-node`: gives this node another key while its agent runs (SPEC LC15).
+ * `quorumbeat key rotate-node`: gives this node a new key while its agent runs (SPEC LC15).
  *
  * The new key has to be in the key file before the cluster accepts it. Until the cluster is seen to have it,
  * the old key is also in `FILE.previous` and the new one in `FILE.next`. So whichever key the cluster has
@@ -29,8 +29,7 @@ export async function rotateNodeKey(
   const own = readNodeKey(file)
   if (own.kind === "error") throw new CommandFailure(exitStatus.failed, own.error)
   const inUse = fileWithKey(file, activeKey(active))
-  if (inUse === undefined)
-    throw new CommandFailure(exitStatus.failed, `${file}: is not the key of ${node.name}`)
+  if (inUse === undefined) throw new CommandFailure(exitStatus.failed, `${file}: not the key of ${node.name}`)
   if (inUse === previous) copyKey(file, next)
   if (inUse === next) copyKey(next, file)
   const publicKey = nextKey(next, activeKey(active))
@@ -43,14 +42,14 @@ export async function rotateNodeKey(
     if (activeKey(await fetchConfiguration(runtimeDirectory)) !== publicKey)
       throw new CommandFailure(exitStatus.failed, `the cluster does not have the new key of ${node.name}`)
   } catch (cause) {
-    print(`${previous}: the former key, which stays in use; run the command again to go on`)
+    print(`${previous}: the old key, which is still in use; run the command again to continue`)
     throw cause
   }
   for (const spare of [previous, next]) rmSync(spare, { force: true })
   return exitStatus.done
 }
 
-/** The key that an interrupted command has made, which the cluster may still accept, or else a new one. */
+/** The key left by an interrupted run, which the cluster may still accept, or else a new one. */
 function nextKey(next: string, activeKey: string | undefined): string {
   const left = readNodeKey(next)
   if (left.kind === "ok" && left.value.publicKey !== activeKey) return left.value.publicKey

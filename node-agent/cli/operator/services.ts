@@ -1,6 +1,4 @@
-/**
- * `quorumbeat service add` and `remove`: changes of the configuration for which nobody has to edit the file.
- */
+/** `quorumbeat service add` and `remove`: configuration changes without editing the file by hand. */
 import { existsSync } from "node:fs"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
@@ -11,7 +9,7 @@ import { withAddress, withoutService } from "../config/text/cluster-text.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 
-/** `name` is that of the new service; without it the service is called like its address. */
+/** `name` defaults to a name derived from the address. */
 export async function addAddress(
   [
     kind = "",
@@ -24,7 +22,7 @@ export async function addAddress(
     throw usageFailure(`service add ${kind}: expected ip; add other services in ${defaultPaths.config}`)
   const { text, active } = await currentFile(runtimeDirectory)
   refuseUnfinished(active)
-  if (hasService(active, name)) throw usageFailure(`there is a service ${name} already`)
+  if (hasService(active, name)) throw usageFailure(`service ${name} already exists`)
   return applyFile(withAddress(text, name, address, active.version + 1), runtimeDirectory)
 }
 
@@ -39,16 +37,16 @@ export async function removeService(
   return applyFile(withoutService(text, name, active.version + 1), runtimeDirectory)
 }
 
-/** The check of the edited file would fail too, but its errors give positions in a text that nobody sees. */
+/** Validating the edited file would fail too, but with positions in a text that the user never sees. */
 export function refuseReferenced({ services }: ClusterConfig, name: string): void {
   const references = services.flatMap(({ name: other, after, onlyWith, antiAffinity }) =>
     Object.entries({ after, only_with: onlyWith, anti_affinity: antiAffinity })
       .filter(([, names]) => names?.some((each) => each === name))
-      .map(([key]) => `${other} names it in ${key}`),
+      .map(([key]) => `${other} refers to it in ${key}`),
   )
   if (references.length > 0)
     throw usageFailure(
-      `cannot remove service ${name}: ${references.join(", ")}. Remove it from there in ${defaultPaths.config}, and run quorumbeat config apply`,
+      `cannot remove service ${name}: ${references.join(", ")}. Remove the references from ${defaultPaths.config}, then run quorumbeat config apply`,
     )
 }
 
@@ -57,14 +55,14 @@ function hasService({ services, clones = [] }: ClusterConfig, name: string): boo
 }
 
 /**
- * An edit of one step would drop the steps after it, and with them a service that they bring back (SPEC
- * LC23).
+ * Editing an intermediate step would drop the remaining steps, including any service that they restore
+ * (SPEC LC23).
  */
 export function refuseUnfinished({ nextStep }: ClusterConfig): void {
   if (nextStep !== undefined)
     throw new CommandFailure(
       exitStatus.failed,
-      "a change of the configuration is unfinished: run quorumbeat config resume first",
+      "a configuration change is unfinished: run quorumbeat config resume first",
     )
 }
 
@@ -76,8 +74,8 @@ export function applyFile(text: string, runtimeDirectory: string): Promise<numbe
 }
 
 /**
- * The text of the active configuration, which every node keeps in its file. A file with another configuration
- * may have changes that an operator wants to keep.
+ * The text of the active configuration, which every node stores in its file. Throws if the file differs,
+ * because it may hold changes that an operator wants to keep.
  */
 export async function currentFile(
   runtimeDirectory: string,
@@ -89,6 +87,6 @@ export async function currentFile(
   if (read.kind === "ok" && read.value.checksum === active.checksum) return { text, active }
   throw new CommandFailure(
     exitStatus.failed,
-    `${file} is not the configuration that runs; apply it, or copy it from another node, first`,
+    `${file} differs from the active configuration; first apply it, or copy the file from another node`,
   )
 }

@@ -1,12 +1,12 @@
 /**
- * Before a ticket moves, the other site is asked whether it could run the services (SPEC O7). The agent here
- * knows only which of the nodes there are up.
+ * Before a ticket moves, asks the target site whether it can run the services (SPEC O7). The local agent
+ * only knows which of that site's nodes are up.
  */
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { fetchStatus, Refusal } from "../agent-client.ts"
 import { askNode } from "../questions.ts"
 
-/** Throws `Refusal` if the site says that it could not. Sites that do not answer are left to the agent. */
+/** Throws `Refusal` if the site reports that it cannot. If it does not answer, the agent decides. */
 export async function checkTargetSite(runtimeDirectory: string, command: OperatorCommand): Promise<void> {
   if (command.kind !== "ticket-move" && command.kind !== "service-move") return
   const { node, peers, services } = (await fetchStatus(runtimeDirectory)).status

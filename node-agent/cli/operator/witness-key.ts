@@ -1,4 +1,4 @@
-/** `quorumbeat key rotate-witness`: this cluster takes the next key of its witness (SPEC LC20). */
+/** `quorumbeat key rotate-witness`: switches this cluster to the witness's next key (SPEC LC20). */
 
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
@@ -16,17 +16,16 @@ export async function rotateWitnessKey(_words: readonly string[], runtimeDirecto
   if (all.length === 1)
     throw new CommandFailure(
       exitStatus.failed,
-      `the witness has no other key than ${former}, which this cluster uses. Make one with \`quorumbeat keygen --witness FILE\`. ` +
-        "On Cloudflare, set it as the secret WITNESS_KEY_NEXT; start a witness of your own with --next-key FILE",
+      `the witness has only the key ${former}, which this cluster already uses. Generate a new one with \`quorumbeat keygen --witness FILE\`. ` +
+        "On Cloudflare, set it as the secret WITNESS_KEY_NEXT; start a self-hosted witness with --next-key FILE",
     )
   if (next !== former) {
     const text = await fetchConfigurationText(runtimeDirectory)
     await applyFile(withWitnessKey(text, next, active.version + 1), runtimeDirectory)
   }
   print(`this cluster uses ${next}, the next key of the witness`)
-  // As it was before the change, because a change interrupts the links for a moment.
+  // Uses the status from before the change, because a change briefly interrupts the links.
   const away = status.peers.filter(({ state }) => state !== "alive").map(({ name }) => name)
-  if (away.length > 0)
-    print(`the witness needs its former key until these nodes are back: ${away.join(", ")}`)
+  if (away.length > 0) print(`the witness needs its old key until these nodes are back: ${away.join(", ")}`)
   return exitStatus.done
 }

@@ -1,9 +1,9 @@
 /**
- * What a series of pings tells about one link, for each direction. Pure.
+ * Computes the statistics of one link, for each direction, from a series of pings. Pure.
  *
  * Each answer names the earlier pings that arrived, so it is known whether a ping or its answer was lost. The
- * two nodes have no common clock. Changes of the time that frames take are visible all the same, after the
- * steady drift between the two clocks has been taken out.
+ * two nodes have no common clock, but variation in one-way delay can still be measured once the steady drift
+ * between the two clocks is removed.
  */
 import type { LinkThresholds } from "../../../protocol/configuration/cluster.ts"
 import { lossMax } from "../../../protocol/frames/frame.ts"
@@ -18,9 +18,9 @@ export interface Sample {
 export interface DirectionFigures {
   /** Share of the frames that were lost, from 0 to 1. */
   readonly loss: number
-  /** Standard deviation of the time that frames take, in ms. Undefined with fewer than three answers. */
+  /** Standard deviation of the one-way delay, in ms. Undefined with fewer than three answers. */
   readonly jitter: number | undefined
-  /** `good`, or what is beyond a threshold. */
+  /** `good`, or the thresholds that are exceeded. */
   readonly verdict: string
 }
 
@@ -53,7 +53,7 @@ export function figuresOf(samples: readonly Sample[], thresholds: LinkThresholds
   }
 }
 
-/** A ping without any later answer counts as lost on its way there. */
+/** A ping without any later answer is treated as lost in the outbound direction. */
 function hasArrived(id: number, answered: readonly { readonly id: number; readonly echo: Echo }[]): boolean {
   return answered.some(({ id: later, echo }) => {
     const back = later - 1 - id

@@ -1,4 +1,4 @@
-/** `quorumbeat ping`: measures every link to a node, each direction by itself. */
+/** `quorumbeat ping`: measures every link to a node, each direction separately. */
 
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { linkThresholds } from "../../../protocol/configuration/profiles.ts"
@@ -16,7 +16,7 @@ import { figuresOf, type LinkFigures } from "./figures.ts"
 import { linesOf } from "./screen.ts"
 import { longestFrame, runSeries, type Series } from "./series.ts"
 
-/** Nodes that are measured at the same time, so that other commands find the agent free. */
+/** Limits parallel measurements, so that the agent stays free for other commands. */
 const nodesAtOnce = 8
 
 /** The figures of all links to one node. */
@@ -32,15 +32,15 @@ export interface MeasuredLink extends LinkFigures {
   readonly link: number
   readonly from: string
   readonly to: string
-  /** Set if longer frames do not pass. */
+  /** Set if larger frames are dropped. */
   readonly longestFrame: number | undefined
 }
 
 export const ping = command("ping", {
   summary: "measure the links between this node and others",
   about: `Sends encrypted frames over each link to a node, as the ring does, and shows loss, jitter (standard deviation) and round
-trip. What is beyond a threshold of [links] in the configuration is named. If long frames get lost and short ones do not,
-the command finds the longest frame that passes.`,
+trip time. Values that exceed a threshold of [links] in the configuration are flagged. If large frames are lost and small
+ones are not, the command finds the largest frame that gets through.`,
   words: ["[NODE]"],
   options: {
     all: { about: "measure the links to all other nodes" },
@@ -61,14 +61,14 @@ the command finds the longest frame that passes.`,
       value: "BYTES",
       range: [pingBytesMin, datagramBytesMax],
       default: String(datagramBytesMax),
-      about: `length of a frame, ${pingBytesMin} to ${datagramBytesMax}. The longest is what the ring needs`,
+      about: `frame size, ${pingBytesMin} to ${datagramBytesMax}. The ring needs the maximum`,
     },
     ...agentOption,
   },
   json: "lines",
   examples: ["ping a2 -c 100 -i 0.05"],
   exitStatus:
-    "0 all links are good; 1 one is not, or a node does not answer; 2 wrong use; 3 no agent answers.",
+    "0 all links are good; 1 one is not, or a node does not answer; 2 usage error; 3 agent unreachable.",
   async run({ words: [name], values, show }) {
     const runtimeDirectory = values["runtime-dir"]
     const series = {

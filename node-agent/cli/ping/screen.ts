@@ -20,7 +20,7 @@ export function linesOf(
       row("", `${node} ${to}`, `${self} ${from}`, back, ""),
     ]
   })
-  const ended = refusal === undefined ? [] : [`It ended early: ${refusal}`]
+  const ended = refusal === undefined ? [] : [`Stopped early: ${refusal}`]
   return [
     `${node}: ${count} frames of ${size} bytes over each link`,
     ...aligned([header, ...rows]),
@@ -53,6 +53,6 @@ function tooLong({ link, longestFrame }: MeasuredLink, size: number): readonly s
   if (longestFrame === undefined || longestFrame >= size) return []
   return [
     `Link ${link} carries frames of up to ${longestFrame} bytes, but the ring needs ${datagramBytesMax}. Raise the MTU of the network,`,
-    "or let the ICMP messages pass that say how long a packet may be.",
+    "or allow the ICMP messages that path MTU discovery needs.",
   ]
 }

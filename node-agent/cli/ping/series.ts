@@ -1,4 +1,6 @@
-/** Sends pings to one node through the agent on this machine, and finds the longest frame that passes. */
+/**
+ * Sends pings to one node through the agent on this machine, and finds the largest frame that gets through.
+ */
 import { setTimeout as sleep } from "node:timers/promises"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { NodeId } from "../../../protocol/units.ts"
@@ -16,7 +18,7 @@ export interface Series {
   readonly size: number
 }
 
-/** So many pings may follow the series. Their answers tell which of its last pings arrived. */
+/** Maximum number of extra pings after the series. Their answers show which of its last pings arrived. */
 const closingMax = 3
 
 /** Tries for each length, because a single frame may be lost by chance. */
@@ -25,7 +27,7 @@ const triesPerLength = 2
 /** The longest frame that passes is found within this many bytes. */
 const precision = 8
 
-/** The samples of each link. An empty list: the agent refuses, and `refusal` says why. */
+/** The samples of each link. Empty if the agent refuses, and `refusal` says why. */
 export interface SeriesResult {
   readonly links: readonly (readonly Sample[])[]
   readonly refusal: string | undefined

@@ -1,10 +1,10 @@
-/** Which Corosync cluster this machine belongs to, where its configuration is, and what it runs with. */
+/** Finds this machine's Corosync cluster, its configuration file and its runtime values. */
 import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { type Enrolment, readEnrolments } from "../../qnetd/host/enrolment.ts"
 import { defaultPaths } from "../paths.ts"
 
-/** Proxmox copies its file to every node, and from there to Corosync's own place. */
+/** Proxmox copies its file to every node, and from there to Corosync's own path. */
 const proxmoxFile = "/etc/pve/corosync.conf"
 export const corosyncFile = "/etc/corosync/corosync.conf"
 
@@ -24,7 +24,7 @@ export function runningValues(): ReadonlyMap<string, string> {
   return new Map(lines.map(([, key = "", value = ""]) => [key, value]))
 }
 
-/** The only cluster that this machine gives a vote. Undefined if there is none, or more than one. */
+/** The only cluster that this machine serves. Undefined if there is none, or more than one. */
 export function corosyncClusterHere(): Enrolment | undefined {
   const enrolments = readEnrolments(defaultPaths.qnetd)
   return enrolments.kind === "ok" && enrolments.value.length === 1 ? enrolments.value[0] : undefined

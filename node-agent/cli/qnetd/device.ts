@@ -42,7 +42,9 @@ function changeFile(
   const changed = change(before)
   if (changed.kind === "error") throw new CommandFailure(exitStatus.failed, `${path}: ${changed.error}`)
   if (changed.value === before) {
-    print(`${path}: quorum device is up to date; \`quorumbeat qnetd status\` on each node shows what is left`)
+    print(
+      `${path}: quorum device is up to date; \`quorumbeat qnetd status\` on each node shows what is left to do`,
+    )
     return exitStatus.done
   }
   try {
@@ -53,7 +55,7 @@ function changeFile(
   print(`${path}: quorum device ${outcome}`)
   if (!isProxmox) print("copy the file to all other nodes, then run this on one of them: corosync-cfgtool -R")
   if (outcome === "updated")
-    print("while all nodes are online, run this on one after the other: systemctl restart corosync-qdevice")
+    print("while all nodes are online, run this on one node at a time: systemctl restart corosync-qdevice")
   return exitStatus.done
 }
 
@@ -66,9 +68,7 @@ function added(
   const witness = corosync.kind === "ok" ? witnessOf(corosync.value, directory) : undefined
   const changed = withDevice(text, { algorithm, witness })
   if (changed.kind === "ok" && witness === undefined)
-    print(
-      "this node knows no witness yet; run `quorumbeat qnetd device update` once the cluster is registered",
-    )
+    print("this node has no witness yet; run `quorumbeat qnetd device update` once the cluster is registered")
   return changed
 }
 
@@ -76,10 +76,10 @@ function updated(text: string, values: DeviceValues): Result<string, string> {
   const corosync = readCorosyncConf(text)
   if (corosync.kind === "error") return corosync
   const { cluster, device } = corosync.value
-  if (device === undefined) return err("quorum has no device; run `quorumbeat qnetd device add`")
+  if (device === undefined) return err("no quorum device is configured; run `quorumbeat qnetd device add`")
   const witness = witnessOf(corosync.value, values["config-dir"])
   if (witness === undefined)
-    return err(`this node knows no witness for ${cluster}; run \`quorumbeat qnetd install\` first`)
+    return err(`this node has no witness for ${cluster}; run \`quorumbeat qnetd install\` first`)
   if ((device.witness ?? witness) === witness) return withUpdatedDevice(text, device, witness)
   if (!values.replace)
     return err(
@@ -99,7 +99,7 @@ function witnessOf({ cluster }: CorosyncConfiguration, directory: string): strin
   return enrolments.value.find((each) => each.corosync_cluster === cluster)?.witness
 }
 
-/** The names of the nodes that are no members of this node's ring; all, if Corosync does not answer. */
+/** The names of the nodes that are not members of this node's ring; all, if Corosync does not answer. */
 function absentNodes({ nodes }: CorosyncConfiguration): readonly string[] {
   const running = runningValues()
   return nodes

@@ -24,7 +24,7 @@ const corosyncOption = {
   "corosync-conf": {
     value: "FILE",
     about:
-      "configuration of Corosync (default: that of Proxmox, if there is one, or /etc/corosync/corosync.conf)",
+      "Corosync configuration (default: the Proxmox file if it exists, otherwise /etc/corosync/corosync.conf)",
   },
 } as const satisfies Options
 
@@ -32,7 +32,7 @@ const socketOption = {
   "status-socket": {
     value: "FILE",
     default: defaultPaths.qnetdStatusSocket,
-    about: "socket of the service for `quorumbeat qnetd status`",
+    about: "service socket for `quorumbeat qnetd status`",
   },
 } as const satisfies Options
 
@@ -41,7 +41,7 @@ const serveOptions = {
     value: "HOST:PORT",
     about:
       `address for the corosync-qdevice of this machine (default: 127.0.0.1:${ownPort}, and port ${stockPort} ` +
-      "too as long as Corosync's configuration has that one)",
+      "too while Corosync's configuration uses it)",
   },
   "corosync-conf": {
     value: "FILE",
@@ -50,12 +50,12 @@ const serveOptions = {
     about: "configuration that Corosync runs with; once for each cluster",
   },
   ...directoryOption,
-  "state-dir": { value: "DIR", default: defaultPaths.qnetdState, about: "directory for its data" },
+  "state-dir": { value: "DIR", default: defaultPaths.qnetdState, about: "data directory" },
   ...socketOption,
   "tool-socket": {
     value: "FILE",
     default: defaultPaths.qnetdSocket,
-    about: "socket for corosync-qnetd-tool, unless a corosync-qnetd has it",
+    about: "socket for corosync-qnetd-tool, unless a corosync-qnetd is using it",
   },
   ...authorityOption,
 } as const satisfies Options
@@ -67,14 +67,14 @@ const algorithmOption = {
     value: ["ffsplit", "lms"],
     about:
       "with ffsplit, the default, half of the nodes keep quorum with the vote. With lms even a single node does, so " +
-      "choose it for more than two nodes only if each of them can carry the whole load",
+      "with more than two nodes choose it only if each node can carry the whole load",
   },
 } as const satisfies Options
 
 const device = action({
   summary: "add, update or remove the quorum device in Corosync's configuration",
   about:
-    "Changes the section quorum.device in Corosync's configuration. Proxmox copies the file to all nodes.",
+    "Changes the quorum.device section in Corosync's configuration. Proxmox copies the file to all nodes.",
   actions: {
     add: action({
       summary: "add the quorum device",
@@ -83,9 +83,9 @@ const device = action({
       run: ({ values }) => addDevice(values, values.algorithm ?? "ffsplit"),
     }),
     update: action({
-      summary: "name this node's witness, and replace the port of corosync-qnetd and the algorithm 2nodelms",
+      summary: "record this node's witness, and replace the corosync-qnetd port and the 2nodelms algorithm",
       options: {
-        replace: { about: "name this node's witness instead of another one" },
+        replace: { about: "replace a different witness with this node's" },
         ...fileOptions,
       },
       notes: "To change the algorithm, remove the device and add it again.",
@@ -102,20 +102,20 @@ const device = action({
 
 export const qnetd = command("qnetd", {
   summary: "give a Corosync or Proxmox cluster the vote of a witness",
-  about: `Gives a Corosync cluster, for example of Proxmox, the vote of a witness. Corosync and corosync-qdevice stay as they are:
-on each node this service takes the place of a corosync-qnetd. It needs neither a cluster.toml nor an agent.
+  about: `Gives a Corosync cluster, such as Proxmox VE, the vote of a witness. Corosync and corosync-qdevice are unchanged:
+on each node this service replaces corosync-qnetd. It needs neither a cluster.toml nor an agent.
 
-Without an action, the command is the service. It stays in the foreground and logs JSON lines to standard error.
-For a corosync-qdevice that uses TLS, the directory of --config-dir has server.pem, a certificate with its key, and
-client-ca.pem, the authority of the clients' certificates if they have to show one.`,
+Without an action, the command runs the service. It stays in the foreground and logs JSON lines to standard error.
+If corosync-qdevice uses TLS, put server.pem, a certificate with its key, in the --config-dir directory. To require
+client certificates, put their CA there as client-ca.pem.`,
   options: serveOptions,
-  exitStatus: "0 done; 1 failed, with the reason; 2 wrong use.",
+  exitStatus: "0 success; 1 failed, with the reason; 2 usage error.",
   run: ({ values }) => serve(values),
   actions: {
     register: action({
-      summary: "tell the witness about a Corosync cluster",
+      summary: "register a Corosync cluster with the witness",
       about:
-        "Tells the witness about the cluster. Run it on one node. Prints the next commands, and a token for the other nodes.",
+        "Registers the cluster with the witness. Run it on one node. Prints the next commands, and a token for the other nodes.",
       options: {
         url: { value: "URL", required: true, about: "address of the witness" },
         ...operatorCredentialOption,
@@ -132,17 +132,17 @@ client-ca.pem, the authority of the clients' certificates if they have to show o
     }),
     device,
     install: action({
-      summary: "store what the token says and start the service; run it on every node",
+      summary: "store the settings from the token and start the service; run it on every node",
       words: ["TOKEN"],
       options: fileOptions,
       run: ({ words: [token], values }) => install(token, values),
     }),
     status: action({
-      summary: "show the vote of this node, when the witness answered, and what is unsafe or wrong",
+      summary: "show this node's vote, when the witness last answered, and any problems",
       options: socketOption,
       json: "document",
       exitStatus:
-        "0 the node has the vote and all is well; 1 it has not, or something is wrong; 3 the service does not answer.",
+        "0 the node has the vote and all is well; 1 it does not, or something is wrong; 3 the service does not answer.",
       run: ({ values, show }) => showStatus(values["status-socket"], show),
     }),
   },

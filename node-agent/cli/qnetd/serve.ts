@@ -1,4 +1,4 @@
-/** `quorumbeat qnetd` without another word: the service, until it is told to end. */
+/** `quorumbeat qnetd` without an action: runs the service until SIGTERM or SIGINT. */
 import { once } from "node:events"
 import { existsSync } from "node:fs"
 import { join } from "node:path"
@@ -34,7 +34,7 @@ export async function serve(values: ServeValues): Promise<number> {
   if (enrolments.kind === "error") throw usageFailure(enrolments.error)
   if (enrolments.value.length === 0)
     throw usageFailure(
-      `${directory}: has no file of a cluster; run \`quorumbeat qnetd install\` with a token first`,
+      `${directory}: no cluster file found; run \`quorumbeat qnetd install\` with a token first`,
     )
   checkNames(directory, enrolments.value)
   const { listen = `127.0.0.1:${ownPort}` } = values
@@ -73,7 +73,7 @@ export async function serve(values: ServeValues): Promise<number> {
   return exitStatus.done
 }
 
-/** A cluster that was registered under another name has left its former file. */
+/** A cluster that was registered again under another name may have left its old file behind. */
 function checkNames(directory: string, enrolments: readonly Enrolment[]): void {
   const names = enrolments.map((each) => each.corosync_cluster)
   const twice = names.find((name, index) => names.indexOf(name) !== index)

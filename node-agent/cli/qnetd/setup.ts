@@ -1,4 +1,4 @@
-/** `quorumbeat qnetd register` and `install`: from a witness to a running service on each node. */
+/** `quorumbeat qnetd register` and `install`: register a cluster and start the service on each node. */
 import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { witnessUrl } from "../../../protocol/configuration/values.ts"
@@ -46,15 +46,15 @@ export async function register(values: RegisterValues): Promise<number> {
   if (present !== undefined && isAhead(present, corosync) && !values.replace)
     throw failure(
       `${path} is older than what the witness has (${present.configuration.checksum}); run the command on a ` +
-        "node with the current file, or add --replace if this one is right",
+        "node with the current file, or add --replace if this file is correct",
     )
   const version = Math.floor(wallNow() / 1_000)
   const enrolment = needed(await registerCorosync({ api, corosync, version, present, known }))
   needed(writeEnrolment(directory, enrolment, former))
   const names = corosync.nodes.map(({ name }) => name).join(", ")
-  print(`the witness knows the cluster ${api.cluster} with the nodes ${names}; its id is ${enrolment.witness}
+  print(`registered cluster ${api.cluster} with the nodes ${names}; the witness's id is ${enrolment.witness}
 ${deviceStep(corosync, enrolment)}
-Start the service on every node, this one too. The token is secret:
+Start the service on every node, including this one. The token is secret:
 
   quorumbeat qnetd install ${writeToken(enrolment)}
 `)
@@ -72,7 +72,7 @@ function checkReplacement(
   if (witness === undefined) return
   if (!replace)
     throw failure(
-      `the cluster has the witness ${witness}, and nodes with different witnesses can both be quorate. To ` +
+      `the cluster already uses the witness ${witness}, and nodes with different witnesses can both be quorate. To ` +
         "move it to another witness, or to one that has lost it, add --replace",
     )
   if (device !== undefined && device.witness === undefined)
@@ -117,11 +117,11 @@ export function install(token: string, values: InstallValues): number {
   if (former !== undefined && former.witness !== enrolment.witness)
     print(`the witness at ${enrolment.url} replaces ${former.witness} at ${former.url}`)
   if (!existsSync("/run/systemd/system")) {
-    print(`systemd does not run here; start ${services.join(" and ")} in another way`)
+    print(`systemd is not running here; start ${services.join(" and ")} manually`)
     return exitStatus.done
   }
   for (const service of services) {
-    // A service that runs already has to read the new file, or Corosync's new configuration.
+    // A service that is already running must reread the new file, or Corosync's new configuration.
     for (const action of ["enable", "restart"]) {
       const { status, stderr } = spawnSync("systemctl", [action, service], { encoding: "utf8" })
       if (status !== 0)
@@ -130,12 +130,12 @@ export function install(token: string, values: InstallValues): number {
           `systemctl ${action} ${service}: ${stderr.trim()}${adviceFor(service)}`,
         )
     }
-    print(`${service}: runs`)
+    print(`${service}: running`)
   }
   return exitStatus.done
 }
 
-/** corosync.conf says which witness the cluster has, because all nodes share it (SPEC QD13). */
+/** corosync.conf is authoritative for the cluster's witness, because all nodes share it (SPEC QD13). */
 function checkWitness(path: string, enrolment: Enrolment, former: Enrolment | undefined): void {
   const found = corosyncConfAt(path)
   const corosync = found?.cluster === enrolment.corosync_cluster ? found : undefined
@@ -145,7 +145,7 @@ function checkWitness(path: string, enrolment: Enrolment, former: Enrolment | un
   const holder = named === undefined ? `this node has ${former?.witness}` : `${path} names ${named}`
   throw failure(
     `the token is for the witness ${enrolment.witness}, but ${holder}. Nothing was changed. To move the cluster, ` +
-      "first run `quorumbeat qnetd device update --replace` where the token was made, and bring its " +
+      "first run `quorumbeat qnetd device update --replace` where the token was created, and copy its " +
       "corosync.conf to all nodes",
   )
 }
@@ -158,13 +158,13 @@ function checkReloaded({ corosync_cluster: cluster, witness }: Enrolment): void 
   throw failure(
     `Corosync still runs with the witness ${named}, and nodes with different witnesses can both be quorate. ` +
       "Nothing was changed. First copy corosync.conf to all nodes and run `corosync-cfgtool -R`; Proxmox does " +
-      "both by itself within seconds",
+      "both automatically within seconds",
   )
 }
 
 function adviceFor(service: string): string {
   return service === "corosync-qdevice"
-    ? "; it needs the package corosync-qdevice, and the quorum device (`quorumbeat qnetd device add`)"
+    ? "; it needs the corosync-qdevice package and the quorum device (`quorumbeat qnetd device add`)"
     : ""
 }
 

@@ -1,4 +1,4 @@
-/** `quorumbeat qnetd status`: what the service on this node knows, and what is wrong. */
+/** `quorumbeat qnetd status`: the state of the service on this node, and any problems. */
 import { connect } from "node:net"
 import { text } from "node:stream/consumers"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -17,7 +17,7 @@ export async function showStatus(socket: string, show: Show): Promise<number> {
 
 async function ask(path: string): Promise<readonly ClusterReport[]> {
   const socket = connect(path)
-  socket.setTimeout(timeout, () => socket.destroy(new Error("no answer in time")))
+  socket.setTimeout(timeout, () => socket.destroy(new Error("timeout")))
   socket.write("status\n")
   try {
     return JSON.parse(await text(socket)).clusters

@@ -1,10 +1,10 @@
-/** Writes the report of an incident as Markdown. Texts of users and nodes stay text. */
+/** Writes the report of an incident as Markdown. Text from users and nodes is escaped. */
 
 import { oneLine } from "../../../protocol/printable.ts"
 import type { Told } from "../history/merge.ts"
 import { secondText } from "../time.ts"
 
-/** As the API of the witness explains an incident. */
+/** An incident as the witness's API returns it. */
 export interface ReportedIncident {
   readonly id: string
   readonly state: string
@@ -32,11 +32,11 @@ export interface Report {
   readonly incident: ReportedIncident
   /** What happened around it, in order. */
   readonly told: readonly Told[]
-  /** Who could not be asked. */
+  /** Messages about sources that are missing or incomplete. */
   readonly gaps: readonly string[]
 }
 
-/** What went wrong this long before an incident may have led to it. */
+/** A fault up to this long before an incident is listed as a possible cause. */
 const leadMs = 60_000
 
 export function reportText({ cluster, incident, told, gaps }: Report): string {
@@ -79,7 +79,7 @@ export function reportText({ cluster, incident, told, gaps }: Report): string {
       ...history.map((each) => `${time(each.at_ms)}: ${said(each)}`),
       ...now.map((each) => `now: ${said(each)}`),
     ]),
-    ...(gaps.length === 0 ? [] : chapter("Not complete", gaps.map(text))),
+    ...(gaps.length === 0 ? [] : chapter("Missing data", gaps.map(text))),
     "",
   ].join("\n")
 }
@@ -92,7 +92,7 @@ function list(lines: readonly string[]): readonly string[] {
   return lines.map((line) => `- ${line}`)
 }
 
-/** One line in which no character means anything to Markdown or HTML. */
+/** The text on one line, with Markdown and HTML characters escaped. */
 function text(words: string): string {
   return oneLine(words).replaceAll(/[\\`*_{}[\]<>#|~&]/g, "\\$&")
 }

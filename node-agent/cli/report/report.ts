@@ -1,4 +1,4 @@
-/** `quorumbeat report`: what led to an incident, and who was told. */
+/** `quorumbeat report`: what led to an incident, and who was notified. */
 
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
@@ -12,17 +12,17 @@ import { mergeHistories } from "../history/merge.ts"
 import { credentialOptions, findWitness, readCredential } from "../witness-client.ts"
 import { type ReportedIncident, reportText } from "./markdown.ts"
 
-/** What happened in this time before and after an incident belongs to the report. */
+/** The report covers this much time before and after the incident. */
 const marginMs = 300_000
 
 export const report = command("report", {
   summary: "write a report about an incident",
-  about: `Prints a report about an incident as Markdown: what happened before and meanwhile, which alerts were sent, and why others
+  about: `Prints a report about an incident as Markdown: what happened before and during it, which alerts were sent, and why others
 were not. INCIDENT is its id, as \`quorumbeat alerts list\` shows it.`,
   words: ["INCIDENT"],
   options: { ...credentialOptions, ...agentOption },
   examples: ["report 3f2a --credential-file operator.credential >incident.md"],
-  exitStatus: "0 done; 1 failed, with the reason; 2 wrong use; 3 no agent answers.",
+  exitStatus: "0 success; 1 failed, with the reason; 2 usage error; 3 agent unreachable.",
   async run({ words: [id], values }) {
     const runtimeDirectory = values["runtime-dir"]
     const credential = readCredential(values)

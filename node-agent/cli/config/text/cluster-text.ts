@@ -1,7 +1,7 @@
 /**
- * The text of `cluster.toml` when a cluster begins, gains a node, gains or loses a service, or changes its
- * links. What a person wrote in the file stays as it is, comments included. An edit that cannot be made
- * throws `EditFailure`.
+ * Creates and edits the text of `cluster.toml`: a new cluster, an added node, an added or removed service,
+ * changed links. The operator's text is preserved, comments included. An impossible edit throws
+ * `EditFailure`.
  */
 import {
   addressFamily,
@@ -26,13 +26,13 @@ export interface NewCluster {
   readonly name: string
   readonly node: NewNode
   readonly witness: { readonly url: string; readonly publicKey: string } | undefined
-  /** Floating address with its prefix length. */
+  /** Virtual IP with its prefix length. */
   readonly address: string | undefined
 }
 
 export function newClusterText({ name, node, witness, address }: NewCluster): string {
   const parts = [
-    "# Quorumbeat cluster configuration, the same file on every node. docs/configuration.md has every key.",
+    "# Quorumbeat cluster configuration, the same file on every node. docs/configuration.md describes every key.",
     `cluster = ${inline(name)}\nversion = 1`,
     timingsTable,
     witness && `[witness]\nurl = ${inline(witness.url)}\npublic_key = ${inline(witness.publicKey)}`,
@@ -45,13 +45,13 @@ export function newClusterText({ name, node, witness, address }: NewCluster): st
 
 const { mandate_ttl_ms: mandate, wan_silent_ms: silent, voice_ttl_ms: voice } = timingsOfNewClusters
 
-export const timingsTable = `[timings]                  # better than the defaults, which stay as they are for older clusters
-mandate_ttl_ms = ${mandate}      # with the profile relaxed: 6000
+export const timingsTable = `[timings]                  # recommended; the defaults are kept for older clusters
+mandate_ttl_ms = ${mandate}      # with the relaxed profile: 6000
 wan_silent_ms = ${silent}
 voice_ttl_ms = ${voice}`
 
 function floatingAddress(name: string, address: string): string {
-  return `# A service runs on one node at a time. This one is an address that clients use.
+  return `# A service runs on one node at a time. This one is a virtual IP for clients.
 [[service]]
 name = ${inline(name)}
 
@@ -69,7 +69,7 @@ function nodeTable(
   const linkTexts = links.map((text, index) => {
     const port = neighbour?.links[index]?.port ?? defaults.firstLinkPort + index
     const address = parseUdpAddress(bracketed(text), port)
-    // The checks of the whole file say what is wrong with another text.
+    // An invalid address is reported when the whole file is validated.
     return address === undefined ? text : linkText(address, index)
   })
   const lines = [
@@ -104,7 +104,7 @@ function withTieBreaker(file: TomlEditor, { witness, nodes }: ClusterConfig, sit
   return present.length % 2 === 1 ? file.set(key, first.name) : file.remove(key)
 }
 
-/** The file with one more service, a floating address, and this version. */
+/** The file with one more service, a virtual IP, and this version. */
 export function withAddress(text: string, name: string, address: string, version: number): string {
   const file = versioned(text, version)
   if (file.find("service", name) !== undefined) throw new EditFailure(`service ${name}, which exists,`)
@@ -120,13 +120,13 @@ function withoutTables(file: TomlEditor, kind: string, names: readonly string[])
   return names.reduce((rest, name) => rest.remove(pathOf(rest, kind, name)), file)
 }
 
-/** The file with a table of another file, in the place of its own one or after the last of its kind. */
+/** The file with a table copied from `other`, replacing its own or added after the last of its kind. */
 export function withTableOf(text: string, other: string, kind: "node" | "site", name: string): string {
   const source = new TomlEditor(other)
   return new TomlEditor(text).put(kind, source.tableText(pathOf(source, kind, name))).text
 }
 
-/** The file without the tie-breakers of those of these sites that it has. */
+/** The file without the tie-breakers of these sites. Unknown sites are ignored. */
 export function withoutTieBreakers(text: string, sites: readonly string[]): string {
   return sites.reduce((file, site) => {
     const path = file.find("site", site)
@@ -134,7 +134,7 @@ export function withoutTieBreakers(text: string, sites: readonly string[]): stri
   }, new TomlEditor(text)).text
 }
 
-/** The file without these tickets and their services. Without any ticket, all sites would have one. */
+/** The file without these tickets and their services. If none remained, a default ticket would apply. */
 export function withoutTickets(
   text: string,
   { services, tickets, sites }: ClusterConfig,
@@ -182,7 +182,7 @@ export function withLinks(
   ).text
 }
 
-/** One link comes or goes at its own place, so that the comments of the others stay with them. */
+/** Inserts or removes a single link in place, so that the other links keep their comments. */
 function withLinksOf(file: TomlEditor, node: NodeConfig, next: readonly AnyLink[]): TomlEditor {
   const path = [...pathOf(file, "node", node.name), "links"]
   const before = linksOf(node).map(formatLink)

@@ -1,9 +1,9 @@
 /**
- * Edits a TOML text in the form in which a person or a library wrote it: tables with headers, inline tables,
- * dotted and quoted keys, LF or CR LF. All other text stays as it is.
+ * Edits TOML text in whatever style it was written: tables with headers, inline tables, dotted and quoted
+ * keys, LF or CR LF. All other text is preserved.
  *
  * Each edit is made twice, in the text and in the parsed content. The new text is then parsed, and must have
- * that content. So no edit can do nothing, or something else, without an error.
+ * that content. An edit therefore cannot silently do nothing, or the wrong thing.
  */
 import type { AST } from "toml-eslint-parser"
 import { isSameData } from "../../../../protocol/canonical.ts"
@@ -64,7 +64,7 @@ export class TomlEditor {
   }
 
   /**
-   * Puts a table into an array of tables: in the place of the one with its name, or else after the last one.
+   * Puts a table into an array of tables: replacing the one with the same name, or else after the last one.
    * `table` is its text with a header, as `tableText` returns it.
    */
   put(kind: string, table: string): TomlEditor {
@@ -125,7 +125,7 @@ export class TomlEditor {
     return at(offset, this.text[offset - 1] === "\n" ? lines : `\n${lines}`)
   }
 
-  /** Takes the blank line before the range along, unless it is still needed to separate the neighbours. */
+  /** Also removes the blank line before the range, unless it is still needed to separate the neighbours. */
   #removed([from, to]: Range): Edit {
     const [, blank = ""] = /\n(\r?\n)$/.exec(this.text.slice(Math.max(0, from - 3), from)) ?? []
     const isSpare = /^(\r?\n|$)/.test(this.text.slice(to, to + 2))
@@ -189,7 +189,7 @@ function changed(container: unknown, [key, ...below]: ConfigPath, value: unknown
   return next === undefined ? container : { [key]: next }
 }
 
-/** An array of tables with headers ceases to exist with its last table, and an inline one becomes empty. */
+/** An array of tables with headers disappears with its last table, and an inline one becomes empty. */
 function withoutEmptyArrays(plain: unknown): unknown {
   const entries = Object.entries(isTable(plain) ? plain : {})
   return Object.fromEntries(entries.filter(([, value]) => !Array.isArray(value) || value.length > 0))

@@ -1,5 +1,5 @@
 /**
- * Where the tables, keys and array elements of a TOML text stand, and which comments belong to them.
+ * Locates the tables, keys and array elements of a TOML text, and the comments that belong to them.
  *
  * A comment belongs to the item on its line, or to the item directly below it. Comments directly below a
  * table belong to that table if a blank line follows them. Other comments belong to no item.
@@ -42,7 +42,7 @@ export class TomlSyntax {
 
   /**
    * All text that defines the path and what is below it, with its comments. There are several ranges where
-   * other tables stand in between.
+   * other tables are in between.
    */
   extentsOf(path: ConfigPath): readonly Range[] {
     const extents: Range[] = []
@@ -93,7 +93,7 @@ export class TomlSyntax {
     return end === -1 ? this.#text.length : end + 1
   }
 
-  /** An item that shares its line takes one of the commas beside it along. */
+  /** An item that shares its line is removed together with an adjacent comma. */
   #extentOf(node: Item["node"]): Range {
     const lines = this.linesOf(node)
     if (lines !== undefined) return lines

@@ -1,4 +1,4 @@
-/** Whether the cluster as a whole survives what it is made for. */
+/** Checks that the cluster as a whole survives the failures that it is designed for. */
 import { judge, type Problem } from "../../status/verdict.ts"
 import { type Check, type Finding, fail, faultsOr, pass, warn } from "../check.ts"
 
@@ -13,14 +13,15 @@ export const clusterChecks: readonly Check[] = [
     why: "A node without an agent has no vote and runs no service.",
     find: ({ node, agent, isForbidden }) => {
       if (node === undefined) return []
-      if (isForbidden) return [warn("this user may not ask the agent", "sudo quorumbeat doctor")]
-      if (agent === undefined) return [fail("no agent answers", "systemctl start quorumbeat")]
+      if (isForbidden)
+        return [warn("this user has no permission to query the agent", "sudo quorumbeat doctor")]
+      if (agent === undefined) return [fail("cannot reach the agent", "systemctl start quorumbeat")]
       return [pass(`${agent.status.node.name} is ${agent.status.membership}`)]
     },
   },
   {
     id: "cluster-faults",
-    why: "What is broken already is missing at the next failure.",
+    why: "An existing fault leaves less redundancy for the next failure.",
     find: ({ agent }) => {
       if (agent === undefined) return []
       const { not_running, faults } = judge(agent)
@@ -30,29 +31,30 @@ export const clusterChecks: readonly Check[] = [
   },
   {
     id: "next-failure",
-    why: "A cluster is there for the next failure of a node, a site or the witness.",
+    why: "A cluster must survive the next failure of a node, a site or the witness.",
     find: ({ agent }) => {
       if (agent === undefined) return []
       const { threats, site_loss, limits } = judge(agent)
-      const chosen = limits.length === 0 ? "" : `, except as the configuration has it: ${limits.join("; ")}`
+      const chosen =
+        limits.length === 0 ? "" : `, within the limits of this configuration: ${limits.join("; ")}`
       return faultsOr(warnings([...threats, ...site_loss]), `survived by all services${chosen}`)
     },
   },
   {
     id: "witness-place",
-    why: "A witness at one of the sites is lost together with it, and the other site stops as well.",
+    why: "A witness at one of the sites fails together with that site, which stops the other site too.",
     find: async ({ node, addressesOf }) => {
       const { witness, nodes = [], sites = [] } = node?.config ?? {}
       if (witness === undefined) return []
       const { hostname } = new URL(witness.url)
       const addresses = await addressesOf(hostname.replace(/^\[|\]$/g, ""))
-      if (addresses.length === 0) return [warn(`${hostname} has no address`, `getent hosts ${hostname}`)]
+      if (addresses.length === 0) return [warn(`${hostname} does not resolve`, `getent hosts ${hostname}`)]
       const near = nodes.filter(({ links, wan }) =>
         [...links, ...(wan === undefined ? [] : [wan])].some(({ host }) => addresses.includes(host)),
       )
-      const elsewhere = sites.length === 1 ? "run it on another machine" : "run it at a third place"
+      const elsewhere = sites.length === 1 ? "run it on another machine" : "run it at a third location"
       return near.length === 0
-        ? [pass(`${hostname} is none of the nodes`)]
+        ? [pass(`${hostname} is not one of the nodes`)]
         : [fail(`the witness runs on ${near.map(({ name }) => name).join(", ")}`, elsewhere)]
     },
   },

@@ -1,12 +1,12 @@
-/** Kernel, memory, processors and watchdog. */
+/** Kernel, memory, CPUs and watchdog. */
 import { release } from "node:os"
 import { type Check, type Finding, fail, faultsOr, pass, warn } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
-/** The first kernel on which other programs cannot change the tables of the gate. */
+/** The first kernel version on which other processes cannot change the gate's tables. */
 const gateOwned = [6, 9] as const
 
-/** Time in microseconds to wake up that is short beside a heartbeat. */
+/** Longest wake-up latency in microseconds that is still small compared with the heartbeat interval. */
 const wakeUpMax = 1_000
 
 const processors = ({ list }: Machine): readonly string[] =>
@@ -18,7 +18,7 @@ const sum = (values: readonly (string | undefined)[]): number =>
 export const hardwareChecks: readonly Check[] = [
   {
     id: "kernel",
-    why: "Before Linux 6.9, a firewall that is loaded again opens the gate of floating addresses for up to a second.",
+    why: "Before Linux 6.9, reloading the firewall opens the gate of virtual IPs for up to a second.",
     find: ({ read, node }) => {
       const needsGate = node?.config.services.some(({ proof }) => proof.kind === "gate") ?? false
       const version = read("/proc/sys/kernel/osrelease") ?? release()
@@ -27,40 +27,40 @@ export const hardwareChecks: readonly Check[] = [
       return [
         isNew || !needsGate
           ? pass(`Linux ${version}`)
-          : warn(`Linux ${version}`, "let no program run `nft flush ruleset`: replace single tables instead"),
+          : warn(`Linux ${version}`, "never run `nft flush ruleset`; replace individual tables instead"),
       ]
     },
   },
   {
     id: "memory-errors",
-    why: "Memory that fails ends in a crash, or in wrong data.",
+    why: "Failing memory causes crashes or data corruption.",
     find: ({ list, read }) => {
       const controllers = list("/sys/devices/system/edac/mc").filter((name) => /^mc\d+$/.test(name))
       if (controllers.length === 0) return []
       const count = (file: string): number =>
         sum(controllers.map((name) => read(`/sys/devices/system/edac/mc/${name}/${file}`)))
       const [corrected, lost] = [count("ce_count"), count("ue_count")]
-      const found = `${corrected} corrected, ${lost} not corrected`
+      const found = `${corrected} corrected, ${lost} uncorrected`
       if (lost > 0)
-        return [fail(found, "move the services away and change the memory module: ras-mc-ctl --summary")]
+        return [fail(found, "move the services away and replace the memory module: ras-mc-ctl --summary")]
       return [
-        corrected > 0 ? warn(found, "plan to change the memory module: ras-mc-ctl --summary") : pass(found),
+        corrected > 0 ? warn(found, "plan to replace the memory module: ras-mc-ctl --summary") : pass(found),
       ]
     },
   },
   {
     id: "cpu-governor",
-    why: "A processor that stays slow for a while after it wakes up handles heartbeats late.",
+    why: "A CPU that is slow to raise its frequency after waking up handles heartbeats late.",
     find: (machine) => {
       const policies = processors(machine).flatMap((name) => {
-        const folder = `/sys/devices/system/cpu/${name}/cpufreq`
-        const governor = machine.read(`${folder}/scaling_governor`)
+        const directory = `/sys/devices/system/cpu/${name}/cpufreq`
+        const governor = machine.read(`${directory}/scaling_governor`)
         return governor === undefined
           ? []
-          : [{ governor, driver: machine.read(`${folder}/scaling_driver`) ?? "" }]
+          : [{ governor, driver: machine.read(`${directory}/scaling_driver`) ?? "" }]
       })
       if (policies.length === 0) return []
-      // The drivers of newer processors choose the frequency themselves, whatever the governor is called.
+      // The drivers of newer CPUs choose the frequency themselves, whatever the governor is called.
       const slow = policies.filter(
         ({ governor, driver }) => governor === "powersave" && !/pstate/.test(driver),
       )
@@ -70,14 +70,14 @@ export const hardwareChecks: readonly Check[] = [
   },
   {
     id: "cpu-sleep",
-    why: "A deep sleep state of the processor delays each heartbeat by the time it takes to wake up.",
+    why: "Deep CPU sleep states delay each heartbeat by their wake-up latency.",
     find: (machine) => {
       const states = processors(machine).flatMap((name) => {
-        const folder = `/sys/devices/system/cpu/${name}/cpuidle`
+        const directory = `/sys/devices/system/cpu/${name}/cpuidle`
         return machine
-          .list(folder)
-          .filter((state) => machine.read(`${folder}/${state}/disable`) !== "1")
-          .map((state) => Number(machine.read(`${folder}/${state}/latency`) ?? 0))
+          .list(directory)
+          .filter((state) => machine.read(`${directory}/${state}/disable`) !== "1")
+          .map((state) => Number(machine.read(`${directory}/${state}/latency`) ?? 0))
       })
       if (states.length === 0) return []
       const worst = Math.max(...states)
@@ -87,22 +87,20 @@ export const hardwareChecks: readonly Check[] = [
   },
   {
     id: "cpu-throttling",
-    why: "A processor that is too hot runs slowly, and the ring waits for its slowest member.",
+    why: "An overheated CPU is throttled, and the ring waits for its slowest member.",
     find: (machine) => {
       const counts = processors(machine).map((name) =>
         machine.read(`/sys/devices/system/cpu/${name}/thermal_throttle/core_throttle_count`),
       )
       if (counts.every((count) => count === undefined)) return []
       const throttled = sum(counts)
-      const found = `throttled ${throttled} times since the start of the machine`
-      return [
-        throttled > 0 ? warn(found, "check fans, filters and the temperature of the room") : pass(found),
-      ]
+      const found = `throttled ${throttled} times since boot`
+      return [throttled > 0 ? warn(found, "check fans, filters and the room temperature") : pass(found)]
     },
   },
   {
     id: "interrupts",
-    why: "The agent waits when its processor also handles all interrupts of a busy interface.",
+    why: "The agent is delayed when its CPU also handles all interrupts of a busy interface.",
     find: ({ agent, interfaces, read }) => {
       const chosen = agent?.host.realtime.find(({ item }) => item === "processors")?.got ?? ""
       const own: readonly string[] = chosen.match(/\d+/g) ?? []
@@ -115,17 +113,17 @@ export const hardwareChecks: readonly Check[] = [
         if (number === undefined || used === undefined || !own.includes(allowed ?? "")) return []
         return [
           warn(
-            `interrupt ${number} of ${used.name} is handled by processor ${allowed}, which the agent uses`,
-            `echo OTHER > /proc/irq/${number}/smp_affinity_list, or choose others with --cpu`,
+            `interrupt ${number} of ${used.name} is handled by CPU ${allowed}, which the agent uses`,
+            `echo OTHER > /proc/irq/${number}/smp_affinity_list, or give the agent other CPUs with --processors`,
           ),
         ]
       })
-      return faultsOr(faults, "no interface sends all its interrupts to a processor of the agent")
+      return faultsOr(faults, "no interface sends all its interrupts to a CPU that the agent uses")
     },
   },
   {
     id: "real-time",
-    why: "Without real-time scheduling, a busy machine delays heartbeats until the others take it for dead.",
+    why: "Without real-time scheduling, a busy machine delays heartbeats until its peers declare it down.",
     find: ({ agent, read }) => {
       const scheduling = agent?.host.realtime.find(({ item }) => item === "scheduling")
       if (scheduling !== undefined) {
@@ -135,15 +133,20 @@ export const hardwareChecks: readonly Check[] = [
           : [
               warn(
                 `${got} instead of ${asked}: ${reason}`,
-                "start the agent with the unit of the package, as root",
+                "start the agent as root, with the packaged systemd unit",
               ),
             ]
       }
       const budget = Number(read("/proc/sys/kernel/sched_rt_runtime_us") ?? Number.NaN)
       if (Number.isNaN(budget)) return []
       return budget === 0
-        ? [fail("the kernel gives real-time programs no time", "sysctl -w kernel.sched_rt_runtime_us=950000")]
-        : [pass("the kernel allows real-time programs")]
+        ? [
+            fail(
+              "the kernel gives real-time processes no CPU time",
+              "sysctl -w kernel.sched_rt_runtime_us=950000",
+            ),
+          ]
+        : [pass("the kernel allows real-time processes")]
     },
   },
   {
@@ -152,7 +155,9 @@ export const hardwareChecks: readonly Check[] = [
     find: ({ agent, list, read }) => {
       const own = agent?.host.watchdog
       if (own?.state === "failed")
-        return [fail(`${own.device}: ${own.reason}`, "fuser -v /dev/watchdog*; another program may have it")]
+        return [
+          fail(`${own.device}: ${own.reason}`, "fuser -v /dev/watchdog*; another process may have it open"),
+        ]
       if (own?.caused_last_boot === true)
         return [warn(`${own.device} has reset this machine`, "journalctl -b -1 -e; find out why it hung")]
       if (own !== undefined) return [pass(`${own.device} is ${own.state}, ${own.kind}`)]

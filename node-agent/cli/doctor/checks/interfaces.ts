@@ -5,20 +5,20 @@ import type { Machine } from "../machine.ts"
 
 const names = ({ interfaces }: Machine): readonly string[] => [...new Set(interfaces.map(({ name }) => name))]
 
-const figure = ({ read }: Machine, name: string, file: string): number | undefined => {
+const readNumber = ({ read }: Machine, name: string, file: string): number | undefined => {
   const text = read(`/sys/class/net/${name}/${file}`)
   return text === undefined || !/^-?\d+$/.test(text) ? undefined : Number(text)
 }
 
-/** Headers of IPv6 and UDP. */
+/** Size of the IPv6 and UDP headers. */
 const headers = 48
 
-/** A share of damaged or dropped packets above this is more than chance on a sound cable. */
+/** A higher rate of damaged or dropped packets is not normal for a good cable. */
 const errorShareMax = 1e-5
 
 const errorCounters = ["rx_errors", "tx_errors", "rx_dropped", "tx_dropped", "collisions"]
 
-/** More losses of carrier than work on switches and cables explains. */
+/** More carrier changes than maintenance on switches and cables would explain. */
 const carrierChangesMax = 10
 
 export const interfaceChecks: readonly Check[] = [
@@ -31,26 +31,21 @@ export const interfaceChecks: readonly Check[] = [
         ({ host }) => !interfaces.some(({ address }) => address === host.split("%")[0]),
       )
       const faults = missing.map(({ host }) =>
-        fail(`no interface has ${host}`, `ip address show; add ${host}, or change links of this node`),
+        fail(`no interface has ${host}`, `ip address show; add ${host}, or change this node's links`),
       )
       return faultsOr(faults, interfaces.map(({ name, address }) => `${address} on ${name}`).join(", "))
     },
   },
   {
     id: "separate-links",
-    why: "Links on one interface fail together, so a second one there is no protection.",
+    why: "Links on one interface fail together, so they give no redundancy.",
     find: (machine) => {
       const links = machine.node?.self.links.length ?? 0
       if (links < 2) return []
       const used = names(machine)
       return used.length >= links
         ? [pass(`${links} links on ${used.join(", ")}`)]
-        : [
-            warn(
-              `${links} links use only ${used.join(", ")}`,
-              "give each link an interface and a switch of its own",
-            ),
-          ]
+        : [warn(`${links} links use only ${used.join(", ")}`, "give each link its own interface and switch")]
     },
   },
   {
@@ -58,7 +53,7 @@ export const interfaceChecks: readonly Check[] = [
     why: "Half duplex and slow interfaces delay heartbeats behind other packets.",
     find: (machine) =>
       names(machine).flatMap((name): readonly Finding[] => {
-        const speed = figure(machine, name, "speed")
+        const speed = readNumber(machine, name, "speed")
         if (speed === undefined || speed <= 0) return []
         const duplex = machine.read(`/sys/class/net/${name}/duplex`) ?? "unknown"
         const found = `${name}: ${speed} Mb/s, ${duplex} duplex`
@@ -70,23 +65,23 @@ export const interfaceChecks: readonly Check[] = [
   },
   {
     id: "wi-fi",
-    why: "Wi-Fi stands still for up to seconds, and every such pause changes the membership.",
+    why: "Wi-Fi can stall for seconds, and every stall changes the membership.",
     find: (machine) =>
       names(machine).flatMap((name) => {
         const files = machine.list(`/sys/class/net/${name}`)
         if (files.length === 0) return []
         const isWireless = files.includes("wireless") || files.includes("phy80211")
         return isWireless
-          ? [fail(`${name} is a Wi-Fi interface`, "connect the nodes by cable, or add a link by cable")]
-          : [pass(`${name} is no Wi-Fi interface`)]
+          ? [fail(`${name} is a Wi-Fi interface`, "connect the nodes by cable, or add a wired link")]
+          : [pass(`${name} is not a Wi-Fi interface`)]
       }),
   },
   {
     id: "mtu",
-    why: `The ring sends datagrams of up to ${datagramBytesMax} bytes. Where they do not fit, they get lost or are cut into pieces.`,
+    why: `The ring sends datagrams of up to ${datagramBytesMax} bytes. With a smaller MTU they are dropped or fragmented.`,
     find: (machine) =>
       names(machine).flatMap((name) => {
-        const mtu = figure(machine, name, "mtu")
+        const mtu = readNumber(machine, name, "mtu")
         if (mtu === undefined) return []
         return mtu < datagramBytesMax + headers
           ? [fail(`${name}: MTU ${mtu}`, `ip link set ${name} mtu 1500`)]
@@ -95,10 +90,10 @@ export const interfaceChecks: readonly Check[] = [
   },
   {
     id: "queue-length",
-    why: "In a long queue, heartbeats wait behind the packets of backups.",
+    why: "In a long queue, heartbeats wait behind bulk traffic such as backups.",
     find: (machine) =>
       names(machine).flatMap((name) => {
-        const length = figure(machine, name, "tx_queue_len")
+        const length = readNumber(machine, name, "tx_queue_len")
         if (length === undefined) return []
         return length > 2_000
           ? [warn(`${name}: ${length} packets`, `ip link set ${name} txqueuelen 1000`)]
@@ -107,17 +102,17 @@ export const interfaceChecks: readonly Check[] = [
   },
   {
     id: "interface-errors",
-    why: "Damaged packets are lost heartbeats. The cause is a cable, a connector or an optic.",
+    why: "Damaged packets are lost heartbeats. The cause is a cable, a connector or a transceiver.",
     find: (machine) =>
       names(machine).flatMap((name) => {
-        const count = (counter: string): number => figure(machine, name, `statistics/${counter}`) ?? 0
+        const count = (counter: string): number => readNumber(machine, name, `statistics/${counter}`) ?? 0
         const packets = count("rx_packets") + count("tx_packets")
         if (packets === 0) return []
         const seen = errorCounters.filter((counter) => count(counter) > 0)
         const errors = seen.reduce((sum, counter) => sum + count(counter), 0)
         const found = `${name}: ${errors} of ${packets} packets (${seen.join(", ") || "no errors"})`
         return errors / packets > errorShareMax && errors > 10
-          ? [warn(found, `ethtool -S ${name}; change the cable, then the switch port`)]
+          ? [warn(found, `ethtool -S ${name}; replace the cable, then try another switch port`)]
           : [pass(found)]
       }),
   },
@@ -126,17 +121,17 @@ export const interfaceChecks: readonly Check[] = [
     why: "An interface that loses its carrier takes its link out of the ring each time.",
     find: (machine) =>
       names(machine).flatMap((name) => {
-        const changes = figure(machine, name, "carrier_changes")
+        const changes = readNumber(machine, name, "carrier_changes")
         if (changes === undefined) return []
-        const found = `${name}: ${changes} since the start of the machine`
+        const found = `${name}: ${changes} since boot`
         return changes >= carrierChangesMax
-          ? [warn(found, `journalctl -k | grep ${name}; check cable, optic and switch`)]
+          ? [warn(found, `journalctl -k | grep ${name}; check cable, transceiver and switch`)]
           : [pass(found)]
       }),
   },
   {
     id: "optical-power",
-    why: "An optic with too little light loses packets first, and then the link.",
+    why: "A transceiver that receives too little light loses packets first, and then the link.",
     find: async (machine) => {
       const all = await Promise.all(
         names(machine).map(async (name) => opticalPower(name, await machine.ask("ethtool", "-m", name))),
@@ -146,7 +141,7 @@ export const interfaceChecks: readonly Check[] = [
   },
   {
     id: "shared-with-storage",
-    why: "A backup or a storage network that is busy starves the heartbeats on the same interface.",
+    why: "Heavy backup or storage traffic starves heartbeats on the same interface.",
     find: (machine) => {
       const mounts = (machine.read("/proc/mounts") ?? "").split("\n")
       const servers = mounts.flatMap((line) => {
@@ -165,16 +160,16 @@ export const interfaceChecks: readonly Check[] = [
   },
 ]
 
-/** By the first three numbers: a guess that fits most networks of machines. */
+/** Assumes a /24, which fits most server networks. */
 function isSameNetwork(a: string, b: string): boolean {
   const network = (address: string): string => address.split(".").slice(0, 3).join(".")
   return a.includes(".") && b.includes(".") && network(a) === network(b)
 }
 
-/** Limits in dBm for optics that name none. */
+/** Limits in dBm for transceivers that report none. */
 const [darkest, brightest] = [-25, -10]
 
-/** Reads `ethtool -m`. An interface without an optic gives nothing. */
+/** Reads `ethtool -m`. An interface without a transceiver yields no finding. */
 function opticalPower(name: string, text: string | undefined): readonly Finding[] {
   const value = (pattern: RegExp): number | undefined => {
     const found = pattern.exec(text ?? "")?.[1]
@@ -187,8 +182,8 @@ function opticalPower(name: string, text: string | undefined): readonly Finding[
   const low = value(/Laser rx power low alarm threshold.*\/\s*(-?[\d.]+) dBm/)
   const high = value(/Laser rx power high alarm threshold.*\/\s*(-?[\d.]+) dBm/)
   const [from, to] = low === undefined || high === undefined ? [darkest, brightest] : [low, high]
-  const found = `${name}: ${power} dBm received, ${from} to ${to} dBm are right`
+  const found = `${name}: ${power} dBm received, expected ${from} to ${to} dBm`
   if (power < from)
-    return [fail(found, "clean the connectors, then change the fibre and the optic at the other end")]
-  return power > to ? [warn(found, "put an attenuator into the fibre")] : [pass(found)]
+    return [fail(found, "clean the connectors, then replace the fibre and the transceiver at the other end")]
+  return power > to ? [warn(found, "add an attenuator to the fibre")] : [pass(found)]
 }

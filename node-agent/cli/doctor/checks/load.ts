@@ -1,12 +1,12 @@
-/** Memory, disks and logs: what makes a node late or keeps it from writing. */
+/** Checks of memory, disks and logs: conditions that delay a node or keep it from writing. */
 import { kindOf } from "../../../resources/kinds.ts"
 import { type Check, fail, pass, warn } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
-/** Shares of a minute, in percent, in which programs waited. */
+/** Percentage of the last minute in which processes were stalled (PSI). */
 const pressureMax = { cpu: 50, memory: 10, io: 40 } as const
 
-/** In ms. A node stores a promise before it speaks, so each vote takes this long. */
+/** In ms. A node persists each vote before sending it, so a vote takes as long as a write. */
 const writeMax = 100
 
 const freeMin = 0.05
@@ -23,20 +23,20 @@ export const loadChecks: readonly Check[] = [
   ...(["cpu", "memory", "io"] as const).map(
     (kind): Check => ({
       id: `${kind}-pressure`,
-      why: "Programs that wait for the machine answer late, and so do services and their monitors.",
+      why: "Processes that are starved of resources respond late, including services and their monitors.",
       find: ({ read }) => {
         const share = Number(
           /^some .*avg60=([\d.]+)/m.exec(read(`/proc/pressure/${kind}`) ?? "")?.[1] ?? Number.NaN,
         )
         if (Number.isNaN(share)) return []
-        const found = `programs waited ${share} % of the last minute`
-        return [share > pressureMax[kind] ? warn(found, "top; find which program is busy") : pass(found)]
+        const found = `processes were stalled for ${share} % of the last minute`
+        return [share > pressureMax[kind] ? warn(found, "top; find which process is busy") : pass(found)]
       },
     }),
   ),
   {
     id: "swap",
-    why: "A program whose memory is on the disk stands still until it is read back.",
+    why: "A swapped-out process stalls until its memory is read back.",
     find: ({ read }) => {
       const rows = read("/proc/swaps")?.split("\n").slice(1)
       if (rows === undefined) return []
@@ -47,7 +47,7 @@ export const loadChecks: readonly Check[] = [
   },
   {
     id: "disk-writes",
-    why: "A node stores each promise before it speaks. Slow writes delay votes and takeovers.",
+    why: "A node writes each vote to disk before sending it. Slow writes delay votes and failovers.",
     find: (machine) => {
       const times = machine.writeTimes(machine.stateDirectory)?.toSorted((a, b) => a - b)
       if (times === undefined) return []
@@ -62,18 +62,18 @@ export const loadChecks: readonly Check[] = [
   },
   {
     id: "disk-space",
-    why: "A node that cannot write gives up its services, and a database on a full disk takes no writes.",
+    why: "A node that cannot write gives up its services, and a database on a full disk accepts no writes.",
     find: ({ freeSpace, stateDirectory, node }) =>
-      [stateDirectory, "/run", "/var/log", ...databasesOn(node)].flatMap((folder) => {
-        const free = freeSpace(folder)
+      [stateDirectory, "/run", "/var/log", ...databasesOn(node)].flatMap((path) => {
+        const free = freeSpace(path)
         if (free === undefined) return []
-        const found = `${folder}: ${Math.round(100 * free)} % free`
-        return [free < freeMin ? fail(found, `du -xh ${folder} | sort -h | tail`) : pass(found)]
+        const found = `${path}: ${Math.round(100 * free)} % free`
+        return [free < freeMin ? fail(found, `du -xh ${path} | sort -h | tail`) : pass(found)]
       }),
   },
   {
     id: "journal",
-    why: "After a reset, the log of the time before it says why the machine was reset.",
+    why: "After a reset, the log of the previous boot shows why the machine was reset.",
     find: ({ list, read }) => {
       const settings = ["/etc/systemd/journald.conf", ...dropIns(list)]
         .map((path) => read(path) ?? "")
@@ -84,19 +84,19 @@ export const loadChecks: readonly Check[] = [
       const limit = /^\s*SystemMaxUse\s*=\s*(\S+)/m.exec(settings)?.[1] ?? "a tenth of the disk"
       return [
         isKept
-          ? pass(`kept on the disk, at most ${limit}`)
-          : warn("lost with each restart", "mkdir -p /var/log/journal && systemctl restart systemd-journald"),
+          ? pass(`stored on disk, at most ${limit}`)
+          : warn("lost on every reboot", "mkdir -p /var/log/journal && systemctl restart systemd-journald"),
       ]
     },
   },
 ]
 
 function dropIns(list: Machine["list"]): readonly string[] {
-  const folder = "/etc/systemd/journald.conf.d"
-  return list(folder).map((name) => `${folder}/${name}`)
+  const directory = "/etc/systemd/journald.conf.d"
+  return list(directory).map((name) => `${directory}/${name}`)
 }
 
-/** The schedulers of the machine's disks, as a hint. */
+/** The I/O schedulers of the machine's disks, as a hint. */
 function schedulersOf({ list, read }: Machine): string {
   const used = list("/sys/block").flatMap((name) => {
     const scheduler = /\[(.+)\]/.exec(read(`/sys/block/${name}/queue/scheduler`) ?? "")?.[1]

@@ -17,17 +17,17 @@ export const spareChecks: readonly Check[] = [
   },
   {
     id: "serial-console",
-    why: "What the kernel or a login prompt writes to a serial line damages the heartbeats there.",
+    why: "Kernel messages or a login prompt on a serial line corrupt the heartbeats on it.",
     find: ({ node, read }) => {
       const lines = node === undefined ? [] : linksOf(node.self).filter((link) => "baud" in link)
       if (lines.length === 0) return []
       const consoles = [...(read("/proc/cmdline") ?? "").matchAll(/\bconsole=(\w+)/g)].map(([, name]) => name)
       const faults = lines.flatMap(({ device }) => {
         const name = device.split("/").at(-1) ?? ""
-        const fix = `take console=${name} out of the kernel's command line; systemctl disable --now serial-getty@${name}`
-        return consoles.includes(name) ? [fail(`${device} is a console of the kernel`, fix)] : []
+        const fix = `remove console=${name} from the kernel command line; systemctl disable --now serial-getty@${name}`
+        return consoles.includes(name) ? [fail(`${device} is a kernel console`, fix)] : []
       })
-      return faultsOr(faults, `${lines.map(({ device }) => device).join(", ")}: no console of the kernel`)
+      return faultsOr(faults, `${lines.map(({ device }) => device).join(", ")}: not a kernel console`)
     },
   },
 ]

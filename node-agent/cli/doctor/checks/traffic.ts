@@ -1,4 +1,4 @@
-/** What happens to the ring's datagrams between the interface and the agent. */
+/** Checks of the path that ring datagrams take between the interface and the agent. */
 import { type Check, fail, faultsOr, pass, warn } from "../check.ts"
 import { closingChains, closingIptables } from "../firewall.ts"
 import type { Machine } from "../machine.ts"
@@ -10,7 +10,7 @@ const portsOf = ({ interfaces }: Machine): readonly number[] => [
 export const trafficChecks: readonly Check[] = [
   {
     id: "firewall",
-    why: "A port that is closed in one direction keeps two nodes out of one ring.",
+    why: "A port that is blocked in one direction keeps two nodes from forming a ring.",
     find: async (machine) => {
       const ports = portsOf(machine)
       const rules = await machine.ask("nft", "-j", "list", "ruleset")
@@ -20,16 +20,14 @@ export const trafficChecks: readonly Check[] = [
       const faults = closing.flatMap(({ name, mayAccept, command }) =>
         ports
           .filter((port) => !mayAccept(port))
-          .map((port) =>
-            warn(`${name} drops what no rule accepts, and none accepts UDP ${port}`, command(port)),
-          ),
+          .map((port) => warn(`${name} drops by default, and no rule accepts UDP ${port}`, command(port))),
       )
       return faultsOr(faults, `UDP ${ports.join(", ")} is not blocked here`)
     },
   },
   {
     id: "links",
-    why: "Only frames that arrive in both directions keep two nodes in one ring.",
+    why: "Two nodes stay in the same ring only while frames arrive in both directions.",
     find: ({ agent }) => {
       const peers = (agent?.status.peers ?? []).filter(({ state }) => state === "alive")
       const links = peers.flatMap(({ name, links: all }) => all.map((link) => ({ name, ...link })))
@@ -47,7 +45,7 @@ export const trafficChecks: readonly Check[] = [
   },
   {
     id: "socket-buffers",
-    why: "Frames that arrive while the agent is busy are lost if the buffer of its socket is small.",
+    why: "Frames that arrive while the agent is busy are lost if its socket buffer is too small.",
     find: ({ agent }) => {
       const sockets = agent?.host.sockets ?? []
       if (sockets.length === 0) return []
@@ -58,7 +56,7 @@ export const trafficChecks: readonly Check[] = [
             warn(`${address}: ${got} bytes instead of ${asked}`, `sysctl -w net.core.rmem_max=${asked}`),
           ),
       )
-      return faultsOr(faults, "the sockets of the ring have the buffers that they ask for")
+      return faultsOr(faults, "the ring's sockets have the requested buffer sizes")
     },
   },
   {
@@ -75,22 +73,22 @@ export const trafficChecks: readonly Check[] = [
         ? [
             warn(
               `${drops} frames dropped`,
-              "quorumbeat status --all: raise the buffers, or find what keeps the agent late",
+              "quorumbeat status --all: increase the buffers, or find out what delays the agent",
             ),
           ]
-        : [pass("no frame dropped")]
+        : [pass("no frames dropped")]
     },
   },
   {
     id: "backlog-drops",
-    why: "A processor that gets more packets than it can queue drops heartbeats too.",
+    why: "A CPU that receives more packets than it can queue drops heartbeats too.",
     find: ({ read }) => {
       const rows = read("/proc/net/softnet_stat")?.split("\n") ?? []
       if (rows.length === 0) return []
       const drops = rows.reduce((sum, row) => sum + Number.parseInt(row.split(/\s+/)[1] ?? "0", 16), 0)
       return drops > 0
         ? [warn(`${drops} packets dropped`, "sysctl -w net.core.netdev_max_backlog=5000")]
-        : [pass("no packet dropped")]
+        : [pass("no packets dropped")]
     },
   },
 ]
