@@ -158,7 +158,7 @@ describe("the dashboard of an agent", () => {
     await page.getByText(`node ${lost} is down`).first().waitFor()
     const account = await machines.must(here, "quorumbeat explain address")
     expect(account).toContain(`address went from ${lost} to`)
-    expect(account).toMatch(new RegExp(`\\+0 ms {2}${lost} was heard for the last time$`, "m"))
+    expect(account).toMatch(new RegExp(`\\+0 ms {2}${lost} was last heard from$`, "m"))
     expect(account).toMatch(/^Most of the time \(\S+ m?s\) went by to /m)
   })
 

@@ -38,7 +38,7 @@ it("commands work with an agent of 0.1.0, or say that it is too old", async () =
   expect(onOldAgent("status").output).not.toContain("none should run")
   expect(onOldAgent(`explain ${serviceName} --at 1m --state-dir ${lab.cluster.layout.directory}`)).toEqual({
     status: 1,
-    output: expect.stringContaining("no flight record is of that time"),
+    output: expect.stringContaining("no flight record covers that time"),
   })
   for (const line of [
     "history",
@@ -49,7 +49,7 @@ it("commands work with an agent of 0.1.0, or say that it is too old", async () =
   ])
     expect(onOldAgent(line), line).toEqual({
       status: 1,
-      output: expect.stringContaining("of an earlier release"),
+      output: expect.stringContaining("is an older release"),
     })
   const view = await new Views(lab.agent("a1").node.runtimeDirectory, wallNow).live("overview")
   expect(view.page.kind).toBe("overview")
@@ -85,6 +85,6 @@ it("the witness starts with an umlaut in its credential and two receiver keys in
   const options = ["--config", configFile, "--url", witnessUrl, "--credential-file", credentialFile]
   expect(run("alerts", "apply", alertsFile, ...options)).toEqual({
     status: 0,
-    output: expect.stringMatching(/stored: .*warning: .*outside ASCII/s),
+    output: expect.stringMatching(/stored: .*warning: .*non-ASCII/s),
   })
 })

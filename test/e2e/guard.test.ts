@@ -28,7 +28,7 @@ describe("guard", () => {
     expect(late).toEqual({
       status: 77,
       printed: "",
-      complaint: `quorumbeat: epoch 3.1.3.9 is outdated, because epoch 3.1.4.1 has already acted (${file})\n`,
+      complaint: `quorumbeat: epoch 3.1.3.9 is stale: epoch 3.1.4.1 has already acted (${file})\n`,
     })
     expect(() => readFileSync(`${file}.ran`)).toThrow("ENOENT")
   })

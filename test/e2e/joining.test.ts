@@ -125,7 +125,7 @@ it("[M9] a lost machine is replaced by one without a record, and the service sta
       return isAlone ? `${owner} ${epoch}` : undefined
     },
   )
-  expect((await machines.on("a1", invite)).output).toContain("make sure, then add --yes")
+  expect((await machines.on("a1", invite)).output).toContain("if you are sure, add --yes")
   await machines.must("a1", `${invite} --yes >invite.log 2>&1 &`)
   const token = await waitFor({ what: "a token", limit: 10_000, interval: 100 }, async () => {
     return /quorumbeat join (qb1[\w-]+)/.exec((await machines.on("a1", "cat invite.log")).output)?.[1]
@@ -224,7 +224,7 @@ it("[LC8] a floating address is added and removed again, and the other service s
   for (const name of ["a1", "a2", "a3"] as const)
     expect(await machines.must(name, gated)).toContain("10.0.0.51")
   const { output } = await machines.on("a1", "quorumbeat service remove billing")
-  expect(output).toContain("make sure, then add --yes")
+  expect(output).toContain("if you are sure, add --yes")
   await machines.must("a1", "quorumbeat service remove billing --yes")
   expect(await healthyService("a1", 3)).toBe(before)
   expect(await machines.must("a1", gated)).not.toContain("10.0.0.51")
@@ -259,12 +259,12 @@ it("[LC9] the machines move to another network, one link at a time, and the serv
   const words = addresses.map(([name, address]) => `${name}=${address}`).join(" ")
   await machines.must("a1", `quorumbeat link add ${words}`)
   expect(await healthyService("a1", 3)).toBe(before)
-  expect((await machines.on("a2", "quorumbeat link remove 1")).output).toContain("make sure, then add --yes")
+  expect((await machines.on("a2", "quorumbeat link remove 1")).output).toContain("if you are sure, add --yes")
   await machines.must("a2", "quorumbeat link remove 1 --yes")
   expect(await healthyService("a3", 3)).toBe(before)
   expect(await machines.must("a3", "cat /etc/quorumbeat/cluster.toml")).toContain('links = ["10.1.0.3:5406"]')
   const same = await machines.on("a3", "quorumbeat link change 1 a1=10.1.0.1:5406 --yes")
-  expect(same).toMatchObject({ status: 2, output: expect.stringContaining("have these addresses already") })
+  expect(same).toMatchObject({ status: 2, output: expect.stringContaining("already have these addresses") })
   // The only link gets other addresses, which takes a link beside it for a moment.
   for (const [name, address] of addresses)
     await machines.must(name, `ip address add ${address.replace("10.1", "10.2")}/24 dev eth0`)
@@ -310,7 +310,7 @@ it("[LC23] a change to an address that does not work yet is named, and finished 
   await machines.must("a3", "ip address add 10.3.0.3/24 dev eth0")
   expect(await healthyService("a2", 3)).toBe(before)
   expect(await machines.must("a2", "cat /etc/quorumbeat/cluster.toml")).toContain('links = ["10.3.0.3"]')
-  expect(await machines.must("a2", "quorumbeat config resume")).toContain("no change is unfinished")
+  expect(await machines.must("a2", "quorumbeat config resume")).toContain("there is no unfinished change")
 })
 
 it("[C21] an agent starts with a file in which its link is a virtual IP, and the node keeps its address", async () => {

@@ -69,7 +69,7 @@ describe("one site of three nodes", () => {
     const rotate = () => lab.cluster.quorumbeat("key", "rotate", "--runtime-dir", at.node.runtimeDirectory)
 
     const whole = await ring()
-    expect(await rotate()).toMatch(/ring key 2\.\w+: in use alone/)
+    expect(await rotate()).toMatch(/ring key 2\.\w+: in use; no other key is accepted/)
     expect(await ring()).toBe(whole)
 
     await away.kill()
@@ -80,7 +80,7 @@ describe("one site of three nodes", () => {
     await lab.statusWhen(at, "waits for the node that is away", isWaiting)
     expect(await ring()).toBe(without)
     away.start()
-    expect(await rotated).toMatch(/ring key 3\.\w+: in use alone/)
+    expect(await rotated).toMatch(/ring key 3\.\w+: in use; no other key is accepted/)
     for (const agent of lab.cluster.agents) {
       await lab.statusWhen(agent, "the new key alone", ({ ring_key: key }) => key?.step === "settled")
       expect(readFileSync(agent.node.ringKeyFile, "utf8")).toMatch(/^3 /)

@@ -36,7 +36,9 @@ it("[QD14] the status and the log say what is unsafe", async () => {
 })
 
 it("[QD13] no command changes the witness before corosync.conf names it", () => {
-  expect(() => register("n1", "--name", "second")).toThrow(/the cluster has the witness .* add --replace/)
+  expect(() => register("n1", "--name", "second")).toThrow(
+    /the cluster already uses the witness .* add --replace/,
+  )
   expect(() => register("n1", "--name", "second", "--replace")).toThrow(/does not name the witness yet/)
 })
 

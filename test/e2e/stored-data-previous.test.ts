@@ -35,6 +35,24 @@ function fieldsOf(value: unknown, path = ""): readonly string[] {
   return Object.entries(value).flatMap(([name, each]) => fieldsOf(each, `${path}.${name}`))
 }
 
+/**
+ * Compares two outputs of `history --json`, except for their wording. New entries may follow the stored ones.
+ * The output has no field for the kind of an entry, so sentences that differed must still differ.
+ */
+function expectSameHistory(current: string, stored: string): void {
+  const parse = (text: string): { text: string }[] => linesOf(text).map((line) => JSON.parse(line))
+  const before = parse(stored)
+  const now = parse(current).slice(0, before.length)
+  expect(now).toMatchObject(before.map(({ text: _, ...fields }) => fields))
+  // Names, operator commands, and the details in parentheses or after a node's name.
+  const data =
+    /\b(?:a1|a2|alice|plant|archive|ledger|proxy|store)\b|version \d+|(?<=command ).*?(?= \()|(?<=\().*(?=\)$)|(?<=a\d: ).*/g
+  for (const [index, { text }] of before.entries())
+    for (const part of text.match(data) ?? []) expect(now[index]?.text).toContain(part)
+  const firstUses = (all: typeof before) => all.map(({ text }) => all.findIndex((each) => each.text === text))
+  expect(firstUses(now)).toEqual(firstUses(before))
+}
+
 function bothRun(sample: Sample, agents: readonly Agent[]) {
   return sample.statusesWhen(agents, "both services run, with both nodes in sync", (all) =>
     all.every(
@@ -86,8 +104,7 @@ describe("data of version 0.2.0", () => {
       expect(textOf(pair, "a2/cluster.toml")).toBe(textOf(pair, "a1/cluster.toml"))
       const here = ["--runtime-dir", a1.node.runtimeDirectory]
       const history = await sample.quorumbeat("history", "--json", "--since", "2026-01-01T00:00Z", ...here)
-      const happenings = (text: string) => linesOf(text).map((line) => JSON.parse(line).text)
-      expect(happenings(history)).toEqual(expect.arrayContaining(happenings(textOf(pair, "history.json"))))
+      expectSameHistory(history, textOf(pair, "history.json"))
 
       const stored = fieldsOf(JSON.parse(textOf(pair, "status.json")))
       let missing = stored

@@ -219,7 +219,7 @@ describe("two tickets", () => {
       lab.cluster.quorumbeat("config", "apply", file, "--destroyed", lost, "--yes", ...runtime)
     await Promise.all(lab.cluster.agentsOf(lost).map((agent) => agent.kill()))
     const said = await apply()
-    expect(said).toContain(`site ${lost} counts as destroyed`)
+    expect(said).toContain(`site ${lost} is treated as destroyed`)
     expect(said).toContain("configuration version 4 is active")
     expect((await bothActive()).map(siteOf)).toEqual([left, left])
     expectExclusive()

@@ -82,7 +82,7 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
     const owner = lab.ownerAgent()
     const rotate = () =>
       lab.cluster.quorumbeat("key", "rotate-witness", "--runtime-dir", owner.node.runtimeDirectory)
-    expect(await rotate().catch(String)).toContain("the witness has no other key")
+    expect(await rotate().catch(String)).toContain("the witness has only the key")
     const foreign = join(directory, "foreign-key.toml")
     const [own = ""] =
       /(?<=^\[witness\][^[]*public_key = ").{43}/m.exec(readFileSync(configFile, "utf8")) ?? []
@@ -103,7 +103,7 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
     expect(await rotate()).toContain(`this cluster uses ${publicKey}`)
     await lab.undisturbed(before, ttlWaited + 1_000)
     const needs = await needsFormerKey()
-    expect(needs).toContain(`the former key is still needed for ${other?.name}`)
+    expect(needs).toContain(`the old key is still needed for ${other?.name}`)
     expect(needs).toContain("set a RECEIVER_KEY")
     const receiverKey = join(directory, "receivers.key")
     await lab.cluster.quorumbeat("keygen", "--receivers", receiverKey)
@@ -124,10 +124,10 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
     await lab.cluster.quorumbeat("config", "apply", foreign, "--yes", "--runtime-dir", runtimeDirectory)
     expect(await rotate()).toMatch(/the next key of the witness$/)
     let said = ""
-    const what = "no cluster needs the former key"
+    const what = "no cluster needs the old key"
     await waitFor({ what, limit: patience, interval: 500, instead: () => said }, async () => {
       said = await needsFormerKey()
-      return said.includes("put the next one in its place") || undefined
+      return said.includes("replace it with the next key") || undefined
     })
     witness.keyFile = next
     witness.nextKeyFile = undefined

@@ -1,8 +1,7 @@
 /**
  * The proof sheet of a configuration shows in numbers why the cluster is safe and makes progress: each
  * inequality of SPEC T, Q and V, the worst-case downtime of each service after each kind of fault, and what
- * the
- * witness costs.
+ * the witness costs.
  */
 
 import { figure, timingProofs } from "../../../protocol/configuration/checks/timings.ts"

@@ -1,6 +1,4 @@
-/**
- * Sends pings to one node through the agent on this machine, and finds the largest frame that gets through.
- */
+/** Pings one node through the local agent, and finds the largest frame that gets through. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
 import type { NodeId } from "../../../protocol/units.ts"

@@ -1,4 +1,4 @@
-/** What is wrong with the cluster besides services that do not run, and what to do about each. */
+/** Faults of the cluster other than services that are not running, with advice for each. */
 
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { isConfigurationRefused, partsOf } from "../../core/quorum/witness-trouble.ts"
@@ -24,13 +24,13 @@ export function faultsIn({
     ...openChanges(status),
     ...failed_stops.map(({ service, reason }) =>
       problem(
-        `service ${service} was changed or removed, and may still run on this node: ${reason}`,
-        "End it by hand. If its former stop still fails then, restart this agent.",
+        `service ${service} was changed or removed, but may still be running on this node: ${reason}`,
+        "Stop it by hand. If its old stop action still fails, restart this agent.",
       ),
     ),
     ...(keyFile === undefined
       ? []
-      : [problem("the change of this node's key is unfinished", `quorumbeat key rotate-node ${keyFile}`)]),
+      : [problem("this node's key rotation is unfinished", `quorumbeat key rotate-node ${keyFile}`)]),
     ...witnessFaults(status),
     ...clock_problems.map((text) => problem(text, "quorumbeat explain clock-rate-off")),
     ...file_problems.map((text) => problem(text, "Free some space, or repair the disk.")),
@@ -50,15 +50,15 @@ export function faultsIn({
 }
 
 const sameFile =
-  "Copy cluster.toml of the other nodes to those that the table marks with DIFFERS, and restart their agents."
+  "Copy cluster.toml from the other nodes to those marked DIFFERS in the table, and restart their agents."
 
-/** A change in a file counts only once the cluster has accepted it (SPEC LC11). */
+/** An edited file takes effect only once the cluster has accepted it (SPEC LC11). */
 function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {
   return (configuration.unaccepted ?? []).map(({ node: name, differences }) =>
     problem(
-      `cluster.toml of ${name} is not the cluster's configuration: ${differences.join("; ")}`,
+      `cluster.toml on ${name} differs from the cluster's configuration: ${differences.join("; ")}`,
       `${name === node.name ? "" : `On ${name}: `}quorumbeat config apply ${defaultPaths.config}, ` +
-        `or to drop the change: quorumbeat config fetch ${defaultPaths.config}`,
+        `or to discard the edit: quorumbeat config fetch ${defaultPaths.config}`,
     ),
   )
 }
@@ -66,16 +66,15 @@ function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {
 /** SPEC LC23, LC24. */
 function openChanges({ configuration: { version, changing, unfinished }, node }: Status): readonly Problem[] {
   if (changing !== undefined) {
-    const stopped =
-      changing.services.length === 0 ? "" : `, and stops ${changing.services.join(", ")} meanwhile`
-    return [problem(`the change to configuration version ${changing.version} is under way${stopped}`)]
+    const stopped = changing.services.length === 0 ? "" : `, which stops ${changing.services.join(", ")}`
+    return [problem(`the change to configuration version ${changing.version} is in progress${stopped}`)]
   }
   if (unfinished === undefined) return []
   const where = unfinished.site === node.site ? "" : ` at site ${unfinished.site}`
   return [
     problem(
-      `a change of the configuration is unfinished: version ${version} is active, and its last step is version ${unfinished.last_version}`,
-      `The cluster goes on as soon as it can. To try now and see what it waits for, run${where}: quorumbeat config resume`,
+      `a configuration change is unfinished: version ${version} is active, and its last step is version ${unfinished.last_version}`,
+      `The cluster continues as soon as it can. To try now and see what it waits for, run${where}: quorumbeat config resume`,
     ),
   ]
 }
@@ -111,7 +110,7 @@ function neighbourFaults({ peers, sites }: Status): readonly Problem[] {
   ]
 }
 
-/** A node that this agent has never heard may lack its files. */
+/** A node that this agent has never heard from may be missing its files. */
 function downAdvice({ name, heard_ms: heard }: Status["peers"][number]): string {
   const joining =
     heard === undefined ? " If its join was interrupted, repeat quorumbeat invite and join." : ""
@@ -130,16 +129,16 @@ function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
     .filter(({ state, expected }) => expected && state !== "running")
     .map(({ node, reason }) =>
       problem(
-        `${name} does not run on ${node}: ${reason || "it has not started yet"}`,
+        `${name} is not running on ${node}: ${reason || "it has not started yet"}`,
         `Read its log on ${node}.`,
       ),
     )
 }
 
-/** A missing gate or watchdog is a problem of the fencing, and is named as such. */
+/** A missing gate or watchdog is reported as a fencing problem instead. */
 const namedElsewhere = ["no-gate", "no-watchdog"]
 
-/** A service that no node can run is named as down. Agents of version 0.1.0 do not name nodes. */
+/** A service that no node can run is reported as down. Agents of 0.1.0 do not list the nodes. */
 function unableNodes({ name, down, unable = [] }: Status["services"][number]): readonly Problem[] {
   if (down) return []
   return unable
@@ -152,10 +151,10 @@ function unableNodes({ name, down, unable = [] }: Status["services"][number]): r
 function waitingWrites({ name, writes_wait_for: count }: Status["services"][number]): readonly Problem[] {
   if (count === undefined) return []
   const replicas = `${count} more ${count === 1 ? "replica has" : "replicas have"} to be in sync`
-  return [problem(`writes to service ${name} wait: ${replicas}`, "Bring back its other nodes.")]
+  return [problem(`writes to service ${name} are blocked: ${replicas}`, "Bring back its other nodes.")]
 }
 
-/** What would keep the witness's vote away when it is needed. */
+/** Faults that would make the witness's vote unavailable when it is needed. */
 function witnessFaults({ witness, peers, node }: Status): readonly Problem[] {
   const { state, uplink, reason = "", refused = [], copies = [] } = witness
   if (state === "none") return []
@@ -170,19 +169,19 @@ function witnessFaults({ witness, peers, node }: Status): readonly Problem[] {
   return [
     ...copies.map((name) =>
       problem(
-        `node ${name} runs twice: a copy of its machine posts to the witness`,
-        "Find the clone or restored copy and shut it down. This ends 90 s after its last post.",
+        `node ${name} is running twice: a copy of its machine reports to the witness`,
+        "Find the clone or restored copy and shut it down. This fault clears 90 s after its last report.",
       ),
     ),
     ...(refusal !== undefined
       ? [problem(`the witness refuses this node: ${refusal}`, advice)]
-      : // A witness that is not believed was reached, whatever the node's last try says.
+      : // A quarantined witness was reached, whatever the node's last attempt reports.
         uplink === "unreachable" && state !== "quarantined"
-        ? [problem(`this node does not reach the witness: ${reason}`, advice)]
+        ? [problem(`this node cannot reach the witness: ${reason}`, advice)]
         : state === "ok"
           ? []
           : [problem(`the witness is ${state}`, advice)]),
-    ...others.map(({ name }) => problem(`node ${name} does not reach the witness`, there)),
+    ...others.map(({ name }) => problem(`node ${name} cannot reach the witness`, there)),
     ...refused.map((name) => problem(`the witness refuses node ${name}`, there)),
   ]
 }

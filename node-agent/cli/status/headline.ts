@@ -28,11 +28,11 @@ function servicesLines(status: StatusAnswer["status"], { kind, not_running }: Ve
   if (kind === "no-rights" || kind === "hangs") return []
   if (not_running.length > 0) return not_running.flatMap(withFix)
   const expected = status.services.filter((service) => service.expected === true)
-  if (expected.length > 0) return [`${expected.length} of ${expected.length} run`]
+  if (expected.length > 0) return [`${expected.length} of ${expected.length} running`]
   // Agents of 0.1.0 do not say which services should run.
   if (status.services.every((service) => service.expected === undefined)) return []
   const elsewhere = status.rights.mandates.flatMap(({ ticket, held, holder }) =>
-    held || holder === undefined ? [] : [`site ${holder} has ticket ${ticket}`],
+    held || holder === undefined ? [] : [`site ${holder} holds ticket ${ticket}`],
   )
   return [["none should run at this site now", ...elsewhere].join("; ")]
 }
@@ -43,8 +43,8 @@ export function nextFailureLines(
 ): readonly string[] {
   if (outlook.length === 0 || kind === "no-rights" || kind === "hangs") return []
   if (threats.length > 0) return ["NOT SURVIVED", ...threats.flatMap(withFix)]
-  if (site_loss.length > 0) return ["NOT SURVIVED if it is the loss of the site", ...limits]
-  if (limits.length > 0) return ["not always survived, as the configuration has it", ...limits]
+  if (site_loss.length > 0) return ["NOT SURVIVED if the whole site is lost", ...limits]
+  if (limits.length > 0) return ["some failures are not covered by this configuration", ...limits]
   const [first] = outlook
   const heir = first?.next_node ?? (first?.next_site === undefined ? undefined : `site ${first.next_site}`)
   if (outlook.length > 1 || first?.takeover_ms === undefined || heir === undefined) return ["survived"]

@@ -1,4 +1,4 @@
-/** What the agent has of the kernel of its machine, for `quorumbeat status --all`. */
+/** The kernel facilities that the agent uses, for `quorumbeat status --all`. */
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 
 export function hostLines({ status, host, age_ms }: StatusAnswer): readonly string[] {
@@ -23,13 +23,13 @@ function clockLines(clock: StatusAnswer["host"]["clock"]): readonly string[] {
   if (clock === undefined) return []
   const lead = "clock".padEnd(15)
   return clock.rights === "raw"
-    ? [`${lead}rights on the raw clock; the clock of services differs by ${clock.adjustment_ppm} ppm`]
-    : [`${lead}RIGHTS USE A CLOCK THAT TIME DAEMONS ADJUST, because the C library cannot be called`]
+    ? [`${lead}leases use the raw clock; the services' clock differs by ${clock.adjustment_ppm} ppm`]
+    : [`${lead}LEASES USE A CLOCK THAT TIME DAEMONS ADJUST, because the C library cannot be called`]
 }
 
 function realtimeLine({ item, asked, got, reason }: StatusAnswer["host"]["realtime"][number]): string {
   const lead = "real time".padEnd(15)
-  return reason === "" ? `${lead}${item}: ${got}` : `${lead}${item}: ${got}, asked ${asked} (${reason})`
+  return reason === "" ? `${lead}${item}: ${got}` : `${lead}${item}: ${got}, requested ${asked} (${reason})`
 }
 
 function socketLine({
@@ -40,7 +40,7 @@ function socketLine({
   options,
 }: StatusAnswer["host"]["sockets"][number]): string {
   const words = options.map(({ option, asked, got, reason }) =>
-    reason === "" ? `${option} ${got}` : `${option} ${got}, asked ${asked} (${reason})`,
+    reason === "" ? `${option} ${got}` : `${option} ${got}, requested ${asked} (${reason})`,
   )
   if (open && missing > 0) words.push(`${missing} peers without their own socket`)
   const name = typeof link === "number" ? link + 1 : link
@@ -61,7 +61,7 @@ function gateLines(gate: StatusAnswer["host"]["gate"]): readonly string[] {
     case "none":
       return []
     case "ready":
-      return [`${lead}ready${gate.owned ? "" : ", other programs can change its tables"}`]
+      return [`${lead}ready${gate.owned ? "" : ", other processes can change its tables"}`]
     case "missing":
       return [`${lead}MISSING (${gate.reason}): services with proof "gate" cannot run here`]
   }

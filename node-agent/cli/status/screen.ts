@@ -1,4 +1,4 @@
-/** The text of `quorumbeat status`: what people need first comes first. */
+/** The text of `quorumbeat status`, with the most important information first. */
 
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import type { ServiceOutlook } from "../../core/outlook.ts"
@@ -13,7 +13,7 @@ import { duration, shownReason } from "./words.ts"
 /** Number of events shown. The log has the others. */
 const eventsShown = 6
 
-/** `all` adds what the agent has of the kernel, and the datagrams that it refused. */
+/** `all` adds the kernel facilities that the agent uses, and the dropped datagrams. */
 export function formatStatus(answer: StatusAnswer, detail: "summary" | "all"): string {
   const { status } = answer
   return [
@@ -43,7 +43,7 @@ function clusterLines({ status, witness_location }: StatusAnswer): readonly stri
 }
 
 function witnessDetail({ witness, node }: NodeStatus, location: string | undefined): string {
-  // The others only try whether they reach the witness, which does not count as a reply.
+  // The other nodes only probe the witness, and a probe is not treated as a reply.
   const isReporter = witness.reporter === undefined || witness.reporter === node.name
   const parts = [
     ...(location === undefined ? [] : [`location ${location}`]),
@@ -119,7 +119,7 @@ function linksTable({ peers }: NodeStatus): readonly string[] {
   return table(["NODE", "LINK", "STATE", "HEARD", "RTT", "JITTER", "LOSS", ""], rows)
 }
 
-/** A link that is no network has its kind beside its number. */
+/** A link that is not a network shows its kind after its number. */
 function linkName({ link, address }: NodeStatus["peers"][number]["links"][number]): string {
   return isSpareText(address) ? `${link} ${address.split(":")[0]}` : String(link)
 }
@@ -172,7 +172,7 @@ function clonesTable({ clones = [] }: NodeStatus): readonly string[] {
   return rows.length === 0 ? [] : table(["CLONE", "NODE", "STATE", ""], rows)
 }
 
-/** Who would take over if the owner were lost now. */
+/** The node or site that would take over if the owner were lost now. */
 function heirOf(outlook: ServiceOutlook | undefined): string {
   return outlook?.next_node ?? outlook?.next_site ?? "-"
 }

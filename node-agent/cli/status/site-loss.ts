@@ -1,4 +1,4 @@
-/** What the status says about services with replicas at several sites, and what to do about it. */
+/** Status lines and advice for services with replicas at several sites. */
 
 import { never } from "../../../protocol/assert.ts"
 import type { SiteLossLimit } from "../../../protocol/proof-sheet/site-loss.ts"
@@ -67,7 +67,7 @@ function remedyFor(service: string, loss: SiteLoss): string | undefined {
     case "no-primary":
       return undefined
     case "not-in-sync":
-      return `A replica joins after it has followed for 5 s. If it does not, check the link between the sites, also for the service's own port, and read the log on ${nodes.join(" and ")}.`
+      return `A replica joins the in-sync set after it has kept up for 5 s. If it does not, check the link between the sites, including the service's own port, and read the log on ${nodes.join(" and ")}.`
     case "primary-unheard":
     case "site-unheard":
     case "no-quorum":
@@ -85,14 +85,14 @@ function remedyFor(service: string, loss: SiteLoss): string | undefined {
     case "witness-unreachable":
       return `Run quorumbeat status at site ${site}.`
     case "ticket-shared":
-      return `Give ${service} a ticket of its own.`
+      return `Give ${service} its own ticket.`
     case "older-agents":
       return `Upgrade the agents of site ${site}.`
     case "witness-older":
       return "Upgrade the witness."
     case "lost-state":
     case "witness-no-set":
-      return "This ends by itself while all sites hear each other and reach the witness. If it lasts, move the ticket to another site once."
+      return "This clears automatically while all sites can reach each other and the witness. If it persists, move the ticket to another site once."
     default:
       return never(cause)
   }
@@ -101,7 +101,7 @@ function remedyFor(service: string, loss: SiteLoss): string | undefined {
 export function stalledWrites({ name, stalled }: Service): readonly Problem[] {
   if (stalled === undefined) return []
   const fix = stalled.witness_counts
-    ? "Repair the link between the sites, or the way to the witness."
+    ? "Repair the link between the sites, or the connection to the witness."
     : "Bring back another site of the ticket, or the link to it."
-  return [{ text: `writes to service ${name} wait: ${stalled.reason}`, fix }]
+  return [{ text: `writes to service ${name} are blocked: ${stalled.reason}`, fix }]
 }

@@ -13,19 +13,19 @@ const watchInterval = 1_000
 const clearScreen = "\x1b[H\x1b[2J"
 
 export const status = command("status", {
-  summary: "show this node, its rights, peers and services",
-  about: `Says whether everything runs that should run, what is wrong and how to repair it, and whether the next failure would be
-survived. Then shows services, nodes, links, sites, quorum and tickets as this node sees them.`,
+  summary: "show this node, its quorum, peers and services",
+  about: `Shows whether all services are running as they should, what is wrong and how to fix it, and whether the cluster would
+  survive the next failure. Then lists services, nodes, links, sites, quorum and tickets as this node sees them.`,
   options: {
-    all: { about: "also show what the agent has of the kernel: clock, scheduling, sockets, gate, watchdog" },
-    watch: { about: "print it again every second until interrupted" },
+    all: { about: "also show the kernel facilities in use: clock, scheduling, sockets, gate, watchdog" },
+    watch: { about: "refresh every second until interrupted" },
     ...agentOption,
   },
   json: "lines",
   examples: ["status --watch"],
-  exitStatus: `0 healthy; 1 degraded: a service does not run, something is wrong, or the next failure would stop a service
-although the configuration provides for it; 2 no rights: services may not run here; 3 no agent answers, or its real-time
-process hangs.`,
+  exitStatus: `0 healthy; 1 degraded: a service is not running, something is wrong, or a failure that the configuration
+  should cover would stop a service; 2 no rights: services may not run here; 3 the agent is unreachable, or its real-time
+  process hangs.`,
   async run({ values, show, isJson }) {
     const showStatus = (answer: StatusAnswer): void =>
       show({ ...answer, verdict: judge(answer) }, () =>
@@ -44,7 +44,7 @@ process hangs.`,
   },
 })
 
-/** An agent that does not answer may do so later, so `--watch` continues. */
+/** An unreachable agent may come back, so `--watch` continues. */
 function unreachable(cause: unknown): CommandFailure {
   if (cause instanceof CommandFailure && cause.status === exitStatus.unreachable) return cause
   throw cause

@@ -1,4 +1,4 @@
-/** Would the next failure be survived? From the outlook that the agent computes for each service. */
+/** Whether the next failure would be survived, from the outlook that the agent computes for each service. */
 import type { Threat } from "../../core/outlook.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { Problem, Verdict } from "./verdict.ts"

@@ -1,6 +1,6 @@
 /**
- * Judges a status. It answers in this order: does everything run that should run; what else is wrong, and
- * what helps; would the next failure be survived?
+ * Evaluates a status, in this order: are all services running that should be; what else is wrong, and how
+ * to fix it; would the cluster survive the next failure?
  */
 import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
@@ -15,7 +15,7 @@ export const verdictStatus = { healthy: 0, degraded: 1, "no-rights": 2, hangs: 3
 
 export interface Problem {
   readonly text: string
-  /** A command, or what else to do; undefined if the text says it, or it passes by itself. */
+  /** A command or other advice; undefined if the text includes it, or the problem clears automatically. */
   readonly fix: string | undefined
 }
 
@@ -24,9 +24,9 @@ export interface Verdict {
   /** Services that should run here and do not. */
   readonly not_running: readonly Problem[]
   readonly faults: readonly Problem[]
-  /** Failures that would stop a service, although the configuration provides for them. */
+  /** Failures that would stop a service, although the configuration should cover them. */
   readonly threats: readonly Problem[]
-  /** Failures that the configuration does not provide for. They do not make a status degraded. */
+  /** Failures that the configuration does not cover. They do not make a status degraded. */
   readonly limits: readonly string[]
   /** Services with `other_sites = "in-sync"` that are not known to survive the loss of their site. */
   readonly site_loss: readonly Problem[]
@@ -37,7 +37,7 @@ const ageMax = 5_000
 
 const holdAdvice: Readonly<Record<StartHold["kind"], string>> = {
   "other-machine":
-    "If this machine is a copy, stop its agent. If the node has moved here for good: quorumbeat node adopt --yes",
+    "If this machine is a copy, stop its agent. If the node has moved here permanently: quorumbeat node adopt --yes",
   "no-ring-address":
     "If this machine is a copy, stop its agent. Otherwise bring up one of the addresses; the agent then continues.",
 }
@@ -58,12 +58,12 @@ export function judge(answer: StatusAnswer): Verdict {
     return { ...nothing, kind: "no-rights", faults: [{ text, fix: undefined }, ...faultsIn(answer)] }
   }
   if (!status.rights.voice.held) {
-    // The refusal is a fault of its own, whose advice is the way out.
+    // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
     const isRefused = reason === "refused:counter-not-rising" || reason === "node-runs-elsewhere"
     const fix = isRefused
       ? undefined
-      : "Start the other nodes of the site, or repair the way to them or to the witness."
+      : "Start the other nodes of the site, or repair the connection to them or to the witness."
     const text = "this membership has no quorum, so nothing may run here"
     return { ...nothing, kind: "no-rights", faults: [{ text, fix }, ...faultsIn(answer)] }
   }
@@ -77,7 +77,7 @@ export function judge(answer: StatusAnswer): Verdict {
   return { kind: isHealthy ? "healthy" : "degraded", ...found }
 }
 
-/** What keeps a status from being healthy, in the order of its urgency. */
+/** The reasons why a status is not healthy, most urgent first. */
 export function reasonsOf({
   not_running,
   faults,
@@ -95,8 +95,8 @@ function notRunning({ services, rights }: StatusAnswer["status"]): readonly Prob
   )
   return [
     ...lost.map(({ ticket }) => ({
-      text: `no site holds ticket ${ticket}, so its services run nowhere`,
-      fix: "Repair the network between the sites, or their way to the witness.",
+      text: `no site holds ticket ${ticket}, so its services are not running anywhere`,
+      fix: "Repair the network between the sites, or their connection to the witness.",
     })),
     ...services.flatMap((service) => {
       const text = whyNotRunning(service)
@@ -131,7 +131,7 @@ function remedyFor({
   if (reason_code === "needs-confirmation")
     return "Make sure that these nodes are off, then run quorumbeat fence confirm NODE --yes."
   if (reason_code === "conflicting-data")
-    return "Choose the node whose data count. On each other one, stop the agent, empty the data directory, and start the agent."
+    return "Choose the node whose data to keep. On each other one, stop the agent, empty the data directory, and start the agent."
   if (state === "blocked") return undefined
   if (failures.length > 0) return `Read its log, then run quorumbeat service cleanup ${name}.`
   // The other nodes then report a duplicate, whose advice is to remove the node's own address.

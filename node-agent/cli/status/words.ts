@@ -1,4 +1,4 @@
-/** How the screens of `quorumbeat status` write lines and figures. */
+/** Formatting of lines and numbers for `quorumbeat status`. */
 import { reasonText } from "../../core/service/coordinator/reasons.ts"
 import type { NodeStatus } from "../../core/status.ts"
 

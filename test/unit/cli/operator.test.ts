@@ -72,7 +72,7 @@ describe("an operator command fails without asking the core", () => {
     [
       fence,
       "confirm a2",
-      /^if a2 still runs a service, that service will run twice; make sure, then add --yes$/,
+      /^if a2 still runs a service, that service will run twice; if you are sure, add --yes$/,
     ],
     [fence, "confirm a9 --yes", /^a9: not a node/],
   ])("%# %s", async (command, words, message) => {

@@ -15,8 +15,8 @@ function read<Value>(reader: (path: string) => Value, content: string | Buffer) 
 }
 
 it.each([
-  ["an umlaut", Buffer.from("s3cret-ü\n"), "outside ASCII"],
-  ["typographic quotes", Buffer.from("“s3cret”\n"), "outside ASCII"],
+  ["an umlaut", Buffer.from("s3cret-ü\n"), "non-ASCII"],
+  ["typographic quotes", Buffer.from("“s3cret”\n"), "non-ASCII"],
   ["two lines", Buffer.from("s3cret-one\ns3cret-two\n"), "has 2 lines"],
   ["Latin-1", Buffer.from("s3cret-ü\n", "latin1"), "not UTF-8 (line 1)"],
 ])("a credential with %s is the whole file, with a warning", (_name, content, warning) => {

@@ -139,7 +139,7 @@ describe("config apply", () => {
 
   it.each([1, 3])("has nothing to do if the file is active as version %i", async (version) => {
     const { status, ordered } = await applyAt({ running: text(version, 3) }, text(1, 3), "--yes")
-    const message = `nothing differs from the active configuration, version ${version}`
+    const message = `no differences from the active configuration, version ${version}`
     expect({ status, ordered }).toMatchObject({ status: { status: 1, message }, ordered: [] })
   })
 

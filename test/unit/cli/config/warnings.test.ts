@@ -89,7 +89,7 @@ it.each([
       warns
         ? [
             expect.stringContaining(
-              "fence device two: it turns off the same machine for a2 as one does for a1",
+              "fence device two: it powers off the same machine for a2 as one does for a1",
             ),
           ]
         : [],
@@ -107,7 +107,7 @@ it("[S15] a fence device that takes an unknown plug for off gets a warning", () 
 it("[S15] a fence agent for tests gets a warning", () => {
   const device = { name: "none", agent: "fence_dummy", nodes: ["a1"] }
   expect(warningsOf(clusterConfig({ fence: [device] }))).toEqual([
-    expect.stringContaining("turns nothing off"),
+    expect.stringContaining("powers nothing off"),
   ])
 })
 

@@ -128,7 +128,7 @@ const cases: readonly Case[] = [
     (name): Case => ({
       id: "serial-console",
       finds: name === "tty0" ? "pass" : "fail",
-      says: name === "tty0" ? /no console/ : /\/dev\/ttyS0 is a console of the kernel/,
+      says: name === "tty0" ? /not a kernel console/ : /\/dev\/ttyS0 is a kernel console/,
       files: { "/proc/cmdline": `quiet console=${name},115200` },
       more: {
         node: {
@@ -151,7 +151,7 @@ const cases: readonly Case[] = [
     files: { [`${net}/speed`]: "10000", [`${net}/duplex`]: "full" },
   },
   { id: "wi-fi", finds: "fail", says: /eth0 is a Wi-Fi/, files: { [`${net}/phy80211/name`]: "phy0" } },
-  { id: "wi-fi", finds: "pass", says: /no Wi-Fi/, files: { [`${net}/mtu`]: "1500" } },
+  { id: "wi-fi", finds: "pass", says: /not a Wi-Fi/, files: { [`${net}/mtu`]: "1500" } },
   { id: "mtu", finds: "fail", says: /MTU 1200/, files: { [`${net}/mtu`]: "1200" } },
   { id: "mtu", finds: "pass", says: /MTU 1248/, files: { [`${net}/mtu`]: "1248" } },
   { id: "queue-length", finds: "warn", says: /10000 packets/, files: { [`${net}/tx_queue_len`]: "10000" } },
@@ -207,13 +207,13 @@ const cases: readonly Case[] = [
   {
     id: "firewall",
     finds: "warn",
-    says: /none accepts/,
+    says: /no rule accepts/,
     programs: nft(rule({ meta: { key: "iifname" } }, "lo")),
   },
   {
     id: "firewall",
     finds: "warn",
-    says: /none accepts/,
+    says: /no rule accepts/,
     programs: nft(rule({ ct: { key: "state" } }, ["established", "related"])),
   },
   {
@@ -250,7 +250,7 @@ const cases: readonly Case[] = [
     (reason): Case => ({
       id: "socket-buffers",
       finds: reason === "" ? "pass" : "warn",
-      says: reason === "" ? /have the buffers/ : /212992 bytes instead of 2097152/,
+      says: reason === "" ? /have the requested buffer/ : /212992 bytes instead of 2097152/,
       host: {
         sockets: [
           {
@@ -307,7 +307,7 @@ const cases: readonly Case[] = [
     says: /too fast/,
     status: { clock_problems: ["the clock is 1200 ppm too fast"] },
   },
-  { id: "clock-rate", finds: "pass", says: /no problem/ },
+  { id: "clock-rate", finds: "pass", says: /no known problem/ },
   {
     id: "kernel",
     finds: "warn",
@@ -383,7 +383,7 @@ const cases: readonly Case[] = [
     (affinity): Case => ({
       id: "interrupts",
       finds: affinity === "2" ? "warn" : "pass",
-      says: affinity === "2" ? /interrupt 45 of eth0 is handled by processor 2/ : /no interface sends/,
+      says: affinity === "2" ? /interrupt 45 of eth0 is handled by CPU 2/ : /no interface sends/,
       host: { realtime: [{ item: "processors", asked: "2", got: "2", reason: "" }] },
       files: {
         "/proc/interrupts": "  45:  1 9 PCI-MSI 1572864-edge  eth0",
@@ -477,7 +477,7 @@ const cases: readonly Case[] = [
     files: { "/etc/systemd/journald.conf": "[Journal]\nStorage=persistent\nSystemMaxUse=2G" },
   },
   { id: "agent", finds: "fail", says: /no agent/, more: { agent: undefined } },
-  { id: "agent", finds: "warn", says: /may not ask/, more: { agent: undefined, isForbidden: true } },
+  { id: "agent", finds: "warn", says: /no permission/, more: { agent: undefined, isForbidden: true } },
   { id: "agent", finds: "pass", says: /n1 is operational/ },
   {
     id: "cluster-faults",
@@ -549,7 +549,9 @@ describe("quorumbeat doctor", () => {
       checks.filter(({ id }) => id === "io-pressure"),
       machine,
     )
-    expect(rows).toMatchObject([{ verdict: "warn", found: "programs waited 80 % of the last minute" }])
+    expect(rows).toMatchObject([
+      { verdict: "warn", found: "processes were stalled for 80 % of the last minute" },
+    ])
   })
 })
 

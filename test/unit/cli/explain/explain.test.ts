@@ -22,11 +22,11 @@ describe("quorumbeat explain", () => {
     [["dropped forged"], "Compare the ring keys"],
     [["stale-incarnation"], "correct its clock, stop its agent, remove its state.json"],
     [["refused:counter-not-rising"], "quorumbeat witness reclaim --yes"],
-    [["set-back:voice:berlin"], "older state of a lease"],
-    [["no", "mandate"], "Another site has the ticket"],
+    [["set-back:voice:berlin"], "older lease state"],
+    [["no", "mandate"], "Another site holds the service's ticket"],
     [["in maintenance"], "quorumbeat maintenance off"],
     [["blocked"], "quorumbeat fence confirm"],
-    [["gather"], "who belongs to the ring"],
+    [["gather"], "the members of the ring"],
     [["no-carrier"], "Check the cable"],
     [["no-interface"], "`device`"],
     [["node-down"], "A node is down."],
@@ -48,7 +48,7 @@ describe("quorumbeat explain", () => {
   it("gives every meaning of a word", async () => {
     const text = await explained("unknown-key")
     expect(text).toContain("The witness does not know the key of this node.")
-    expect(text).toContain("sealed with a ring key that this node does not have")
+    expect(text).toContain("encrypted with a ring key that this node does not have")
   })
 
   it("lists all reasons without one", async () => {

@@ -50,5 +50,5 @@ it("has causes, timeline, and alerts with their reasons", () => {
     "- 2026-12-01 03:12:01 UTC: trigger to pager: delivered after 1 attempts",
   ])
   expect(chapter("Why others were not sent")[0]).toBe("- 2026-12-01 03:12:00 UTC: chat: not sent: silenced")
-  expect(chapter("Not complete")).toEqual(["- a2: did not answer"])
+  expect(chapter("Missing data")).toEqual(["- a2: did not answer"])
 })
