@@ -136,7 +136,7 @@ describe("a machine with the files of a node", () => {
     })
     for (const agent of [owner, idle]) {
       await lab.statusWhen(agent, "names the copy", ({ witness }) => witness.copies?.[0] === idle.name)
-      expect(await adviceOf(agent)).toContain(`node ${idle.name} runs twice`)
+      expect(await adviceOf(agent)).toContain(`node ${idle.name} is running twice`)
     }
 
     const [before, lost] = [lab.owner(), now()]

@@ -157,9 +157,9 @@ describe("the dashboard of an agent", () => {
     await page.getByRole("link", { name: "Timeline" }).click()
     await page.getByText(`node ${lost} is down`).first().waitFor()
     const account = await machines.must(here, "quorumbeat explain address")
-    expect(account).toContain(`address went from ${lost} to`)
+    expect(account).toContain(`address moved from ${lost} to`)
     expect(account).toMatch(new RegExp(`\\+0 ms {2}${lost} was last heard from$`, "m"))
-    expect(account).toMatch(/^Most of the time \(\S+ m?s\) went by to /m)
+    expect(account).toMatch(/^Most of the time \(\S+ m?s\) was spent \w+ing /m)
   })
 
   it("comes with a report about the incident", async () => {

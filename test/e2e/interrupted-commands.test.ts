@@ -33,7 +33,7 @@ it("[LC24] config apply is killed while the service stops: the status says so, a
   const { command, ended, version, release, repeat } = await beginApply(lab, other)
   command.kill("SIGKILL")
   await ended
-  await complains(owner, `the change to configuration version ${version} is under way, and stops`)
+  await complains(owner, `the change to configuration version ${version} is in progress and stops`)
   expect(await at(owner, "check").catch(String)).toContain("QUORUMBEAT CRITICAL")
   release()
   await runsAt(lab, owner, version)
@@ -62,7 +62,7 @@ it("[LC15] a node dies in the middle of key rotate-node: it starts, and its stat
   await lab.statusWhen(agent, "the witness and all members", ({ witness, ring }) => {
     return witness.uplink === "ok" && ring?.members.length === 3
   })
-  await complains(agent, "the change of this node's key is unfinished")
+  await complains(agent, "this node's key rotation is unfinished")
   await at(agent, "key", "rotate-node", keyFile)
   expect(existsSync(`${keyFile}.previous`)).toBe(false)
   await lab.cluster.healthy(patience)

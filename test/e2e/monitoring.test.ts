@@ -141,7 +141,7 @@ describe("quorumbeat check", () => {
     const missing = check(join(runtimeDirectory, "nowhere"))
     expect([missing.status, missing.stdout]).toEqual([
       2,
-      expect.stringMatching(/^QUORUMBEAT CRITICAL - .*no agent/),
+      expect.stringMatching(/^QUORUMBEAT CRITICAL - .*cannot reach the agent/),
     ])
   })
 })

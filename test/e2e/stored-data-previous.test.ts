@@ -4,6 +4,9 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { fetchHistory } from "../../node-agent/cli/agent-client.ts"
+import { mergeHistories } from "../../node-agent/cli/history/merge.ts"
+import { wallTime } from "../../protocol/units.ts"
 import type { Agent } from "../support/cluster/agent.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
@@ -36,13 +39,12 @@ function fieldsOf(value: unknown, path = ""): readonly string[] {
 }
 
 /**
- * Compares two outputs of `history --json`, except for their wording. New entries may follow the stored ones.
+ * Compares a history with the stored output of `history --json`, ignoring wording and newer entries.
  * The output has no field for the kind of an entry, so sentences that differed must still differ.
  */
-function expectSameHistory(current: string, stored: string): void {
-  const parse = (text: string): { text: string }[] => linesOf(text).map((line) => JSON.parse(line))
-  const before = parse(stored)
-  const now = parse(current).slice(0, before.length)
+function expectSameHistory(current: readonly { text: string }[], stored: string): void {
+  const before: { text: string }[] = linesOf(stored).map((line) => JSON.parse(line))
+  const now = current.slice(0, before.length)
   expect(now).toMatchObject(before.map(({ text: _, ...fields }) => fields))
   // Names, operator commands, and the details in parentheses or after a node's name.
   const data =
@@ -103,8 +105,9 @@ describe("data of version 0.2.0", () => {
       })
       expect(textOf(pair, "a2/cluster.toml")).toBe(textOf(pair, "a1/cluster.toml"))
       const here = ["--runtime-dir", a1.node.runtimeDirectory]
-      const history = await sample.quorumbeat("history", "--json", "--since", "2026-01-01T00:00Z", ...here)
-      expectSameHistory(history, textOf(pair, "history.json"))
+      // The stored output is from a1 alone. The command would merge in the entries and times of a2.
+      const entries = await fetchHistory(a1.node.runtimeDirectory, wallTime(0))
+      expectSameHistory(mergeHistories([{ name: "a1", entries }]), textOf(pair, "history.json"))
 
       const stored = fieldsOf(JSON.parse(textOf(pair, "status.json")))
       let missing = stored

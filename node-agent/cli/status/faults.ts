@@ -66,7 +66,7 @@ function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {
 /** SPEC LC23, LC24. */
 function openChanges({ configuration: { version, changing, unfinished }, node }: Status): readonly Problem[] {
   if (changing !== undefined) {
-    const stopped = changing.services.length === 0 ? "" : `, which stops ${changing.services.join(", ")}`
+    const stopped = changing.services.length === 0 ? "" : ` and stops ${changing.services.join(", ")}`
     return [problem(`the change to configuration version ${changing.version} is in progress${stopped}`)]
   }
   if (unfinished === undefined) return []

@@ -33,7 +33,7 @@ describe("quorumbeat qnetd", () => {
     [["device", "update", "--algorithm", "ffsplit"], "unknown option `--algorithm`"],
     [["install"], "TOKEN is missing"],
     [["install", "TOKEN"], "a token begins with qbq1"],
-    [["--config-dir", "/nonexistent"], "/nonexistent: has no file of a cluster"],
+    [["--config-dir", "/nonexistent"], "/nonexistent: no cluster file found"],
     [["start"], "unknown action `start`"],
   ])("%j is wrong use", async (parameters, message) => {
     await expect(qnetd.run(parameters)).rejects.toMatchObject({

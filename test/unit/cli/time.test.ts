@@ -40,7 +40,7 @@ it.each([
   ...["03.04.2027", "03. 04. 2027", "08:00 03/04/2027", "3/4/27", "3/4", "Sat 3-4-2027 (March)"],
   ...["2027-02-29", "31 Apr 2027", "Apr 3", "Apr 3 08:00 +0200", "12", "2 h", ""],
 ])("%j is refused, because its date is ambiguous, incomplete or impossible", (text) => {
-  expect(() => readTime("--from", text)).toThrow(`--from ${text}: expected a time that begins with year`)
+  expect(() => readTime("--from", text)).toThrow(`--from ${text}: expected a time that starts with year`)
   expect(() => readPastTime("--since", text)).toThrow(`--since ${text}: expected a duration`)
 })
 

@@ -129,7 +129,7 @@ describe("config apply", () => {
   it("shows the warnings that the change brings", async () => {
     const device = '\n[[fence]]\nname = "none"\nagent = "fence_dummy"\nnodes = ["a1"]\n'
     const { printed } = await apply(`${text(2, 3)}${device}`)
-    expect(printed).toContain("warning: fence device none: fence_dummy turns nothing off")
+    expect(printed).toContain("warning: fence device none: fence_dummy powers nothing off")
   })
 
   it("the site of this agent cannot be a destroyed one", async () => {
@@ -228,7 +228,7 @@ describe("[LC8] config apply with a changed service, at an agent of 0.2.0", () =
     expect(status).toMatchObject({
       status: 1,
       message: expect.stringMatching(
-        /while a2 is away.* Start the agent of a2.* quorumbeat fence confirm a2 --yes, and repeat/,
+        /while a2 is absent.* Start the agent of a2.* quorumbeat fence confirm a2 --yes, and repeat/,
       ),
     })
     expect(ordered).toEqual([])

@@ -217,7 +217,7 @@ describe("an edit that would not have the intended result is refused", () => {
 
   test("a key that cannot be placed", () => {
     expect(() => new TomlEditor("a.b = 1\n").set(["a", "c"], 2)).toThrow(
-      "cannot edit a.c in cluster.toml, and nothing has changed",
+      "cannot edit a.c in cluster.toml; nothing has changed",
     )
   })
 })

@@ -15,7 +15,7 @@ const config = accepted(
 
 it("service remove names the services that refer to the service, and their keys", () => {
   expect(() => refuseReferenced(config, "db")).toThrow(
-    "cannot remove service db: app names it in after, app names it in only_with, backup names it in anti_affinity.",
+    "cannot remove service db: app refers to it in after, app refers to it in only_with, backup refers to it in anti_affinity.",
   )
   expect(() => refuseReferenced(config, "app")).not.toThrow()
 })

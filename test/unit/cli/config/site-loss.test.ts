@@ -63,7 +63,7 @@ test.each([
 test("another service on the ticket is a warning, and an obstacle if a site without a replica may take it", () => {
   const two = configOf(inSync, { service: [inSync, web] })
   expect(siteLossLines(two)[0]).toContain("site loss survived")
-  expect(warningsOf(two)).toEqual([expect.stringMatching(/also that of web.* a ticket of its own$/)])
+  expect(warningsOf(two)).toEqual([expect.stringMatching(/shared with web.* its own ticket$/)])
   const service = [{ ...inSync, nodes: ["n1", "n3"] }, web]
   const three = configOf(inSync, { ...sitesOf({ north: 1, south: 1, west: 1 }), service })
   expect(siteLossLines(three)[0]).toContain("not survived: south has no replica")

@@ -175,11 +175,16 @@ const cases: readonly Case[] = [
     files: { [`${net}/carrier_changes`]: "80" },
   },
   { id: "carrier-changes", finds: "pass", says: /eth0: 2 since/, files: { [`${net}/carrier_changes`]: "2" } },
-  { id: "optical-power", finds: "fail", says: /-26.5 dBm received, -25 to -10/, programs: optic("-26.50") },
   {
     id: "optical-power",
     finds: "fail",
-    says: /-21 dBm received, -20 to 0/,
+    says: /-26.5 dBm received, expected -25 to -10/,
+    programs: optic("-26.50"),
+  },
+  {
+    id: "optical-power",
+    finds: "fail",
+    says: /-21 dBm received, expected -20 to 0/,
     programs: optic("-21.00", thresholds),
   },
   { id: "optical-power", finds: "warn", says: /-3 dBm received/, programs: optic("-3.00") },
@@ -320,7 +325,7 @@ const cases: readonly Case[] = [
   {
     id: "memory-errors",
     finds: "fail",
-    says: /3 corrected, 1 not/,
+    says: /3 corrected, 1 uncorrected/,
     files: {
       "/sys/devices/system/edac/mc/mc0/ce_count": "3",
       "/sys/devices/system/edac/mc/mc0/ue_count": "1",
@@ -403,7 +408,12 @@ const cases: readonly Case[] = [
     says: /fifo/,
     host: { realtime: [{ item: "scheduling", asked: "fifo 49", got: "fifo 49", reason: "" }] },
   },
-  { id: "real-time", finds: "fail", says: /no time/, files: { "/proc/sys/kernel/sched_rt_runtime_us": "0" } },
+  {
+    id: "real-time",
+    finds: "fail",
+    says: /no CPU time/,
+    files: { "/proc/sys/kernel/sched_rt_runtime_us": "0" },
+  },
   {
     id: "watchdog",
     finds: "fail",
@@ -476,7 +486,7 @@ const cases: readonly Case[] = [
     says: /at most 2G/,
     files: { "/etc/systemd/journald.conf": "[Journal]\nStorage=persistent\nSystemMaxUse=2G" },
   },
-  { id: "agent", finds: "fail", says: /no agent/, more: { agent: undefined } },
+  { id: "agent", finds: "fail", says: /cannot reach the agent/, more: { agent: undefined } },
   { id: "agent", finds: "warn", says: /no permission/, more: { agent: undefined, isForbidden: true } },
   { id: "agent", finds: "pass", says: /n1 is operational/ },
   {
@@ -500,7 +510,7 @@ const cases: readonly Case[] = [
     (address, index): Case => ({
       id: "witness-place",
       finds: index === 0 ? "pass" : "fail",
-      says: index === 0 ? /none of the nodes/ : /runs on n1/,
+      says: index === 0 ? /not one of the nodes/ : /runs on n1/,
       more: {
         node: {
           self,

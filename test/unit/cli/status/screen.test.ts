@@ -35,7 +35,7 @@ describe("the first lines", () => {
     expect(linesOf(answerOf()).slice(1, 6)).toEqual([
       "healthy",
       "",
-      "services       1 of 1 run",
+      "services       1 of 1 running",
       "next failure   survived: without n1, ledger runs on n2 within 513 ms",
       "",
     ])
@@ -48,7 +48,7 @@ describe("the first lines", () => {
     expect(linesOf(standby).slice(1, 8)).toEqual([
       "degraded",
       "",
-      "services       1 of 1 run",
+      "services       1 of 1 running",
       "next failure   NOT SURVIVED",
       "               if n1 is lost, ledger stops: n2 is in standby, n3 is in standby",
       "               -> quorumbeat node online n2; quorumbeat node online n3",

@@ -82,7 +82,7 @@ describe("[S23] a status is degraded while", () => {
       { name: "proxy", instances: [{ node: "n1", state: "stopped", reason: "", expected: true }] },
     ] as const
     expect(reasonsOf({ ...unable("no-carrier"), clones })).toContain(
-      "proxy does not run on n1: it has not started yet",
+      "proxy is not running on n1: it has not started yet",
     )
   })
 
@@ -124,7 +124,7 @@ test.each<[string, StatusAnswer, readonly string[]]>([
   [
     "this node does not reach it, and the coordinator does",
     answerWith({ uplink: "unreachable", reason: "timeout" }),
-    ["this node does not reach the witness: timeout"],
+    ["this node cannot reach the witness: timeout"],
   ],
   [
     "it refuses this node",
@@ -137,7 +137,7 @@ test.each<[string, StatusAnswer, readonly string[]]>([
     ["the witness refuses this node: configuration-newer"],
   ],
   ["it refuses another node", answerWith({ refused: ["b1"] }), ["the witness refuses node b1"]],
-  ["a neighbour does not reach it", answerWith({}, "failing"), ["node a2 does not reach the witness"]],
+  ["a neighbour does not reach it", answerWith({}, "failing"), ["node a2 cannot reach the witness"]],
 ])("[W17] %s", (_, answer, reasons) => {
   const verdict = judge(answer)
   expect(verdict.kind).toBe(reasons.length === 0 ? "healthy" : "degraded")
