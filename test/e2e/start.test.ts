@@ -110,7 +110,7 @@ describe("an agent does not start", () => {
     const { status, message } = await failedStart()
     renameSync(own, keyFile)
     expect(status).toBe(2)
-    expect(message).toContain("is not the key of node a1")
+    expect(message).toContain("not the key of node a1")
   })
 
   it("[H18] with a hook that others than root may replace", async () => {

@@ -123,7 +123,8 @@ describe("all networks fail", () => {
       const [owner = 0] = world.active("ledger")
       const [said = ""] = spareLines(world.config, siteId("north"))
       const bound =
-        1_000 * Number(/^over the .* alone .*: services stay, failover within ([\d.]+) s$/.exec(said)?.[1])
+        1_000 *
+        Number(/^over the .* alone .*: services keep running, failover within ([\d.]+) s$/.exec(said)?.[1])
       const lost = world.now
       world.powerOff(owner)
       expect(world.runUntil(() => world.active("ledger").length === 1, 20_000)).toBe(true)

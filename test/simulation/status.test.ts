@@ -150,7 +150,7 @@ const cases: readonly Case[] = [
     layout: "1x2",
     // As its control process finds out.
     done: (world) => world.event(nodeId(2), { kind: "uplink-checked", problem: "timeout" }),
-    seen: "node n2 does not reach the witness",
+    seen: "node n2 cannot reach the witness",
     undone: (world) => world.event(nodeId(2), { kind: "uplink-checked", problem: undefined }),
   },
   {
