@@ -61,7 +61,7 @@ async function activated(at: Agent, version: number, count: number): Promise<voi
     { what: `version ${version}`, limit: patience, interval: 300, instead: () => said },
     async () => {
       said = await apply(at, version, count).catch(String)
-      return said.includes("is active") || said.includes("nothing differs") || undefined
+      return said.includes("is active") || said.includes("no differences") || undefined
     },
   )
 }
@@ -282,7 +282,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
       "alone",
       ({ ring, rights }) => ring?.members.length === 1 && rights.voice.held,
     )
-    expect(await applied().catch(String)).toContain(`while ${other.name} is away`)
+    expect(await applied().catch(String)).toContain(`while ${other.name} is absent`)
     await lab.undisturbed(before, 1_000)
     await lab.cluster.quorumbeat("fence", "confirm", other.name, "--yes", "--runtime-dir", runtimeDirectory)
     expect(await applied()).toContain("configuration version 10 is active")

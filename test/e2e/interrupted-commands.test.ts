@@ -37,7 +37,7 @@ it("[LC24] config apply is killed while the service stops: the status says so, a
   expect(await at(owner, "check").catch(String)).toContain("QUORUMBEAT CRITICAL")
   release()
   await runsAt(lab, owner, version)
-  await expect(repeat(owner)).rejects.toThrow("nothing differs")
+  await expect(repeat(owner)).rejects.toThrow("no differences")
 })
 
 it("[LC24] the node of config apply dies: the service runs as it was, and the command works on another node", async () => {

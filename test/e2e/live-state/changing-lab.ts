@@ -123,7 +123,7 @@ export class ChangingLab {
     await waitFor({ what: command.kind, limit, interval: pace, instead: () => said }, async () => {
       const { kind, message } = await this.lab.agent("a1").command(command)
       said = message
-      return kind === "done" || message.includes("nothing differs") || undefined
+      return kind === "done" || message.includes("no differences") || undefined
     })
   }
 
