@@ -1,6 +1,6 @@
 /**
- * Everything that can become due, in the order in which a step does it. A row says both what is done
- * and when, so that a node is woken for all that it has to do.
+ * All timed work, in the order in which a step runs it. Each row has both the work and its deadline, so that
+ * the node is woken for everything it has to do.
  */
 
 import type { Instant } from "../../protocol/units.ts"
@@ -24,7 +24,7 @@ import { nextSiteWork } from "./ticket/sites.ts"
 import { releaseDueToken } from "./token-visit.ts"
 import { nextWitnessWork } from "./witness.ts"
 
-/** From when on a row may wake the node: no other work makes sense before. */
+/** The startup stage from which a row may wake the node. */
 type Stage = "started" | "stored" | "booted"
 
 interface Row extends Due<ServiceStep> {
@@ -44,7 +44,7 @@ const table: readonly Row[] = [
   { run: tickQuestions, next: nextQuestionWork },
   { run: tickRotation, next: nextRotationWork },
   { run: tickSites, next: nextSiteWork },
-  // What is posted is decided by the coordinator, below.
+  // The coordinator, below, decides what to post.
   { run: tickWitness, next: nextWitnessWork },
   { run: trackMandates, next: noWakeUp },
   serviceDue.replicas,
@@ -83,7 +83,7 @@ const work = table.map(({ run }) => run)
 /** A held node only stops what it finds running, and leaves when it is asked to (SPEC CP1). */
 const heldWork = [serviceDue.activations, serviceDue.leaving, serviceDue.watchdog].map(({ run }) => run)
 
-/** When `step` is to be called at the latest, if nothing happens before; undefined: never. */
+/** The latest instant at which `step` must be called again. Undefined if nothing is due. */
 export function nextDeadline(node: NodeState): Instant | undefined {
   let deadline: Instant | undefined
   for (const next of wakingFrom[stageOf(node)]) {
@@ -93,7 +93,7 @@ export function nextDeadline(node: NodeState): Instant | undefined {
   return deadline
 }
 
-/** What may wake a node that has reached a stage. */
+/** The deadlines that may wake a node in each stage. */
 const wakingFrom: Readonly<Record<Stage, readonly Row["next"][]>> = {
   started: nextOf("started"),
   stored: nextOf("started", "stored"),
@@ -106,7 +106,7 @@ function nextOf(...stages: readonly Stage[]): readonly Row["next"][] {
     .map(({ next }) => next)
 }
 
-/** Nothing is done before the raised incarnation is on the disk; `persisted` begins it. */
+/** Nothing runs until the new incarnation is on disk, which the `persisted` event confirms. */
 function stageOf({ durable, membership, startHold }: NodeState): Stage {
   if (durable.written === 0 || startHold !== undefined) return "started"
   return membership.kind === "booting" ? "stored" : "booted"

@@ -1,10 +1,10 @@
 /**
- * What the next failure would do to each service that runs at this site: who would take over, how fast, with
- * which fencing, and what would keep the service away. People read it; no right rests on it.
+ * What the next failure would do to each service at this site: which node would take over, how fast, with
+ * which fencing, and what would keep the service down. Informational only: no right depends on it.
  *
  * A failure is the loss of one node of the site, of the witness, or of the whole site if others may hold the
- * ticket. What would happen with all nodes and the witness well, too, is the choice of the configuration and
- * no fault.
+ * ticket. A threat that would also exist with all nodes and the witness healthy follows from the
+ * configuration, and is not a fault.
  */
 
 import type { ServiceConfig } from "../../protocol/configuration/cluster.ts"
@@ -28,16 +28,16 @@ export interface ServiceOutlook {
   readonly service: string
   /** The node that the service is assigned to. */
   readonly owner: string
-  /** Who would take over if the owner were lost now: a node of this site, or else another site. */
+  /** The successor if the owner were lost now: a node of this site, or else another site. */
   readonly next_node: string | undefined
   readonly next_site: string | undefined
-  /** The longest time until then; undefined if nobody takes over, or a person has to confirm. */
+  /** The longest failover time. Undefined if there is no successor, or an operator has to confirm. */
   readonly takeover_ms: number | undefined
   /** What would prove that the owner has stopped. */
   readonly fencing: Safety["grade"]
   /** The takeover would need the witness's vote. */
   readonly needs_witness: boolean
-  /** Failures that would stop the service until a person acts. */
+  /** Failures that would stop the service until an operator intervenes. */
   readonly threats: readonly Threat[]
 }
 
@@ -45,7 +45,7 @@ export interface Threat {
   /** A node, `site NAME` or `the witness`. */
   readonly loss: string
   readonly reason: string
-  /** The configuration allows no more, so there is nothing to repair. */
+  /** The threat follows from the configuration, so there is nothing to repair. */
   readonly by_design: boolean
   /** Nodes that could take over if they were not in standby. Left out if there are none. */
   readonly standby?: readonly string[]
@@ -91,7 +91,7 @@ function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook
   const heir = isQuorate ? failover?.to : undefined
   const isLeft = !isQuorate || failover?.leavesSite === true
   const away = isLeft && "site" in elsewhere ? elsewhere : undefined
-  // A site with quorum first finds that it has no node for the service, and then lets the ticket end.
+  // A site with quorum first finds that it has no node for the service, and then lets the ticket expire.
   const awayIn =
     away?.takeover_ms === undefined ? undefined : away.takeover_ms + (isQuorate ? (takeover_ms ?? 0) : 0)
   const threats = [
@@ -113,7 +113,7 @@ function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook
   }
 }
 
-/** What the loss of a member would do to the service; nothing if it stays or starts again by itself. */
+/** The threat that losing this member poses. None if the service stays up or restarts automatically. */
 function threatBy(
   node: NodeState,
   situation: Situation,
@@ -169,7 +169,7 @@ function delayOf(node: NodeState, service: ServiceConfig, earlier: Failovers): F
   if (grade === "operator-only") {
     // Otherwise fence devices should do it, and do not answer.
     const by_design = gradeOf(node.config, service).word === "operator-only"
-    return { trouble: { reason: "a person has to confirm that it is off", by_design } }
+    return { trouble: { reason: "an operator has to confirm that it is off", by_design } }
   }
   let longest = takeover_ms
   for (const name of prerequisitesOf(service)) {
@@ -242,7 +242,7 @@ interface SiteHeir {
   readonly takeover_ms: number | undefined
 }
 
-/** The site that would get the ticket if this one were lost, or what is in the way. */
+/** The site that would get the ticket if this one were lost, or the reason why none would. */
 function siteHeir(node: NodeState, { service, view, now }: Situation): SiteHeir | Trouble {
   const { config } = node
   const loss = service.otherSites === undefined ? undefined : siteLossOf(node, service, now)
@@ -258,18 +258,18 @@ function siteHeir(node: NodeState, { service, view, now }: Situation): SiteHeir 
   if (others.length + (witnessVotes ? 1 : 0) < majority)
     return { reason: "the other sites have no majority of the votes for its ticket", by_design: true }
   if (gradeOf(config, service).takeover.site === undefined)
-    return { reason: "a person has to confirm that it stopped here", by_design: true }
+    return { reason: "an operator has to confirm that it stopped here", by_design: true }
   const heard = others.filter((site) => isHeard(node, site))
   const site = able.find(
     (each) => heard.includes(each) && node.sites.get(each)?.members.some((id) => service.nodes.includes(id)),
   )
   if (site === undefined)
-    return { reason: `no node of ${able.join(" or ")} that may run it is heard`, by_design: false }
+    return { reason: `no node of ${able.join(" or ")} that may run it is reachable`, by_design: false }
   const heir = { site, takeover_ms: safetyOf(node, service).site_takeover_ms }
   if (heard.length >= majority) return heir
   if (heard.length + (witnessVotes ? 1 : 0) < majority)
-    return { reason: "too few of the other sites are heard to vote for its ticket", by_design: false }
-  // How the other sites reach the witness is not known here, so the way of this site's nodes counts.
+    return { reason: "too few of the other sites are reachable to vote for its ticket", by_design: false }
+  // It is not known here whether other sites reach the witness, so this site's uplink stands in.
   const reason = witnessTrouble(node, view.members)
   return reason === undefined ? heir : { reason, by_design: false }
 }

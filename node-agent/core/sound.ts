@@ -1,13 +1,13 @@
 /**
- * What must hold after each step, whatever happened. The simulator, the model checker and the agent in
- * production all run these checks, because `step` ends with them. An agent that breaks one stops: its
- * leases end by themselves, so a stopped node is safe.
+ * Invariants that must hold after every step. The simulator, the model checker and the production agent all
+ * run these checks, because `step` ends with them. An agent that violates one exits, which is safe because
+ * its leases then expire.
  */
 import { broken } from "../../protocol/assert.ts"
 import { after, sameRing } from "../../protocol/units.ts"
 import type { NodeState } from "./state.ts"
 
-/** Numbers that only rise: a lower one could repeat a promise or a name. */
+/** Counters that never decrease, because a lower value could reuse a promise or an identifier. */
 export type Numbers = readonly number[]
 
 export function numbersOf(node: NodeState): Numbers {
@@ -34,7 +34,7 @@ interface Invariant {
 
 const invariants: readonly Invariant[] = [
   {
-    truth: "no write is known to be on the disk that was not ordered",
+    truth: "only requested writes are reported as on disk",
     holds: ({ durable }) => durable.written <= durable.ordered,
   },
   {
@@ -84,7 +84,7 @@ const invariants: readonly Invariant[] = [
     holds: ({ ring }) => ring === undefined || ring.delivered + ring.log.length === ring.received,
   },
   {
-    truth: "the next vote for a ticket gets a higher number than the present one (M5)",
+    truth: "the next vote for a ticket gets a higher number than the current one (M5)",
     holds: ({ tickets }) => {
       for (const { pledge, pledgeNumber } of tickets.values())
         if ((pledge?.number ?? 0) > pledgeNumber) return false
@@ -100,11 +100,11 @@ const invariants: readonly Invariant[] = [
     },
   },
   {
-    truth: "a witness in quarantine is not the believed one, or was set back (W6)",
+    truth: "a witness in quarantine is not the trusted one, or was rolled back (W6)",
     holds: ({ witness }) => witness.quarantine === undefined || witness.unknownWitness !== undefined,
   },
   {
-    truth: "a node that departed exercises nothing (L6)",
+    truth: "a node that departed holds no rights (L6)",
     holds: ({ leaving, activations }) =>
       leaving !== "departed" || [...activations.values()].every(({ right }) => right === undefined),
   },
@@ -113,7 +113,7 @@ const invariants: readonly Invariant[] = [
 /** `before`: the numbers before the step. */
 export function assertSound(node: NodeState, before: Numbers): void {
   for (const { truth, holds } of invariants) if (!holds(node)) broken(truth)
-  if (hasFallen(numbersOf(node), before)) broken("numbers that name promises never fall")
+  if (hasFallen(numbersOf(node), before)) broken("counters and epochs never decrease")
 }
 
 function hasFallen(now: Numbers, before: Numbers): boolean {

@@ -114,7 +114,7 @@ describe("[LC24] a service that has to stop for a change", () => {
     world.runUntil(() => shown(world, 3).state === "stopping", 2_000)
     expect(status(world, 3).configuration.changing).toEqual({ version: 2, services: ["ledger"] })
     expect(shown(world, 3).expected).toBe(true)
-    expect(hand(world, 3, trio, changed(trio))).toContain("another change is under way")
+    expect(hand(world, 3, trio, changed(trio))).toContain("another change is in progress")
     expect(outcome(world)).toBe("version 2")
   })
 

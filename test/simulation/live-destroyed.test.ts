@@ -50,7 +50,7 @@ function apply(world: World, at: number, plain: Plain, destroyed: readonly SiteI
     const answer = () => world.answers.find((each) => each.request === request)?.result
     world.runUntil(() => answer() !== undefined, 60_000)
     const message = answer()?.message ?? ""
-    if (count === 20 || !/was heard a moment ago|has no quorum|no majority of site/.test(message))
+    if (count === 20 || !/was reachable a moment ago|has no quorum|no majority of site/.test(message))
       return message
     world.run(500)
   }
@@ -59,7 +59,7 @@ function apply(world: World, at: number, plain: Plain, destroyed: readonly SiteI
 test("[LC21] three sites become two, the service stays, and the others survive the loss of one more", () => {
   const world = started(cluster(1, whole))
   const epoch = world.epochOf(1, "ledger")
-  expect(apply(world, 1, cluster(2, rest), west)).toContain("was heard a moment ago")
+  expect(apply(world, 1, cluster(2, rest), west)).toContain("was reachable a moment ago")
   world.powerOff(3, 4)
   expect(apply(world, 1, cluster(2, rest))).toContain("the sites of ticket main change")
   expect(apply(world, 1, cluster(2, rest), west)).toContain("version 2 is active")

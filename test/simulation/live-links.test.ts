@@ -54,7 +54,7 @@ describe.each([
     for (const way of ["1>2/1", "2>1/1"]) world.cuts.add(way)
     world.run(5_000)
     expect(apply(world, 1, on([1], 2, base(2)))).toContain(
-      "no link that stays is known to work between n1 and n2",
+      "no remaining link is known to work between n1 and n2",
     )
     expect(world.answers.at(-1)?.result).toMatchObject({ reason: "links-down" })
     expect(apply(world, 1, on([0], 2, base(2)))).toContain("version 2 is active")
@@ -76,7 +76,7 @@ test("a serial line is removed only if another link is known to work", () => {
   world.run(8_000)
   for (const way of ["1>2/0", "2>1/0"]) world.cuts.add(way)
   world.run(5_000)
-  expect(apply(world, 1, on([0], 3))).toContain("no link that stays is known to work between n1 and n2")
+  expect(apply(world, 1, on([0], 3))).toContain("no remaining link is known to work between n1 and n2")
   world.cuts.clear()
   world.run(8_000)
   expect(apply(world, 1, on([0], 3))).toContain("version 3 is active")
@@ -111,7 +111,7 @@ describe("a node that is away while its links change", () => {
     const next = (links: readonly number[], version: number) => on(links, version, cluster(3, version))
     expect(apply(world, 1, next([0, 1], 2))).toContain("active")
     world.run(8_000)
-    expect(apply(world, 1, next([1], 3))).toContain("n3 is away and would not find the others")
+    expect(apply(world, 1, next([1], 3))).toContain("n3 is offline and would not find the others")
     world.start(3)
     expect(world.runUntil(() => world.core(1).view?.members.length === 3, 30_000)).toBe(true)
     world.kill(3)
@@ -122,7 +122,7 @@ describe("a node that is away while its links change", () => {
   test("has to be there if there is no witness to tell it", () => {
     const world = away(withoutWitness)
     expect(apply(world, 1, on([1], 2, withoutWitness(2)))).toContain(
-      "n3 is away and would not find the others",
+      "n3 is offline and would not find the others",
     )
     expect(apply(world, 1, on([0, 1, 2], 2, withoutWitness(2)))).toContain("active")
   })
@@ -143,7 +143,7 @@ test("the links of one site change at a time, at one of its nodes", () => {
   world.start()
   world.run(10_000)
   expect(apply(world, 1, moved(2, "north", "south"))).toContain("votes or links of north and south")
-  expect(apply(world, 1, moved(2, "south"))).toContain("apply it at one of its nodes")
+  expect(apply(world, 1, moved(2, "south"))).toContain("apply it on a node there")
   expect(apply(world, 3, moved(2, "south"))).toContain("active")
   world.run(20_000)
   expect(versions(world)).toEqual(["1:2", "2:2", "3:2", "4:2"])

@@ -298,7 +298,9 @@ function shortenedAway(engine?: Worlds): readonly string[] {
 }
 
 test("[LC8] a service does not come back with a shorter margin while a node is away that may still run it", async () => {
-  expect(shortenedAway()).toEqual([expect.stringContaining("n2 is away and may still run service ledger")])
+  expect(shortenedAway()).toEqual([
+    expect.stringContaining("n2 is offline and may still run the old definition of service ledger"),
+  ])
   const anyNode: Patch = {
     file: "node-agent/core/configuration/change.ts",
     find: "refusalOfFormerOwners(node, next, destroyed) ??",

@@ -311,9 +311,9 @@ describe("[LC14] the witness of several sites", () => {
     const node = [siteNode(1, "north"), siteNode(2, "north"), siteNode(3, "south")]
     const next = pairs(2, { witness, node, ...operated("n1", "n3") })
     expect(apply(world, 1, next)).toContain(
-      "votes or links of site south change: apply it at one of its nodes",
+      "this changes votes or links of site south: apply it on a node there",
     )
-    expect(apply(world, 3, next)).toContain("not proved to have stopped on n4")
+    expect(apply(world, 3, next)).toContain("not confirmed stopped on n4")
     world.run(20_000)
     expect(world.violations).toEqual([])
   })

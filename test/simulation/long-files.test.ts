@@ -72,7 +72,7 @@ test("it waits until all nodes would hear of it", () => {
   world.powerOff(3)
   world.powerOff(4)
   world.run(20_000)
-  expect(applyLong(world, 1, sites(2))).toContain("not all nodes would hear of this change")
+  expect(applyLong(world, 1, sites(2))).toContain("not all nodes would receive this change")
   world.start(3)
   world.start(4)
   world.run(20_000)

@@ -322,7 +322,9 @@ test.each([
     return view?.members.length === 2 && view.wasQuorate && world.active("ledger").length === 1
   }
   expect(world.runUntil(isBack, 20_000)).toBe(true)
-  expect(apply(world, 1, calmCluster(3, 2, more))).toContain("would not speak for the site")
+  expect(apply(world, 1, calmCluster(3, 2, more))).toContain(
+    "would have no quorum under the new configuration",
+  )
   world.run(60_000)
   // It remembers again.
   expect(apply(world, 1, calmCluster(3, 2, more))).toContain("done")

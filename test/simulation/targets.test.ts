@@ -37,7 +37,7 @@ test("[O7] a ticket stays if the other site is down, or has no quorum", () => {
   world.powerOff(4)
   world.run(10_000)
   expect(answerTo(world, move)).toBe(
-    "refused: site south is not heard, so ticket main and its services stay here",
+    "refused: site south is unreachable, so ticket main and its services stay here",
   )
   expect(world.epochOf(1, "ledger")).toBe(epoch)
   world.start(4, 5, 6)
@@ -70,7 +70,7 @@ test("[O7] a preference for a node that is away is accepted, and the answer says
   const move = { kind: "service-move", service: ledger, to: nodeId(3) } as const
   expect(answerTo(world, { ...move, once: true })).toBe("refused: n3 is offline, so ledger stays")
   expect(answerTo(world, move)).toBe(
-    "done: service-move is ordered; n3 is offline, so ledger moves there when that has ended",
+    "done: service-move is ordered; n3 is offline, so ledger moves there once that is resolved",
   )
   expect(world.active("ledger")).toEqual([1])
   expect(answerTo(world, { kind: "node-standby", node: nodeId(2) })).toBe("done: node-standby is ordered")

@@ -1,7 +1,7 @@
 /**
- * Which of several files counts at a site that never changed live (SPEC LC12): the one that the site agreed
- * on last. Members that have it send it to the others, which leave the ring and start again with it. For all
- * other rules, that is the same as an operator who copies the file and restarts the agent. Between sites,
+ * Which file wins at a site that has never had a live change (SPEC LC12): the one that the site agreed on
+ * last. Members that have it send it to the others, which leave the ring and restart with it. For all other
+ * rules, this is the same as an operator copying the file and restarting the agent. Between sites,
  * `site-files.ts` decides.
  */
 import { epoch, millis, type NodeId } from "../../../protocol/units.ts"
@@ -70,8 +70,8 @@ function offer(
 }
 
 /**
- * The site agreed on another file later than on that of this node. The node takes it once it runs no service
- * (`departure.ts`), so that no service is interrupted.
+ * The site agreed on another file more recently than on this node's. The node adopts it once it runs no
+ * service (`departure.ts`), so that no service is interrupted.
  */
 export function onFileOffered(
   step: ChangeStep,
@@ -86,7 +86,7 @@ export function onFileOffered(
   takeLater(node, document)
 }
 
-/** For a node that an operator stops, or whose file the others have taken meanwhile. */
+/** Cancels the adoption, because an operator stops the node or the others have since adopted its file. */
 export function takeNothing(node: ChangeState): void {
   node.configuration = { ...node.configuration, taking: undefined }
 }

@@ -1,6 +1,6 @@
 /**
- * Sites that are destroyed, as an operator has confirmed (SPEC LC21). Their nodes never answer again, so no
- * change waits for them, and tickets go on without them.
+ * Sites that an operator has confirmed as destroyed (SPEC LC21). Their nodes will never answer again, so no
+ * change waits for them, and tickets continue without them.
  */
 import { after, elapsed, type Instant, type SiteId, type Ticket } from "../../../protocol/units.ts"
 import { mandateLease } from "../../../protocol/witness/lease.ts"
@@ -29,13 +29,13 @@ export function refusalOfDestroyed(
   if (heard === undefined) return undefined
   return refused(
     "site-answers",
-    `site ${heard} was heard a moment ago: turn all its machines off if it is to be removed as destroyed`,
+    `site ${heard} was reachable a moment ago: power off all its machines before removing it as destroyed`,
   )
 }
 
 /**
- * Asked once the votes have ended. If somebody still votes for a destroyed site, it has renewed the ticket
- * since the operator's word: only the way to it is broken.
+ * Checked once the votes have expired. If a voter still votes for a destroyed site, that site has renewed the
+ * ticket since the operator's confirmation, so it is only unreachable.
  */
 export function refusalOfRenewed(
   node: ChangeState,
@@ -51,7 +51,7 @@ export function refusalOfRenewed(
   if (renewed === undefined) return undefined
   return refused(
     "site-answers",
-    `a site that is to be removed as destroyed still renews ticket ${renewed.name}: turn all its machines off`,
+    `a site that is to be removed as destroyed still renews ticket ${renewed.name}: power off all its machines`,
   )
 }
 

@@ -1,9 +1,9 @@
 /**
  * Services that are stopped for a change of the configuration (SPEC LC24).
  *
- * The member that was asked for the change orders a hold on each service that the change replaces. A hold is
- * part of the view and not of what operators want. So it cannot outlast the member or the change, and the
- * service then starts again as after any other stop.
+ * The member that received the change orders a hold on each service that the change replaces. A hold belongs
+ * to the view, not to the operators' settings. It therefore cannot outlast the member or the change, and the
+ * service then restarts as after any other stop.
  */
 import { isSameService } from "../../../protocol/configuration/change/change.ts"
 import { stopTimeOf } from "../../../protocol/configuration/stop-times.ts"
@@ -30,7 +30,7 @@ export function isHeld({ view }: ChangeState, name: ServiceName): boolean {
 }
 
 /**
- * Whether the owner has to stop the service. A proposal counts like a hold, because it outlasts the view of
+ * Whether the owner has to stop the service. A proposal acts as a hold, because it outlasts the view of
  * the hold, and the next view may have started the service.
  */
 export function stopsForChange(node: ChangeState, name: ServiceName): boolean {
@@ -44,7 +44,7 @@ function isWitnessLost(node: ChangeState): boolean {
   return node.config.witness !== undefined && coordinatorUplink(node) === "failing"
 }
 
-/** Why a stop of the service would not lead to the change. Undefined if it would. */
+/** Why stopping the service would not allow the change to proceed. Undefined if it would. */
 export function refusalOfHold(node: ChangeState, view: View, name: ServiceName): CommandResult | undefined {
   if (isWitnessLost(node))
     return refused(
@@ -60,11 +60,11 @@ export function refusalOfHold(node: ChangeState, view: View, name: ServiceName):
   if (isOver(stoppedOn(node, view.members), name)) return undefined
   return refused(
     "not-proved",
-    `service ${name} may run on a node that is away, or at another site: see quorumbeat status, and apply the change at the site that runs it`,
+    `service ${name} may run on a node that is offline, or at another site: see quorumbeat status, and apply the change at the site that runs it`,
   )
 }
 
-/** More than the timeouts of the resources, for the ring and for a control process that starts again. */
+/** Added to the resources' timeouts, to allow for the ring and for a restart of the control process. */
 const stopMargin = 60_000
 
 /** The longest time that the services take to stop. */
@@ -72,7 +72,7 @@ export function stopTimeout({ config }: ChangeState, names: readonly ServiceName
   return millis(stopTimeOf(config.services.filter(({ name }) => names.includes(name))) + stopMargin)
 }
 
-/** Ends the holds of this node, which has given its change up. */
+/** Releases this node's holds after it has abandoned its change. */
 export function releaseHolds(step: ChangeStep, { holds = [] }: View): void {
   const { node } = step
   if (holds.some(({ origin }) => origin === node.self.id) && beginAct(node, "unhold"))

@@ -1,4 +1,4 @@
-/** The door of configuration changes: what becomes due. */
+/** The timed work of configuration changes, for `due.ts`. */
 import { type Due, noWakeUp } from "../step/due.ts"
 import { spreadFile } from "./agreed-file.ts"
 import { driveConfiguration, nextConfigurationWork } from "./change.ts"
@@ -18,6 +18,6 @@ export const configurationDue = {
   file: { run: tellDifferences, next: noWakeUp },
   agreedFile: { run: spreadFile, next: noWakeUp },
   siteFiles: { run: spreadToSites, next: noWakeUp },
-  /** The time in which ring leases of a longer `lease_ms` may still be valid ends. */
+  /** Ends the period in which ring leases of a longer `lease_ms` may still be valid. */
   lease: { run: settleLease, next: nextLeaseSettling },
 } satisfies Record<string, Due<ChangeStep>>

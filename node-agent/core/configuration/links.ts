@@ -1,6 +1,6 @@
 /**
- * Changes of the links within a site (SPEC LC9). No right rests on them. The conditions here keep all nodes
- * in reach of each other, so that no membership breaks and no node misses the change.
+ * Changes to the links within a site (SPEC LC9). No right depends on them. These conditions keep all nodes
+ * reachable from each other, so that no membership breaks and no node misses the change.
  */
 
 import type { ConfigChange } from "../../../protocol/configuration/change/change.ts"
@@ -23,24 +23,24 @@ export function refusalOfLinks(
   if (!losesLinks) return undefined
   const others = next.nodes.filter(({ id, site }) => id !== node.self.id && site === node.self.site)
   const staying = others.filter(({ id }) => node.peers.has(id))
-  // The witness sends the configuration to a node that comes back. Without one, only the paths lead there.
+  // The witness sends the configuration to a returning node. Without a witness, only the links can.
   const away = staying.find(({ id }) => !view.members.includes(id) && !knowsWitness(node, id))
   if (losesPaths && away !== undefined)
     return refused(
       "node-away",
-      `${away.name} is away and would not find the others by their new links: start its agent first, or remove the node`,
+      `${away.name} is offline and would not find the others on their new links: start its agent first, or remove the node`,
     )
   const cut = staying.find((peer) => view.members.includes(peer.id) && !keepsWorkingPath(node, next, peer))
   if (cut === undefined) return undefined
-  // A link that was just added is heard after some seconds.
+  // A new link takes a few seconds to carry its first frames.
   const isDown = linksThatStay(node, next, cut).every(({ heard, level }) => heard && level === "down")
   return refused(
     isDown ? "links-down" : "links-unproven",
-    `no link that stays is known to work between ${node.self.name} and ${cut.name}: see quorumbeat status`,
+    `no remaining link is known to work between ${node.self.name} and ${cut.name}: see quorumbeat status`,
   )
 }
 
-/** Nodes that do not hear the others learn a change from the witness, which keeps no long one (SPEC LC1). */
+/** Isolated nodes get a change from the witness, which does not store long documents (SPEC LC1). */
 export function refusalOfLength(
   { config, self, sites }: ChangeState,
   { losesPaths, movesSites }: ConfigChange,
@@ -53,11 +53,11 @@ export function refusalOfLength(
   if (!movesSites && !isCutOff && !(losesPaths && isAway)) return undefined
   return refused(
     "too-long",
-    `not all nodes would hear of this change: the witness sends ${documentCharactersMax} characters of a compressed file at most, and this one has ${document.length}; shorten its comments, or wait until all nodes are there`,
+    `not all nodes would receive this change: the witness relays at most ${documentCharactersMax} characters of a compressed file, and this one has ${document.length}; shorten its comments, or wait until all nodes are online`,
   )
 }
 
-/** Whether the configuration that the node was last heard with has the present witness. */
+/** Whether the configuration that the node last reported has the current witness. */
 function knowsWitness({ config, configuration, peers }: ChangeState, id: NodeId): boolean {
   const { witnessSince: since } = configuration
   if (config.witness === undefined) return false
@@ -79,7 +79,7 @@ function linksThatStay(node: ChangeState, next: ClusterConfig, peer: NodeConfig)
   })
 }
 
-/** Frames were seen to pass in both directions. A link counts as up before anything was heard. */
+/** Frames were seen in both directions. The state is not enough, because a new link starts as up. */
 function isProven({ heard, peerReport, level }: Link): boolean {
   return heard !== undefined && peerReport !== undefined && level !== "down"
 }

@@ -8,7 +8,7 @@ import { beginAct, isDriving } from "../quorum/view.ts"
 import { onConfigure } from "./request.ts"
 import type { ChangeState, ChangeStep } from "./state.ts"
 
-/** Time between two attempts. Refusals end when links are measured, or other sites have the step before. */
+/** Retry interval. Refusals clear once links are measured, or other sites have the previous step. */
 const retryInterval = millis(1_000)
 
 export function proposeNextStep(step: ChangeStep): void {
@@ -20,7 +20,7 @@ export function proposeNextStep(step: ChangeStep): void {
   if (!hasVoice(node, now) || adopting !== undefined || request !== undefined) return
   const { document, destroyed } = nextStep
   onConfigure(step, undefined, { kind: "configure", document, destroyed, stopsServices: true })
-  // Once in each view, because a step that fails after it has stopped services would do so again and again.
+  // Only once per view, because a step that fails after stopping services would stop them repeatedly.
   if (node.configuration.request?.stops !== undefined) beginAct(node, "next-step")
 }
 

@@ -39,7 +39,7 @@ export function orderHere(step: ChangeStep, next: ClusterConfig, document: strin
   for (const piece of piecesOf("configure", document)) order(step, piece)
 }
 
-/** How the members of the view stand by another configuration. */
+/** The quorum standing of the view's members under another configuration. */
 export function standingBy(config: ClusterConfig, node: ChangeState, view: View): ViewStanding {
   const { site } = node.self
   if (!config.nodes.some((each) => each.site === site)) return { kind: "minority" }
@@ -47,7 +47,7 @@ export function standingBy(config: ClusterConfig, node: ChangeState, view: View)
   return standingIn(layout, votersAmong([...layoutsOf(node, view), layout], view.members, view.recordLost))
 }
 
-/** The site that ordered the change first has proved what it asks for. */
+/** The site that first ordered the change has already verified its preconditions. */
 export function isActiveElsewhere({ peers }: ChangeState, { config }: Prepared): boolean {
   return [...peers.values()].some(
     ({ sameSite, configuration: mark }) =>
@@ -72,7 +72,7 @@ export function siteWithout(node: ChangeState, destroyed: readonly SiteId[] = []
 }
 
 /**
- * A site that goes by an earlier configuration could still act for a ticket or a witness that this change
+ * A site that uses an earlier configuration could still act for a ticket or a witness that this change
  * replaces (SPEC LC18).
  */
 export function refusalOfSites(
@@ -98,13 +98,13 @@ export function refusalOfSites(
   if (stuck !== undefined)
     return refused(
       "no-quorum-after",
-      `the nodes that run at site ${stuck} would have no majority by the new configuration: start the others first`,
+      `the nodes running at site ${stuck} would have no majority under the new configuration: start the others first`,
     )
   const ticket = next.witness === undefined ? ticketOfWitness(step, next, destroyed) : undefined
   if (ticket === undefined) return undefined
   return refused(
     "witness-needed",
-    `a site holds ticket ${ticket} by the vote of the witness: wait for the other sites`,
+    `a site holds ticket ${ticket} only with the witness's vote: wait for the other sites`,
   )
 }
 

@@ -1,6 +1,6 @@
 /**
  * How the `cluster.toml` of a node differs from the configuration in use (SPEC LC11). The host compares them,
- * and the node tells the members of its site, so that every status names the differences.
+ * and the node reports to the members of its site, so that every status shows the differences.
  */
 import { frameLimits } from "../../../protocol/frames/frame.ts"
 import type { NodeId } from "../../../protocol/units.ts"
@@ -16,7 +16,7 @@ export function onFileCompared({ node }: ChangeStep, differences: readonly strin
   node.configuration = { ...node.configuration, fileDifferences: differences }
 }
 
-/** Each member tells its differences once in each view, because a new view begins without them. */
+/** Each member reports its differences once per view, because a new view starts without them. */
 export function tellDifferences(step: ChangeStep): void {
   const { node } = step
   const { view, membership } = node

@@ -1,10 +1,10 @@
-/** How far a change of the configuration is, for the status (SPEC LC23, LC24). */
+/** The progress of a configuration change, for the status (SPEC LC23, LC24). */
 import { takesHolds } from "./holds.ts"
 import type { ChangeState } from "./state.ts"
 
 /** Older agents send none of this. */
 export interface ChangeProgress {
-  /** All members stop and start services for a change by themselves. */
+  /** All members stop and start services for a change automatically. */
   readonly stops_services?: boolean
   /** The version that is about to become active, and the services that are stopped for it. */
   readonly changing?: { readonly version: number; readonly services: readonly string[] } | undefined

@@ -1,9 +1,9 @@
 /**
  * Configurations that come from outside the ring: from a peer, or from the witness (SPEC LC6, LC22).
  *
- * Another site and the witness send one to a single member. That member relays it to the others before it
- * takes it up, so that all leave the ring together. Otherwise it would form a ring without them, because
- * nodes of different versions share none.
+ * Another site or the witness sends a configuration to a single member. That member relays it to the others
+ * before adopting it, so that all leave the ring together. Otherwise it would form a ring without them,
+ * because nodes with different versions never share one.
  */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ConfigurationMark } from "../../../protocol/frames/frame.ts"
@@ -39,7 +39,7 @@ function takeUpReceived(step: ChangeStep, document: string, sameSite: boolean): 
   log(step, "error", "configuration-conflict", { version: config.version })
 }
 
-/** What the witness has registered is active for certain as well. */
+/** A configuration that the witness has registered is also known to be active. */
 export function onRegistered(
   step: ChangeStep,
   registered: { readonly version: number; readonly checksum: string; readonly document?: string | undefined },
@@ -59,7 +59,7 @@ export function onRegistered(
 /**
  * Returns the proposal that the witness has registered, because the witness sends no document to a node
  * that has it. A view with quorum orders `activate` instead. A removed node may miss that order, and its
- * former members do not answer it.
+ * previous peers do not answer it.
  */
 function proposalWithoutQuorum(
   { node, now }: ChangeStep,
@@ -79,13 +79,13 @@ function relayAndTakeUp(step: ChangeStep, config: ClusterConfig, document: strin
   relayOn(step)
 }
 
-/** Sends the next pieces, of all members together at most one portion (SPEC LC1). */
+/** Sends the next pieces, at most one portion in total across all members (SPEC LC1). */
 export function relayOn(step: ChangeStep): void {
   const { node, now } = step
   const { relaying } = node.configuration
   if (relaying === undefined || relaying.nextAt > now) return
   const { config, document } = relaying
-  // Outside a ring nobody waits, and peers get the configuration when they ask to join.
+  // Outside a ring no node is waiting, and peers get the configuration when they ask to join.
   const isWanted = config.version > node.config.version
   const members = isWanted ? (node.ring?.members ?? []).filter((id) => id !== node.self.id) : []
   const pieces = piecesOf("configure", document)
@@ -101,8 +101,8 @@ export function relayOn(step: ChangeStep): void {
 }
 
 /**
- * A member has left the ring for a configuration whose copy did not arrive here. This node gathers at once,
- * because the member answers a join with the configuration, and does not wait for long.
+ * A member has left the ring for a configuration whose copy did not arrive here. This node enters Gather
+ * immediately, because the member answers a join with the configuration, and does not wait long.
  */
 export function askMemberAhead(step: ChangeStep, from: NodeId, mark: ConfigurationMark | undefined): void {
   const { config, configuration, ring } = step.node

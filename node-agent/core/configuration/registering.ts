@@ -1,6 +1,6 @@
 /**
- * Registers at the witness what the nodes have (SPEC W19), so that it gives them its vote: a configuration
- * that came as a file, or a live change that became active under a configuration without this witness. Other
+ * Registers the nodes' configuration at the witness (SPEC W19), so that the witness votes for them. This
+ * applies to a configuration from a file, and to a live change that became active without this witness. Other
  * live changes are registered before they become active (`change.ts`).
  */
 import type { Instant } from "../../../protocol/units.ts"
@@ -18,21 +18,21 @@ export function registerFile(node: ChangeState, view: View, now: Instant): void 
 }
 
 /**
- * Whether the witness knows an older configuration, and no node can act by that one any more: a majority of
- * each site has the present file.
+ * Whether the witness has an older configuration that no node can act under any more, because a majority of
+ * each site has the current file.
  */
 export function isFileDue(node: ChangeState, view: View, now: Instant): boolean {
   const { config, configuration } = node
   const { registered, prepared, isAgreed } = configuration
   if (prepared !== undefined) return false
   if (registered === undefined || registered.version >= config.version) return false
-  // The site may have gone back to a former file since it agreed on this one.
+  // The site may have reverted to an old file since it agreed on this one.
   const isOwnSite = isAgreed && haveSameConfiguration(node)
   const hasMajority = view.standing.kind === "majority-alone" && hasVoice(node, now)
   return isOwnSite && hasMajority && haveOtherSites(node)
 }
 
-/** All other sites are heard, and a majority of each has the configuration of this node. */
+/** All other sites are reachable, and a majority of each has the configuration of this node. */
 export function haveOtherSites(node: ChangeState): boolean {
   return siteWithout(node) === undefined
 }

@@ -1,7 +1,7 @@
 /**
  * Services that live changes removed (SPEC LC8). A site that missed the removal may start them, and would
- * take them over by their former terms. So they come back with other terms only when no site lacks the
- * removal, and no node that is away can still run them.
+ * take them over on their old terms. They may therefore return with different terms only when all sites have
+ * the removal, and no offline node can still be running them.
  */
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import {
@@ -20,7 +20,7 @@ import { mandateUntil, needsMandate } from "../ticket/votes.ts"
 import { siteWithout } from "./other-sites.ts"
 import type { ChangeState } from "./state.ts"
 
-/** The terms that some node may still go by, once this node has the next configuration, or keeps its own. */
+/** The terms that some node may still use once this node has `next`, which may be its current one. */
 export function removedTermsWith(node: ChangeState, next: ClusterConfig): readonly ServiceTerms[] {
   const isBehind = siteWithout(node) !== undefined
   const known = node.configuration.removedTerms.filter(
@@ -58,7 +58,7 @@ export function isOver(node: ChangeState, name: ServiceName): boolean {
   if (record === undefined || service === undefined || state === undefined) return false
   const isProved = !needsMandate(node, state.ticket) || record.provenAt === state.epoch
   const isOpen = (id: NodeId) => !isConfirmedFor(node, name, id)
-  // Members tell whether they run it. If all others that may run it are confirmed, no owner is uncertain.
+  // Members report whether they run it. If all others that may run it are confirmed, no owner is uncertain.
   const others = node.config.nodes.filter(({ id, site }) => {
     return site === node.self.site && service.nodes.includes(id) && node.view?.members.includes(id) !== true
   })
@@ -84,7 +84,7 @@ export function stoppedOn(node: ChangeState, members: readonly NodeId[]): Change
   return { ...node, ordered: { ...ordered, services }, view: view && { ...view, members } }
 }
 
-/** An operator or a device confirmed in this membership that the node runs the service no more (SPEC S5). */
+/** An operator or a device confirmed in this membership that the service is off on the node (SPEC S5). */
 export function isConfirmedFor(node: ChangeState, name: ServiceName, id: NodeId): boolean {
   const record = node.ordered.services.find(({ service }) => service === name)
   const service = node.config.services.find((each) => each.name === name)
@@ -97,12 +97,12 @@ export function bringsBackOtherwise(node: ChangeState, next: ClusterConfig): boo
   return comingBack(node, next).length > 0
 }
 
-/** Former terms of services that come back with other ones. */
+/** The old terms of services that return with different ones. */
 function comingBack({ configuration }: ChangeState, next: ClusterConfig): readonly ServiceTerms[] {
   return differing(configuration.removedTerms, termsIn(next)).filter((terms) => isIn(next, terms))
 }
 
-/** The node would be fenced by the new terms, and may take longer to end by the former ones. */
+/** The node would be fenced on the new terms, but may take longer to stop on the old ones. */
 export function refusalOfFormerOwners(
   node: ChangeState,
   next: ClusterConfig,
@@ -113,7 +113,7 @@ export function refusalOfFormerOwners(
     if (away !== undefined)
       return refused(
         "site-behind",
-        `${away.name} is away and may still run service ${terms.service} as it was: start its agent, or bring the service back as it was, and stop it [LC8]`,
+        `${away.name} is offline and may still run the old definition of service ${terms.service}: start its agent, or restore that definition and stop the service [LC8]`,
       )
   }
   return undefined
@@ -121,7 +121,7 @@ export function refusalOfFormerOwners(
 
 /**
  * A site that never had the ticket knows nothing of the owner. No later takeover would wait for a node that
- * the change takes out of the service's nodes (SPEC LC8.3).
+ * the change removes from the service's nodes (SPEC LC8.3).
  */
 export function refusalOfDroppedOwner(
   { config, self, tickets }: ChangeState,
@@ -143,7 +143,7 @@ export function refusalOfDroppedOwner(
   if (dropped === undefined) return undefined
   return refused(
     "not-proved",
-    `service ${name} may run on ${dropped.name}, which the change takes out of its nodes: apply the change at the site that holds the ticket [LC8]`,
+    `service ${name} may run on ${dropped.name}, which the change removes from its nodes: apply the change at the site that holds the ticket [LC8]`,
   )
 }
 

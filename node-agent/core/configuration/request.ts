@@ -1,6 +1,6 @@
 /**
- * The change that this node was asked for (SPEC LC1, LC24): from the command to the proposal, with the stop
- * of services in between, and the answer. `change.ts` has what the ring does with a proposal.
+ * A change that an operator requested on this node (SPEC LC1, LC24): the command, any service stops, the
+ * proposal, and the answer. `change.ts` covers what the ring does with a proposal.
  */
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { configChange } from "../../../protocol/configuration/change/change.ts"
@@ -20,7 +20,7 @@ import type { ChangeRequest, ChangeState, ChangeStep } from "./state.ts"
 
 /** Longest time that an operator waits. Two rotations, two writes and a post take less. */
 const patience = 15_000
-/** More for each piece of the document, as a part of the heartbeat interval. A rotation takes less. */
+/** Extra time per piece of the document, as a fraction of the heartbeat interval. A rotation takes less. */
 const pieceShare = 10
 
 /**
@@ -38,11 +38,14 @@ export function onConfigure(
     return answer(
       step,
       request,
-      refused("unreadable", `no configuration, or more than ${bounds.documentCharacters} characters of one`),
+      refused(
+        "unreadable",
+        `not a valid configuration, or longer than ${bounds.documentCharacters} characters`,
+      ),
     )
   const busy = node.configuration.request !== undefined || (node.view?.holds?.length ?? 0) > 0
   const refusal = busy
-    ? refused("under-way", "another change is under way")
+    ? refused("under-way", "another change is in progress")
     : refusalOf(node, read, { document, destroyed, stopsServices }, now)
   if (refusal !== undefined) return answer(step, request, refusal)
   const { version, checksum } = read
@@ -54,7 +57,7 @@ export function onConfigure(
   else {
     const stops = { services, by: after(notBefore, stopTimeout(node, services)), ring: "" }
     setRequest(node, { ...asked, request: undefined, stops })
-    const message = `stopping ${services.join(", ")} for version ${version}; the cluster goes on without this command`
+    const message = `stopping ${services.join(", ")} for version ${version}; the change continues in the background`
     answer(step, request, { kind: "done", message, isPending: true })
   }
   report(step, "configuration-proposed", `version ${version}`, checksum.slice(0, 8))
@@ -71,8 +74,7 @@ function patienceFor({ config }: ChangeState, document: string): Millis {
 }
 
 /**
- * Orders what an operator of this node waits for. A new view orders it again if it was lost with the
- * ring and is still possible.
+ * Orders the pending change. A new view orders it again if it was lost with the ring and is still possible.
  */
 function askRing(step: ChangeStep): void {
   const { node, now } = step
@@ -94,8 +96,8 @@ function refusalNow({ node, now }: ChangeStep, request: ChangeRequest): CommandR
 }
 
 /**
- * Has the services held in this ring, and gives the change up as soon as their stop cannot lead to it (SPEC
- * LC24). The deadline moves only while this node has quorum, so a change does not come back after an outage.
+ * Orders holds on the services in this ring, and abandons the change as soon as stopping them cannot lead to
+ * it (SPEC LC24). The deadline moves only while this node has quorum, so no change resumes after an outage.
  */
 function haveStopped(step: ChangeStep, request: ChangeRequest, ring: string): boolean {
   const { node, now } = step
@@ -126,7 +128,7 @@ function endRequest(step: ChangeStep, { request, version }: ChangeRequest, resul
     report(step, "configuration-abandoned", `version ${version}`, result.message)
 }
 
-/** In each step: ends the request, or takes it on. */
+/** Called in each step: finishes the request, or advances it. */
 export function driveRequest(step: ChangeStep): void {
   const { node, now } = step
   const { request } = node.configuration
@@ -149,7 +151,7 @@ function finish(step: ChangeStep): void {
       message: `configuration version ${version} is active`,
     })
   const other = version >= request.version
-  const message = other ? "another change came first" : "not active in time; it may still take effect"
+  const message = other ? "another change was applied first" : "not active in time; it may still take effect"
   endRequest(step, request, refused(other ? "superseded" : "timeout", message))
 }
 

@@ -1,7 +1,7 @@
 /**
- * Which file counts where sites have different ones, in a cluster that never changed live (SPEC LC12): that
- * of a site that holds a ticket, then the higher version, then the higher checksum. The site with that file
- * sends it to the others, which start again with it once they run no service.
+ * Which file wins if sites have different ones, in a cluster that has never had a live change (SPEC LC12):
+ * the file of a site that holds a ticket, then the higher version, then the higher checksum. The winning site
+ * sends its file to the others, which restart with it once they run no service.
  */
 import { epoch, millis, type NodeId, type SiteId } from "../../../protocol/units.ts"
 import { changesServices } from "../../../protocol/version.ts"
@@ -19,7 +19,7 @@ import type { ChangeState, ChangeStep } from "./state.ts"
 /** Time before a site gets the file again, because pieces may have been lost. */
 const offerPause = millis(3000)
 
-/** The coordinator sends the file of its site to the sites whose file does not count. */
+/** The coordinator sends the file of its site to the sites whose file loses. */
 export function spreadToSites(step: ChangeStep): void {
   const { node, now } = step
   const { fileDocument, document } = node.configuration
@@ -54,7 +54,7 @@ export function onSiteFileOffered(
   takeLater(node, document)
 }
 
-/** The node takes the file once it may stop, unless it does not belong to it or is in use. */
+/** The node adopts the file once it can stop, unless the file omits the node or is already in use. */
 export function takeLater(node: ChangeState, document: string): void {
   const config = node.readConfiguration(document)
   const isHere = config?.nodes.some(({ id, site }) => id === node.self.id && site === node.self.site)
@@ -63,8 +63,8 @@ export function takeLater(node: ChangeState, document: string): void {
 }
 
 /**
- * Whether the file of another site counts, and this site runs no service that would be interrupted. With a
- * checksum, only that file is meant.
+ * Whether another site's file wins, and this site runs no service that would be interrupted. `checksum`
+ * restricts the test to that file.
  */
 export function givesWay(step: ChangeStep, checksum?: string): boolean {
   const { node } = step
@@ -76,14 +76,14 @@ export function givesWay(step: ChangeStep, checksum?: string): boolean {
   return isOutranked && node.ordered.services.every(({ assignment }) => assignment === undefined)
 }
 
-/** Whether another site is heard that has the file of this node. */
+/** Whether another reachable site has the same file as this node. */
 export function isFileOfOtherSite({ sites, config }: ChangeState): boolean {
   return [...sites.values()].some(
     ({ file, silent }) => !silent && file !== undefined && config.checksum.startsWith(file.checksum),
   )
 }
 
-/** Asked in each step, and hardly ever true. */
+/** Called in each step, and rarely true. */
 function haveOtherFiles({ sites, config }: ChangeState): boolean {
   for (const { file } of sites.values())
     if (file !== undefined && !config.checksum.startsWith(file.checksum)) return true

@@ -1,8 +1,8 @@
 /**
  * Clones: services that run on each of their nodes at once (SPEC S29), for example a proxy.
  *
- * They need no right and no owner, so nothing here waits for the ring. The members are told where each clone
- * runs, because other services may go only there.
+ * Clones need no right and have no owner, so nothing here waits for the ring. Members report where each clone
+ * runs, because other services may be restricted to those nodes.
  */
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId, type ServiceName } from "../../../protocol/units.ts"
@@ -21,7 +21,7 @@ import type { ServiceState, ServiceStep } from "./state.ts"
 export interface Clone {
   /** The latest order. Undefined if the control process has none. */
   readonly ordered: CloneOrder | undefined
-  /** Undefined until the control process has looked. */
+  /** Undefined until the control process has probed the clone. */
   readonly runs: boolean | undefined
   readonly reason: string
 }
@@ -43,7 +43,7 @@ export function tendClones(step: ServiceStep): void {
   }
 }
 
-/** In standby, a clone ends after the services that need it (SPEC S28). */
+/** In standby, a clone stops after the services that need it (SPEC S28). */
 function orderFor({ ordered, self, config, activations }: ServiceState, clone: ServiceName): CloneOrder {
   if (ordered.maintenance === true) return "leave"
   if (!isInStandby(ordered, self.id)) return "run"
@@ -66,7 +66,7 @@ const phaseOf = (runs: boolean | undefined): Phase => (runs === true ? "running"
 
 export interface CloneStatus {
   readonly name: string
-  /** One for each of its nodes that is in the membership. Other sites tell nothing of their clones. */
+  /** One for each of its nodes in the membership. Other sites do not report their clones. */
   readonly instances: readonly {
     readonly node: string
     readonly state: "running" | "stopped"
@@ -115,10 +115,7 @@ export function repeatCloneOrders(node: ServiceState): void {
   node.clones = new Map([...node.clones].map(([name, clone]) => [name, { ...clone, ordered: undefined }]))
 }
 
-/**
- * Time in ms that people hear nothing of a service whose companions run nowhere, because clones take a moment
- * to start.
- */
+/** Grace period before a service is reported as down for a missing companion. Clones take time to start. */
 const startedWithin = millis(20_000)
 
 /** Services that wait because one of their companions runs on no member. */
@@ -137,7 +134,7 @@ export function awaitedCompanion(
   return { what: `companion:${service.name}`, wait: startedWithin }
 }
 
-/** A service or clone that does not run on the node, although this service goes only with it. */
+/** A service or clone that this service must be colocated with, and that is not running on the member. */
 export function missingOn(
   { onlyWith = [] }: ServiceConfig,
   { phases }: View,

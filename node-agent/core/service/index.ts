@@ -119,9 +119,9 @@ function onMachineChecked(step: ServiceStep, fault: string | undefined): void {
 export const serviceDue = {
   /** Directs the instances of services with replicas. A primary knows whom to wait for before it starts. */
   replicas: { run: tendReplicas, next: noWakeUp },
-  /** A primary tells its progress several times a second, so its node needs no timer for this. */
+  /** A primary reports its progress several times a second, so its node needs no timer for this. */
   replicaSites: { run: watchSites, next: noWakeUp },
-  /** Directs the services that run on all nodes, and tells the members where they run. */
+  /** Directs the services that run on all nodes, and reports where they run. */
   clones: { run: tendClones, next: noWakeUp },
   /** Extends the rights of running services for as long as the membership and its site have theirs. */
   rights: { run: renewServices, next: noWakeUp },

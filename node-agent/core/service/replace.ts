@@ -7,8 +7,8 @@ import { unknownActivation } from "./start.ts"
 import type { ServiceStep } from "./state.ts"
 
 /**
- * Nothing is known of a new or changed service until the control process has looked. That process stops what
- * still runs of a service that was removed or changed, because it has the former configuration.
+ * The state of a new or changed service is unknown until the control process has probed it. That process also
+ * stops the remains of a removed or changed service, because it has the old configuration.
  */
 export function followServices(step: ServiceStep, before: ClusterConfig): void {
   const { node, effects } = step
@@ -25,7 +25,7 @@ export function followServices(step: ServiceStep, before: ClusterConfig): void {
   )
 }
 
-/** The control process repeats such a stop by itself (SPEC H21), so people only have to hear of it. */
+/** The control process retries such a stop automatically (SPEC H21), so it only has to be reported. */
 export function onFormerServiceTold(
   step: ServiceStep,
   service: ServiceName,

@@ -1,8 +1,8 @@
 /**
- * The restart of a resource that failed, with those after it, while the service keeps its node (SPEC S10).
+ * Restarts a failed resource and those after it, without moving the service (SPEC S10).
  *
- * This is done where the members would start the whole service here again at once. So the limits for failures
- * and the choice of the node are the same as after a stop.
+ * This happens only where the coordinator would restart the whole service on this node immediately. Failure
+ * limits and node selection are therefore the same as after a stop.
  */
 import { restartsResources } from "../../../protocol/version.ts"
 import { beginAct, endAct } from "../quorum/view.ts"
@@ -39,7 +39,7 @@ export function restartFrom(step: ServiceStep, activation: Activation, died: Die
   return true
 }
 
-/** The number of failures here with this one. Undefined if the service would not start here again at once. */
+/** The failure count on this node, including this failure. Undefined if there is no immediate restart. */
 function countIfRestarted(
   { node, now }: ServiceStep,
   { service: name, epoch, failuresHere }: Activation,

@@ -1,4 +1,4 @@
-/** The services of a node that starts. */
+/** The initial service state of a node. */
 import { after, type Instant, type ServiceName } from "../../../protocol/units.ts"
 import type { ChangeState } from "../configuration/state.ts"
 import type { StepState } from "../step/state.ts"
@@ -30,7 +30,7 @@ export function startServices(
   }
 }
 
-/** A control process has to look before this node knows what runs. */
+/** The state of a service is unknown until a control process has probed it. */
 export function unknownActivation(service: ServiceName): Activation {
   return {
     service,

@@ -1,7 +1,7 @@
 /**
  * Whether the target of an operator's command can take the work (SPEC O7). A ticket never moves to a site
- * that cannot use it, because its services would stop for nothing. A preference for a node that is away is
- * legitimate, so the answer says what is in the way.
+ * that cannot use it, because its services would stop needlessly. A preference for an offline node is
+ * legitimate, so the answer only names the obstacle.
  */
 
 import { siteLayout, standingIn } from "../../../protocol/configuration/votes.ts"
@@ -20,7 +20,7 @@ export function obstacleAtSite(node: ServiceState, ticket: Ticket, to: SiteId): 
   const { config, self, sites } = node
   if (to === self.site) return undefined
   const site = sites.get(to)
-  if (site?.heard === undefined || site.silent) return `site ${to} is not heard`
+  if (site?.heard === undefined || site.silent) return `site ${to} is unreachable`
   if (standingIn(siteLayout(config, to), site.members).kind === "minority") return `site ${to} has no quorum`
   const unable = config.services.find(
     (each) =>
@@ -57,12 +57,12 @@ export function obstacleOnNode(
   return obstacle && excludedText([{ node: nameOf(node, to), ...obstacle }])
 }
 
-/** What the operator should know of the command besides that it is ordered; empty if there is nothing. */
+/** Consequences of the command that the operator should know about. Empty if there are none. */
 export function consequenceOf(node: ServiceState, command: OperatorCommand, now: Instant): string {
   if (command.kind === "service-move") {
     const obstacle = obstacleOnNode(node, command.service, command.to, now)
     if (obstacle === undefined || isInMaintenance(node.ordered, command.service)) return ""
-    return `; ${obstacle}, so ${command.service} moves there when that has ended`
+    return `; ${obstacle}, so ${command.service} moves there once that is resolved`
   }
   if (command.kind === "ticket-move") {
     const { stranded } = servicesAtSite(node, command.ticket, command.to)

@@ -1,15 +1,15 @@
 /**
- * The phases of a service on this node. A phase is entered by the table in this file alone.
+ * The phases of a service on this node. Every phase change goes through the table in this file.
  *
  * A late answer of the control process is ignored, for example the success of a start that a stop has
- * overtaken. Any other transition that is missing here is a fault of this program, and stops it.
+ * overtaken. Any other transition that is missing here is a bug, and stops the agent.
  */
 import { assert } from "../../../protocol/assert.ts"
 import type { Phase } from "../replicated/state.ts"
 import { withEntry } from "../step/step.ts"
 import type { Activation, Known, ServiceState } from "./state.ts"
 
-/** What leads to another phase, in the words of ARCHITECTURE.md ("Life of an activation"). */
+/** The triggers of transitions, worded as in ARCHITECTURE.md ("Life of an activation"). */
 export const occasions = {
   start: "it is assigned, the node holds all leases and is able to start it",
   started: "its start succeeded",
@@ -99,7 +99,7 @@ export function setActivation(node: ServiceState, activation: Activation): void 
   node.activations = withEntry(node.activations, activation.service, activation)
 }
 
-/** The fields that an activation has in every phase, and takes along into the next one. */
+/** The fields that an activation has in every phase, which carry over into the next one. */
 export function knownOf(activation: Activation): Known {
   const { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops } = activation
   return { service, epoch, right, ended, reason, cause, failure, failuresHere, failedStops }

@@ -1,6 +1,6 @@
 /**
- * Which rules an in-sync set was ordered under (SPEC RS26, RS29). A set that names the present voters of its
- * ticket is kept at a majority of them (RS24). Any other set may have a successor that only one site knows.
+ * The rules under which an in-sync set was ordered (SPEC RS26, RS29). A set that names its ticket's current
+ * voters is stored at a majority of them (RS24). Any other set may have a successor that only one site knows.
  */
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter, mandateVoters } from "../../../protocol/configuration/votes.ts"
@@ -31,7 +31,7 @@ function votersOf({ config }: Configured, ticket: Ticket): string {
   return `${ticket}:${names.sort().join(",")}`
 }
 
-/** Whether the set names the present voters of its service's ticket. */
+/** Whether the set names the current voters of its service's ticket. */
 export function isAtVoters(node: Configured, set: InSyncSet | undefined): boolean {
   if (set?.voters === undefined) return false
   const service = node.config.services.find(({ name }) => name === set.service)
@@ -48,7 +48,7 @@ export function isWordOfWitness(node: TicketsState, written: InSyncSet): boolean
   return isAtVoters(node, written) && isOfLineage(node, written)
 }
 
-/** A voter whose word would not count now. */
+/** A voter whose set report would not be valid now. */
 export interface SilentVoter {
   /** The name of a site, or `witnessVoter`. */
   readonly voter: string
@@ -56,8 +56,8 @@ export interface SilentVoter {
 }
 
 /**
- * The voters that would give no word that counts, as far as this member knows. A voter that is out of reach
- * is not listed for that.
+ * The voters that would give no valid set report, as far as this member knows. Being unreachable does not put
+ * a voter on this list.
  */
 export function silentVoters(node: TicketsState, service: ServiceConfig): readonly SilentVoter[] {
   const state = node.tickets.get(service.ticket)
@@ -79,7 +79,7 @@ export function silentVoters(node: TicketsState, service: ServiceConfig): readon
   return reason === undefined ? silentSites : [...silentSites, { voter: witnessVoter, reason }]
 }
 
-/** Only the holder's coordinator follows the memo. The other nodes go by what it wrote into the set. */
+/** Only the holder's coordinator tracks the memo. The other nodes rely on what it wrote into the set. */
 function silenceOfWitness(node: TicketsState, { name, ticket }: ServiceConfig): InSyncSet["witness"] {
   if (!isWitnessVoter(node.config, ticket)) return undefined
   const { memo, gainedAt } = node.tickets.get(ticket) ?? {}
@@ -103,7 +103,7 @@ export function mayWaitForOtherSites(node: TicketsState, service: ServiceConfig)
 
 export type Rules = Pick<InSyncSet, "voters" | "lineage" | "witness">
 
-/** What a set says of its rules. Without voters, it says of the witness only that it is too old. */
+/** The rule fields of a set. A set without voters records only whether the witness is too old. */
 export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: boolean): Rules {
   const witness = needsMandate(node, service.ticket) ? silenceOfWitness(node, service) : undefined
   if (!hasVoters) return witness === "older" ? { witness } : {}
@@ -113,8 +113,8 @@ export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: b
 }
 
 /**
- * The sets of removed services that this site has to store, because it has older ones that name voters. Those
- * would count again if the service came back with these voters (SPEC RS26).
+ * Newer sets of removed services, which this site has to store because its older ones name voters. Those
+ * would be valid again if the service came back with the same voters (SPEC RS26).
  */
 export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
   return (node.ordered.inSync ?? []).flatMap((set) => {
@@ -124,7 +124,7 @@ export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
   })
 }
 
-/** A site with an outdated set of former voters. The voters change only if there is none (SPEC RS26). */
+/** A site with an outdated set of previous voters. Voters may change only if there is none (SPEC RS26). */
 export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly SiteId[]): SiteId | undefined {
   const isOutdated = (set: InSyncSet | undefined): boolean =>
     set?.voters !== undefined &&
@@ -138,7 +138,7 @@ export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly Site
   )?.site
 }
 
-/** The newest set that is stored here or that another site has told. */
+/** The newest set that is stored here or that another site has reported. */
 export function newestTold(node: TicketsState, name: ServiceName): InSyncSet | undefined {
   const told = [...node.sites.values()].map(({ replicas }) => replicas.get(name)?.set)
   return withSets(node.ordered.inSync, told)?.find(({ service }) => service === name)

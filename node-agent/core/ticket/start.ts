@@ -1,4 +1,4 @@
-/** How tickets begin: with the votes of the durable record, and without a word from other sites. */
+/** The initial ticket state: the votes from the durable record, and no reports from other sites. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { mandateVoters } from "../../../protocol/configuration/votes.ts"
 import { after, epoch, type Instant, type SiteId } from "../../../protocol/units.ts"
@@ -23,8 +23,8 @@ export function startTickets(
 }
 
 /**
- * The sites and tickets of a configuration that was taken up live (SPEC LC18). What the record knows of a
- * ticket that comes back counts as after a start.
+ * Sets up the sites and tickets after a live change (SPEC LC18). A ticket that comes back is restored from
+ * the record, as after a start.
  */
 export function followTickets({ node, now }: TicketsStep): void {
   const { config, self, tickets, sites } = node
@@ -35,7 +35,7 @@ export function followTickets({ node, now }: TicketsStep): void {
   )
 }
 
-/** Without the votes of those that have none any more, for example of a witness that was removed. */
+/** Drops the votes of voters that no longer exist, for example a removed witness. */
 function kept(config: ClusterConfig, state: TicketState | undefined): TicketState | undefined {
   if (state === undefined) return undefined
   const voters = mandateVoters(config, state.ticket).map((each) =>

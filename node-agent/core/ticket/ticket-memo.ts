@@ -1,4 +1,4 @@
-/** The memo of a ticket at the witness, which holds the witness's words (SPEC RS25, RS26). */
+/** The memo of a ticket at the witness, which holds the witness's set reports (SPEC RS25, RS26). */
 import type { Instant, Ticket } from "../../../protocol/units.ts"
 import { type LeaseSummary, mandateLease } from "../../../protocol/witness/lease.ts"
 import { withSets } from "../replicated/in-sync.ts"
@@ -26,7 +26,7 @@ function setsIn({ memo }: LeaseSummary): readonly InSyncSet[] {
   return Array.isArray(value) ? value : []
 }
 
-/** `lease` is from the reply that brought the vote. A memo without the service gives no word. */
+/** `lease` is from the reply that brought the vote. A memo without the service reports no set. */
 export function noteWordsOfWitness(node: TicketsState, lease: LeaseSummary, until: Instant): void {
   const ticket = ticketOf(node, lease)
   if (ticket === undefined) return
@@ -65,7 +65,7 @@ export function memoDue(
     const set = storedSet(node, name)
     if (set === undefined || !isAtVoters(node, set)) return []
     if (!hasWordOn(node, state, name)) return isCertain(node, service) ? [set] : []
-    // The claim is repeated while writes wait, because the vote that brought the word may have ended.
+    // The claim is repeated while writes wait, because the vote that brought the report may have expired.
     return set.leaving !== undefined && isOfThisGrant(node, state, set) ? [set] : []
   })
   if (due.length === 0) return undefined
@@ -75,7 +75,7 @@ export function memoDue(
   return { base: memo.version, text: asciiJson(withSets(kept, due)) }
 }
 
-/** Whether the holder wakes the witness's vote: to write the memo, or for a word that a site cannot give. */
+/** Whether the holder wakes the witness's vote: to write the memo, or for a report that a site lacks. */
 export function needsMemo(node: TicketsState, state: TicketState, now: Instant): boolean {
   if (memoDue(node, state, now) !== undefined) return true
   return (

@@ -1,5 +1,5 @@
 /**
- * The witness's vote for a ticket rests while the votes of sites are a majority, and is woken before it is
+ * The witness's vote for a ticket is idle while the sites' votes form a majority, and is woken before it is
  * needed (SPEC M12).
  */
 import { isWitnessVoter } from "../../../protocol/configuration/votes.ts"
@@ -17,15 +17,15 @@ export function witnessVotes(node: TicketsState, { ticket }: TicketState): boole
 const wakingShare = 5 / 8
 
 /**
- * True if the votes of the sites do not make a majority, or soon will not. Then the witness's vote has
- * to be there before they expire. Otherwise it rests (SPEC M12).
+ * True if the sites' votes are not a majority, or soon will not be. The witness's vote then has to arrive
+ * before they expire. Otherwise it stays idle (SPEC M12).
  */
 export function needsWitness(node: TicketsState, state: TicketState, now: Instant): boolean {
   const from = witnessNeededFrom(node, state)
   return from === undefined || from <= now
 }
 
-/** From when on the witness's vote is needed. Undefined if the votes of the sites make no majority now. */
+/** When the witness's vote becomes needed. Undefined if the votes of the sites make no majority now. */
 export function witnessNeededFrom(node: TicketsState, state: TicketState): Instant | undefined {
   const until = mandateOfSitesUntil(node, state)
   return until === undefined ? undefined : after(until, millis(-wakingShare * node.config.timings.mandateTtl))

@@ -127,7 +127,7 @@ describe("a failure would stop a service", () => {
       { layout: "2x2", change: silent },
       [
         threat("the witness", "the site has ticket main only with its vote"),
-        threat("site north", "no node of south that may run it is heard"),
+        threat("site north", "no node of south that may run it is reachable"),
       ],
     ],
   ])("%s", (_, situation, threats) => {
@@ -143,7 +143,7 @@ test("a fence device that does not answer is a fault, and one that is missing is
   }
   expect(outlook({ layout: "1x3", more: guarded })).toMatchObject({ next_node: "n2", threats: [] })
   expect(outlook({ layout: "1x3", more: guarded, change: dead }).threats).toEqual([
-    threat("n1", "a person has to confirm that it is off"),
+    threat("n1", "an operator has to confirm that it is off"),
   ])
 })
 
@@ -195,14 +195,14 @@ describe("a limit of the configuration is no fault", () => {
       "another site takes over only when a person has confirmed",
       { layout: "2x1", more: { service: [service("ledger", { proof: "operator" })] } },
       [
-        limit("n1", "the site has no other node, and a person has to confirm that it stopped here"),
-        limit("site north", "a person has to confirm that it stopped here"),
+        limit("n1", "the site has no other node, and an operator has to confirm that it stopped here"),
+        limit("site north", "an operator has to confirm that it stopped here"),
       ],
     ],
     [
       "nothing proves that the owner stopped",
       { layout: "1x3", more: { service: [service("ledger", { proof: "operator" })] } },
-      [limit("n1", "a person has to confirm that it is off")],
+      [limit("n1", "an operator has to confirm that it is off")],
     ],
   ])("%s", (_, situation, threats) => {
     expect(outlook(situation).threats).toEqual(threats)

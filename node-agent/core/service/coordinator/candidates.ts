@@ -24,7 +24,7 @@ export interface Candidacy {
   readonly view: View
   /** Services that the coordinator is about to assign, each with its node. */
   readonly planned: ReadonlyMap<ServiceName, NodeId>
-  /** A member that is about to be turned off. */
+  /** A member that is about to be fenced. */
   readonly condemned: NodeId | undefined
   readonly now: Instant
 }
@@ -32,8 +32,8 @@ export interface Candidacy {
 /**
  * The operator's choice comes first, then the node on which the service is restarted.
  *
- * After these comes the node with the fewest failures, and among equals the first in the configuration. Nodes
- * that are passed over because of their failures are tried if no other node is able.
+ * Next is the node with the fewest failures; ties go to the first in the configuration. Nodes that have
+ * reached the migration threshold are tried only if no other node is eligible.
  */
 export function targetOf(node: ServiceState, candidacy: Candidacy): NodeId | undefined {
   const { service, record } = candidacy
@@ -62,12 +62,12 @@ function isPassedOver({ service, record }: Candidacy, member: NodeId): boolean {
   return failuresOn(record, member) >= thresholdOf(service)
 }
 
-/** Why the service does not go to this node; undefined if it may. Operators read it in `status`. */
+/** Why the node is not eligible for the service, or undefined if it is. Shown in `status`. */
 export function obstacleOf(node: ServiceState, candidacy: Candidacy, member: NodeId): Exclusion | undefined {
   return obstacleBesideData(node, candidacy, member) ?? replicaObstacle(node, candidacy, member)
 }
 
-/** The same, whatever data the node has. */
+/** Like `obstacleOf`, but ignores the state of the node's data. */
 export function obstacleBesideData(
   node: ServiceState,
   candidacy: Candidacy,
@@ -94,8 +94,8 @@ export function obstacleBesideData(
 }
 
 /**
- * A service that this one is kept apart from, and that is assigned to the member, is about to be, or is not
- * reported as stopped there.
+ * A service that has anti-affinity with this one, and that is assigned to the member, is about to be, or is
+ * not reported as stopped there.
  */
 function rivalOn(
   node: ServiceState,
@@ -116,7 +116,7 @@ function rivalOn(
   )
 }
 
-/** Asked for each service and each member whenever services are placed. */
+/** A cache, because every placement needs this for each service and each member. */
 const knownRivals = new WeakMap<ClusterConfig, Map<ServiceName, readonly ServiceConfig[]>>()
 
 function rivalsOf(config: ClusterConfig, service: ServiceConfig): readonly ServiceConfig[] {
@@ -145,7 +145,7 @@ function areApart(service: ServiceConfig, other: ServiceConfig): boolean {
 }
 
 /**
- * The node that the service goes back to (SPEC S19), and for how long that node has to be able before.
+ * The node that the service fails back to (SPEC S19), and how long that node must be eligible first.
  *
  * Undefined if the service stays where it is.
  */
@@ -162,7 +162,7 @@ export function failbackOf(
   return to === undefined ? undefined : { to, wait, what: `failback:${name}:${to}` }
 }
 
-/** Number of failures from which on a node is passed over while another one is able. */
+/** The failure count at which a node is avoided, as long as another node is eligible. */
 export function thresholdOf({ migrationThreshold }: ServiceConfig): number {
   return migrationThreshold ?? defaults.migrationThreshold
 }
@@ -174,7 +174,7 @@ export function noNodeAble(node: ServiceState, candidacy: Candidacy): Reason {
   return { code: isConflict ? "conflicting-data" : "no-eligible-node", excluded }
 }
 
-/** What keeps the service off each node of the site that may run it. */
+/** The reason why each of the service's nodes at this site is excluded. */
 export function obstaclesHere(node: ServiceState, candidacy: Candidacy): readonly ExcludedNode[] {
   return node.config.nodes.flatMap(({ id, name, site }) => {
     if (site !== node.self.site || !candidacy.service.nodes.includes(id)) return []

@@ -1,7 +1,4 @@
-/**
- * Failures of services (SPEC S10): how long a node is left alone after one, and when the coordinator orders
- * that old ones are forgotten.
- */
+/** Service failures (SPEC S10): the backoff before a node is tried again, and the expiry of old failures. */
 import { defaults } from "../../../../protocol/configuration/profiles.ts"
 import {
   after,
@@ -24,11 +21,11 @@ type Forget = Message & { readonly kind: "forget" }
 /**
  * Time in ms until a node is tried again after its first failure. It doubles with each further one.
  *
- * 5 s: what a service needs from elsewhere may start at the same time as the service.
+ * 5 s: an external dependency may be starting at the same time as the service.
  */
 const pauseMin = 5_000
 
-/** 5 min: a service that no node can start is still tried often enough to come back by itself. */
+/** 5 min: a service that no node can start is still retried often enough to recover automatically. */
 const pauseMax = 300_000
 
 /**
@@ -60,7 +57,7 @@ export function mayRestartAtOnce(
   return resource !== undefined && count <= Math.max(1, limit)
 }
 
-/** Until when the node is left alone. It is in the past if the node may be tried. */
+/** The end of the node's backoff. It is in the past if the node may be tried. */
 export function pauseOf({ pauses }: ServiceState, service: ServiceName, on: NodeId): Instant {
   return pauses.get(service)?.get(on) ?? instant(Number.NEGATIVE_INFINITY)
 }

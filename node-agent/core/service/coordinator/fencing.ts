@@ -1,10 +1,10 @@
 /**
- * Fence devices (SPEC S15): the coordinator has nodes turned off that block a service.
+ * Fence devices (SPEC S15): the coordinator powers off nodes that block a service.
  *
- * A device that confirms `off` counts like an operator who confirms (SPEC S5). The confirmation vouches for
- * what was known when the device was asked, because the node may have acted since.
+ * A device's confirmation of `off` is treated like an operator's (SPEC S5). It covers only what was known
+ * when the device was called, because the node may have acted since.
  *
- * Two halves of a cluster never turn each other off, because only a quorate membership asks.
+ * Two partitions never fence each other, because only a quorate membership calls a device.
  */
 
 import { after, type Instant, millis, type NodeId, ringKey } from "../../../../protocol/units.ts"
@@ -14,9 +14,9 @@ import { report } from "../../step/notices.ts"
 import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 
-/** What a confirmation vouches for now: the known starts of the node, and the epochs of the tickets. */
+/** What a confirmation would cover now: the node's known incarnations, and the ticket epochs. */
 export function vouchedNow(node: ServiceState, target: NodeId): Vouched {
-  // The ordered state may know of a start that this node never heard.
+  // The ordered state may know an incarnation that this node has never heard from.
   const heard = node.links.peers.get(target)?.incarnation ?? 0
   const incarnation = Math.max(heard, assignedIncarnation(node, target)) as ServiceState["incarnation"]
   const mandates = [...node.tickets.values()].map(({ ticket, epoch }) => ({ ticket, epoch }))
@@ -42,10 +42,10 @@ export interface FenceAttempt {
   readonly again: Instant
 }
 
-/** Time in ms in which a node that started together with this one is heard (Pacemaker: `dc-deadtime`). */
+/** Time in ms for a node that booted together with this one to appear (Pacemaker: `dc-deadtime`). */
 export const startupGrace = millis(20_000)
 
-/** Silence in ms after which a starting node counts as gone. It sends several frames in this time. */
+/** Silence in ms after which a starting node is treated as gone. It sends several frames in this time. */
 const silentMax = millis(2_000)
 
 /** Time in ms between two attempts on one node. It doubles up to `retryMax`. */
@@ -53,7 +53,7 @@ const retryMin = 5_000
 
 const retryMax = 60_000
 
-/** Whether a device can turn the node off for this one. No node turns itself off. */
+/** Whether this node can fence the target with a device. A node never fences itself. */
 function isFenceable(node: ServiceState, target: NodeId): boolean {
   return target !== node.self.id && hasDevice(node, target)
 }
@@ -69,7 +69,7 @@ export function fenceNodes(step: ServiceStep, targets: readonly NodeId[]): void 
   }
 }
 
-/** Whether a person has to act, because no device can do it or an attempt has failed. */
+/** Whether an operator has to act, because the node has no fence device or an attempt has failed. */
 export function isPersonNeeded(node: ServiceState, target: NodeId): boolean {
   const failures = attemptOf(node, target)?.failures ?? 0
   return !isFenceable(node, target) || failures > 0
@@ -81,8 +81,8 @@ export function onFenceConfirmed(step: ServiceStep, operation: number): void {
   if (attempt === undefined) return
   replace(node, { ...attempt, outcome: "confirmed" })
   report(step, "fence-confirmed", nameOf(node, attempt.node), "its fence device turned it off")
-  // A newer membership asks again if it still needs the confirmation. The device then answers quickly. So it
-  // does after a member was turned off (SPEC S24).
+  // A newer membership calls the device again if it still needs the confirmation, and gets a quick answer.
+  // The same applies after a member was fenced (SPEC S24).
   if (attempt.ring !== ringOf(node) || node.view?.members.includes(attempt.node) === true) return
   const number = node.operator.nextNumber
   node.operator = { ...node.operator, nextNumber: number + 1 }
@@ -104,7 +104,7 @@ export function onFenceFailed(step: ServiceStep, operation: number, reason: stri
   report(step, "fence-failed", nameOf(node, attempt.node), reason)
 }
 
-/** Operators are told of each device that fails, and when all devices answer again. */
+/** Reports each device that fails, and reports when all devices respond again. */
 export function onDeviceChecked(step: ServiceStep, device: string, problem: string | undefined): void {
   const { node } = step
   const before = node.deadDevices.size
@@ -178,7 +178,7 @@ function isSame(a: Vouched, b: Vouched): boolean {
   )
 }
 
-/** The attempt of the present membership. */
+/** The attempt of the current membership. */
 function attemptOf(node: ServiceState, target: NodeId): FenceAttempt | undefined {
   const ring = ringOf(node)
   return node.fencing.find((each) => each.node === target && each.ring === ring)

@@ -1,8 +1,8 @@
 /**
- * Where a service goes (SPEC S). The coordinator asks for each service what is to be done next.
+ * Service placement (SPEC S). Gives the coordinator the next action for each service.
  *
- * A takeover needs every absent node fenced that may own the service (S2). Without that, the service is
- * blocked, and operators are told. Pure.
+ * A takeover requires that every absent node that may own the service is fenced (S2). Otherwise the service
+ * is blocked, and operators are alerted. Pure.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -50,13 +50,13 @@ export type Placement =
   /** Fencing is complete at `at`. */
   | { readonly kind: "wait"; readonly node: NodeId; readonly at: Instant }
   | { readonly kind: "revoke"; readonly epoch: string; readonly reason: RevokeReason }
-  /** The node cannot stop the service, and is turned off once its other services have left it. */
+  /** The node cannot stop the service, and is fenced once its other services have left it. */
   | { readonly kind: "turn-off"; readonly node: NodeId }
-  /** The service is down although it should run here, and no node can run it. People are told. */
+  /** The service is down although it should run here, and no node can run it. Operators are alerted. */
   | { readonly kind: "nowhere"; readonly reason: Reason }
   /** Nothing is to be done. `status` shows the reason; there is none if the service is where it should be. */
   | { readonly kind: "hold"; readonly reason: Reason | undefined }
-  /** These nodes are not fenced, and time does not fence them. */
+  /** These nodes are not fenced, and waiting will not fence them. */
   | { readonly kind: "blocked"; readonly nodes: readonly NodeId[] }
 
 /** `planned` has the services that the coordinator is about to assign. */
@@ -112,9 +112,7 @@ function situationOf(
 
 const noPlan: Candidacy["planned"] = new Map()
 
-/**
- * Services that go back to an earlier one of their nodes, with the time that this node has to be able before.
- */
+/** Services that will fail back, each with how long its preferred node must be eligible first. */
 export function failbacks(node: ServiceState, now: Instant): readonly Lasting[] {
   const { view } = node
   if (view === undefined) return []
@@ -127,8 +125,8 @@ export function failbacks(node: ServiceState, now: Instant): readonly Lasting[] 
 }
 
 /**
- * For these reasons several services stop together. Those that started after others then stop before them
- * (SPEC S28). For all other reasons a service stops at once.
+ * These reasons stop several services together, in reverse start order (SPEC S28). For any other reason a
+ * service stops immediately.
  */
 const shared: readonly RevokeReason[] = [
   "ticket-moves",
@@ -138,7 +136,7 @@ const shared: readonly RevokeReason[] = [
   "owner-standby",
 ]
 
-/** Whether a primary has to end at once, without any preparation (SPEC RS14). */
+/** Whether a primary has to stop immediately, without any preparation (SPEC RS14). */
 function isUrgent(reason: RevokeReason): boolean {
   return !switchovers.includes(reason)
 }
@@ -160,7 +158,7 @@ function stopsAfter(node: ServiceState, situation: Situation, reason: RevokeReas
     const ticket = node.tickets.get(service.ticket)
     const assignment = record === undefined ? undefined : presentAssignment(record, view)
     if (record === undefined || ticket === undefined || assignment === undefined) return false
-    // One that cannot be stopped keeps no other one from stopping.
+    // A service that cannot be stopped does not block other stops.
     if (view.phases.get(assignment.owner)?.get(service.name)?.phase === "failed") return false
     if (assignment.revoked) return true
     const why = reasonToStop(node, { ...situation, service, record, ticket }, assignment)
@@ -277,7 +275,7 @@ function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean 
   return view.phases.get(member)?.get(service.name)?.phase === "stopped"
 }
 
-/** Assigns the service if every absent node is fenced that may own it (SPEC S2). */
+/** Assigns the service if every absent node that may own it is fenced (SPEC S2). */
 function assignWhenFenced(node: ServiceState, situation: Situation, target: NodeId): Placement {
   const { service, now } = situation
   const suspects = suspectsOf(node, situation)
@@ -294,8 +292,8 @@ function assignWhenFenced(node: ServiceState, situation: Situation, target: Node
 }
 
 /**
- * Time from the end of the rights until the suspects are fenced, by former files as well (SPEC S27).
- * Undefined if time does not fence them.
+ * Time from the expiry of the rights until the suspects are fenced, under old configuration files as well
+ * (SPEC S27). Undefined if waiting does not fence them.
  */
 function marginOf(
   node: ServiceState,
@@ -308,18 +306,18 @@ function marginOf(
   return former.fencedAfter === null ? undefined : millis(Math.max(own, former.fencedAfter))
 }
 
-/** Nodes that may run the service, by former files as well. */
+/** Nodes that may run the service, under old configuration files as well. */
 function ableNodes(node: ServiceState, service: ServiceConfig): readonly NodeId[] {
   return [...new Set([...service.nodes, ...(formerTermsOf(node, service)?.nodes ?? [])])]
 }
 
-/** The instant at which all deadlines of former owners have passed (SPEC S3). */
+/** The instant at which all deadlines of previous owners have passed (SPEC S3). */
 function endOfRights(node: ServiceState, { service, ticket, view }: Situation): Instant {
   const mandate = needsMandate(node, service.ticket)
     ? (ticket.gainedAt ?? instant(Number.POSITIVE_INFINITY))
     : view.activateAt
   // A lease that was vacant or moved to this ring adds nothing: any two quorate memberships share a member,
-  // and activateAt counts its old leases.
+  // and activateAt includes its old leases.
   const voice =
     view.standing.kind === "needs-witness" && view.voice.waitedOut
       ? (view.voice.grantedAt ?? instant(Number.POSITIVE_INFINITY))
@@ -355,13 +353,13 @@ function remoteSuspects(node: ServiceState, { service, record, ticket }: Situati
   const ownBefore = record.assignment !== undefined && mandateOf(record.assignment.epoch) === ticket.epoch
   const proven = ownBefore || ticket.proven.includes(service.name)
   const released = ticket.releasedEpoch >= ticket.epoch - 1
-  // A former file may have had the service on another ticket, or on one of more sites.
+  // An old file may have put the service on another ticket, or on a ticket with more sites.
   const isEdited = formerTermsOf(node, service) !== undefined
   if (!isEdited && (!needsMandate(node, service.ticket) || proven || released)) return []
   return ableNodes(node, service).filter((id) => siteOf(node, id) !== node.self.site)
 }
 
-/** Whether no former owner can still act. A site that gets the ticket then needs no fencing (SPEC W13). */
+/** Whether no previous owner can still act. A site that gets the ticket then needs no fencing (SPEC W13). */
 export function isSettled(node: ServiceState, service: ServiceConfig, now: Instant): boolean {
   const record = node.ordered.services.find((each) => each.service === service.name)
   const ticket = node.tickets.get(service.ticket)

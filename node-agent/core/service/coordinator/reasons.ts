@@ -155,9 +155,9 @@ function exclusionText(exclusion: Exclusion): string {
     case "unable":
       return `is unable: ${exclusion.detail}`
     case "awaiting-sites":
-      return `waits to learn whether ${exclusion.sites.join(" and ")} has newer data`
+      return `is waiting to learn whether ${exclusion.sites.join(" and ")} has newer data`
     case "awaiting-nodes":
-      return `waits to learn what data there are on ${exclusion.nodes.join(" and ")}`
+      return `is waiting for the replication position of ${exclusion.nodes.join(" and ")}`
     default:
       return fixedExclusions[exclusion.code]
   }

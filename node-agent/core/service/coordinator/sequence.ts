@@ -1,7 +1,7 @@
 /**
  * The order in which services of a site start (SPEC S28). `placement.ts` has the order in which they stop.
  *
- * It is there for the services and not for safety: a right that ends stops a service whatever runs beside it.
+ * The order is a convenience, not a safety rule: when a right expires, the service stops regardless.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { Instant, ServiceName } from "../../../../protocol/units.ts"

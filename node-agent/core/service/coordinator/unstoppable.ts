@@ -1,8 +1,8 @@
 /**
  * Services that a member cannot stop (SPEC S24). They may still run there, so they start nowhere else.
  *
- * The coordinator has that member turned off if a fence device can do it and the others do without its vote.
- * The other services of the member move before. Otherwise people are told what to do.
+ * The coordinator fences that member if it has a fence device and the others keep quorum without it. The
+ * member's other services are moved first. Otherwise operators are alerted.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId } from "../../../../protocol/units.ts"
@@ -15,10 +15,10 @@ import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { fenceNodes, hasDevice } from "./fencing.ts"
 
-/** One failed stop may be chance. The next one comes 5 s later. */
+/** A single failed stop may be transient. The retry follows 5 s later. */
 const failedStopsMax = 2
 
-/** 1 min: the other services get the time for a stop that fails once and is tried again. */
+/** 1 min: long enough for the other services to stop, even if a stop fails once and is retried. */
 const patience = millis(60_000)
 
 /** The member on which the service cannot be stopped. */
@@ -31,7 +31,7 @@ export function stuckOn(view: View, { name, nodes }: ServiceConfig): NodeId | un
   })
 }
 
-/** The member that is turned off, so that a service which it cannot stop may run elsewhere. */
+/** The member to fence, so that a service that it cannot stop can run elsewhere. */
 export function condemned(node: ServiceState): NodeId | undefined {
   const { view, config } = node
   if (view === undefined || config.fences === undefined) return undefined
@@ -54,7 +54,7 @@ function couldMove(node: ServiceState, view: View, { name, nodes }: ServiceConfi
   })
 }
 
-/** Whether a device can turn the member off, and the others then still have quorum. */
+/** Whether a device can fence the member, and the others then still have quorum. */
 function canBeSpared(node: ServiceState, view: View, member: NodeId): boolean {
   if (!hasDevice(node, member)) return false
   const rest = view.voters.filter((voter) => voter !== member)
@@ -62,7 +62,7 @@ function canBeSpared(node: ServiceState, view: View, member: NodeId): boolean {
   return standing === "majority-alone" || (standing === "needs-witness" && node.health.uplink === "ok")
 }
 
-/** For how long the member has been about to be turned off. */
+/** Tracks how long the member has been waiting to be fenced. */
 export function condemnedFor(node: ServiceState): readonly Lasting[] {
   const member = condemned(node)
   return member === undefined ? [] : [condemnation(member)]
@@ -88,7 +88,7 @@ function hasOnlyStuckServices(node: ServiceState, member: NodeId): boolean {
   })
 }
 
-/** No node turns itself off. A coordinator that should be turned off gives its role away first. */
+/** A node never fences itself. A coordinator that has to be fenced hands over its role first. */
 export function leaveTurningOffToOthers(step: ServiceStep): void {
   const { node } = step
   const { view, self } = node

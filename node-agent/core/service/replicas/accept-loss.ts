@@ -13,7 +13,7 @@ import { noSet, presentAssignment } from "./sets.ts"
 
 type AcceptLoss = OperatorCommand & { readonly kind: "service-accept-loss" }
 
-/** The command for the in-sync set of now, or why there is nothing to accept. */
+/** Binds the command to the current in-sync set, or explains why there is nothing to accept. */
 export function lossNow(step: ServiceStep, command: AcceptLoss): AcceptLoss | Refusal {
   const { node } = step
   if (ringVersion(node) < keepsInSyncSets)
@@ -23,12 +23,12 @@ export function lossNow(step: ServiceStep, command: AcceptLoss): AcceptLoss | Re
   if (service?.replicas !== true)
     return refused("unable", `${command.service} is not a service with replicas`)
   if (!service.nodes.includes(command.node))
-    return refused("unable", `that node does not run ${command.service}`)
+    return refused("unable", `that node is not allowed to run ${command.service}`)
   const isAssigned = node.view !== undefined && record && presentAssignment(record, node.view) !== undefined
   if (isAssigned === true) return refused("unable", `${command.service} has a primary, so nothing is lost`)
   const ticket = node.tickets.get(service.ticket)
   if (siteOf(node, command.node) !== node.self.site)
-    return refused("unable", "that node is at another site: ask there")
+    return refused("unable", "that node is at another site: run the command there")
   if (ticket !== undefined && isWithoutTicket(node, service) && !isInReach(step, ticket))
     return refused(
       "unable",

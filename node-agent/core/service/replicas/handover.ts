@@ -1,9 +1,9 @@
 /**
- * A site leaves a ticket to another one if its services cannot run here and can there (SPEC RS21.3, RS21.4).
+ * A site hands a ticket over if its services cannot run here but can elsewhere (SPEC RS21.3, RS21.4).
  *
- * Sites tell each other which of their nodes are able. A holder without one asks for a successor, and
- * releases the ticket when another site answers that it could promote a node now. All of this is policy: the
- * next site promotes by RS19 like any other.
+ * Sites report to each other which of their nodes are eligible. A holder without one asks for a successor,
+ * and releases the ticket when another site answers that it could promote a node now. This is only policy:
+ * RS19 applies to the next site's promotion as usual.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -34,13 +34,13 @@ import type { ServiceState, ServiceStep } from "../state.ts"
 import { awaitedPositions, dataOn, startedWithin } from "./candidates.ts"
 import { presentAssignment } from "./sets.ts"
 
-/** Time in ms that an instance has to start and tell its position, while another site is ready. */
+/** Time in ms that an instance has to start and report its position, while another site is ready. */
 const answeredWithin = millis(5_000)
 
 /** Time in ms in which another site finds the ticket vacant at the witness and claims it. */
 const standsBackFor = millis(20_000)
 
-/** Coordinator: decides whether the site wants the ticket. Returns the site that is to get it. */
+/** Coordinator: decides whether the site wants the ticket. Returns the site that should get it. */
 export function tendHandover(step: ServiceStep, state: TicketState): SiteId | undefined {
   const { node, now } = step
   const situations = situationsOn(node, state, now)
@@ -74,7 +74,7 @@ function situationOf(node: ServiceState, service: ServiceConfig, now: Instant): 
   return view && record && { service, record, view, planned: view.assigning, condemned: undefined, now }
 }
 
-/** The site starts the service on none of its nodes, because an operator wants it so. */
+/** Whether the service is deliberately not started at this site. */
 function isPaused(node: ServiceState, { service, record }: Candidacy): boolean {
   if (record.wanted === "stopped" || isInMaintenance(node.ordered, service.name)) return true
   if (record.mode === "manual" && !record.summoned) return true
@@ -139,7 +139,7 @@ function successorOf(
   return withData.find(isAble) ?? withData.find((site) => !isHeard(node, site))
 }
 
-/** A holder waits until the site has looked at its data, so that the ticket does not come straight back. */
+/** A holder waits until the site has checked its data, so that the ticket does not come straight back. */
 type Needed = "able" | "ready"
 
 function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, needed: Needed): boolean {
@@ -149,7 +149,7 @@ function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, need
   return needed === "ready" ? told.readyFor === set.number : told.able.some((id) => set.nodes.includes(id))
 }
 
-/** The words of RS19 do not come, so another site may have newer data. */
+/** The voters' reports (RS19) have not arrived, so another site may have newer data. */
 function hasStalled(node: ServiceState, situation: Candidacy): boolean {
   const { service, record, view, now } = situation
   const awaited = isAssigned(record, view) ? undefined : awaitedPositions(node, situation)
@@ -157,7 +157,7 @@ function hasStalled(node: ServiceState, situation: Candidacy): boolean {
   return unheardSites(node, service).length > 0
 }
 
-/** Standing back ends early when a site is heard again, or an operator accepts the loss. */
+/** The site stops backing off early when another site is reachable again, or an operator accepts the loss. */
 function standingBackSince(
   node: ServiceState,
   { stoodBackAt }: TicketState,
@@ -169,7 +169,7 @@ function standingBackSince(
   return isBack || elapsed(stoodBackAt, now) >= standsBackFor ? undefined : stoodBackAt
 }
 
-/** What the coordinator tells the other sites of the nodes here. */
+/** The eligibility of this site's nodes, which the coordinator reports to the other sites. */
 export function abilityOf(node: ServiceState, service: ServiceConfig, now: Instant): Ability | undefined {
   const situation = situationOf(node, service, now)
   if (situation === undefined) return undefined
@@ -189,7 +189,7 @@ export function abilityOf(node: ServiceState, service: ServiceConfig, now: Insta
   }
 }
 
-/** Whether a site that is heard has the data and an able node, so that people need not act. */
+/** Whether a reachable site has the data and an eligible node, so that operators need not act. */
 export function isHandedOver(node: ServiceState, service: ServiceConfig, now: Instant): boolean {
   const state = node.tickets.get(service.ticket)
   if (state?.handover === undefined || state.stoodBackAt !== undefined) return false
@@ -197,7 +197,7 @@ export function isHandedOver(node: ServiceState, service: ServiceConfig, now: In
   return next !== undefined && isHeard(node, next)
 }
 
-/** Tells people why a site with the data leaves the ticket vacant; undefined if it does not. */
+/** Why a site that has the data leaves the ticket vacant, for operators. Undefined if it does not. */
 export function whyLeftToSilentSite(
   node: ServiceState,
   service: ServiceConfig,

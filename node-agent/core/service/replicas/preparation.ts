@@ -1,6 +1,6 @@
 /**
- * A primary that an order or a departure is about to end prepares for that first, while it takes writes (SPEC
- * RS14). A database would otherwise write all that it has in memory while no client can write.
+ * Before a switchover, the primary prepares while it still accepts writes (SPEC RS14). Otherwise a database
+ * would flush all its buffers at a time when no client can write.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type Instant, millis, type NodeId, type ServiceName } from "../../../../protocol/units.ts"
@@ -10,7 +10,7 @@ import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { presentAssignment, setOf, toldBy } from "./sets.ts"
 
-/** Time in ms that the primary has for it. Half of what a leaving node has beside its stops. */
+/** Time limit in ms for the preparation. Half of the margin that a leaving node has on top of its stops. */
 export const preparedWithin = millis(15_000)
 
 export function isAboutToEnd(
@@ -37,14 +37,14 @@ export function preparationOf(
     return undefined
   const isRunning = node.view.phases.get(owner)?.get(service.name)?.phase === "running"
   const primary = toldBy(node.view, service, owner)?.primary
-  // One that tells nothing may be dead, and is not waited for.
+  // A silent primary may be dead, and is not waited for.
   if (!isRunning || primary?.epoch !== epoch || primary.isPrepared === true) return undefined
   return { what: `prepare:${service.name}`, wait: preparedWithin }
 }
 
 /**
- * Whether the primary on this node still prepares, which leaves the cluster. Without a successor that could
- * begin at once, it ends at once.
+ * Whether the primary on this leaving node is still preparing. It stops immediately if no successor is ready
+ * to take over.
  */
 export function preparesToLeave(
   node: ServiceState,

@@ -1,7 +1,7 @@
 /**
- * Whether this site would take a service with replicas over if the primary's site were lost now. Only the
- * site itself knows its nodes, what operators have ordered there, and its way to the witness, so it tells the
- * others. People read it; no right rests on it.
+ * Whether this site would take over a service with replicas if the primary's site were lost now. Only the
+ * site itself knows its nodes, its operator settings and its uplink to the witness, so it reports the result
+ * to the others. Informational only: no right depends on it.
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -38,7 +38,7 @@ export function readinessHere(
   if (here.length === 0) return { kind: "unready", ...notInSync(node, service, [site]) }
   const told = readinessAt(node, service, lost, now)
   if (told?.kind !== "primary") {
-    const reason = `${site} hears no primary at ${lost}, so it may have gone on without ${namesOf(node.config, here)}`
+    const reason = `${site} has no contact with a primary at ${lost}, which may have continued without ${namesOf(node.config, here)}`
     return { kind: "unready", cause: "primary-unheard", reason }
   }
   const excluded = here.flatMap((id) => {
@@ -55,10 +55,10 @@ export function readinessHere(
     : { kind: "unready", ...trouble }
 }
 
-/** Heartbeats after which a site's word counts as unknown: one may be lost, and the next one late. */
+/** Heartbeat intervals after which a site's report is stale: one may be lost, and the next one late. */
 const heartbeatsFresh = 2.5
 
-/** What another site has told; undefined if that is too long ago. */
+/** The readiness that another site reported. Undefined if the report is stale. */
 export function readinessAt(
   { sites, config }: ServiceState,
   { name }: ServiceConfig,
@@ -93,7 +93,7 @@ export function notInSync(node: ServiceState, service: ServiceConfig, sites: rea
 /** In characters, so that a reason fits into one datagram with the in-sync set. */
 const reasonMax = 160
 
-/** Why the site would not start the service, however able its nodes are. */
+/** Why the site would not start the service, even on an eligible node. */
 function heldBack(node: ServiceState, service: ServiceConfig, now: Instant): Unreadiness | undefined {
   const { site } = node.self
   const record = node.ordered.services.find((each) => each.service === service.name)
@@ -108,7 +108,7 @@ function heldBack(node: ServiceState, service: ServiceConfig, now: Instant): Unr
   return undefined
 }
 
-/** As for any service, because the node is in sync and tells its position only once the primary is gone. */
+/** Ignores the data, because the node is in sync and reports its position only once the primary is gone. */
 function obstacleOn(
   node: ServiceState,
   service: ServiceConfig,
@@ -139,7 +139,7 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
   const ofSite = (site: SiteId): Unreadiness | undefined => {
     const { heard, silent: isSilent } = sites.get(site) ?? {}
     if (site === self.site || (heard !== undefined && !isSilent)) return troubleOf(site)
-    return { cause: "site-unheard", reason: `${self.site} does not hear ${site}, whose vote is then needed` }
+    return { cause: "site-unheard", reason: `${self.site} cannot reach ${site}, whose vote would be needed` }
   }
   const away = witnessTrouble(node, view?.members ?? [])
   const ofWitness: Unreadiness | undefined =
@@ -160,7 +160,7 @@ export function silenceOf({ voter, reason }: SilentVoter): Unreadiness {
   if (voter === witnessVoter)
     return reason === "older"
       ? { cause: "witness-older", reason: "the witness is too old to store an in-sync set" }
-      : { cause: "witness-no-set", reason: "the witness knows no in-sync set (new, replaced or set back)" }
+      : { cause: "witness-no-set", reason: "the witness knows no in-sync set (new, replaced or rolled back)" }
   return reason === "older"
     ? { cause: "older-agents", reason: `${voter} has agents of an older release` }
     : {

@@ -1,7 +1,7 @@
 /**
  * What the loss of the primary's site would do to a service with replicas, as a node of any site knows it:
  * from the configuration, the newest in-sync set, and what each other site says of itself (`readiness.ts`).
- * People read it; no right rests on it.
+ * Informational only: no right depends on it.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { gradeOf, namesOf } from "../../../../protocol/proof-sheet/grade.ts"
@@ -40,11 +40,11 @@ export type SiteLoss = {
 interface Survived {
   readonly outcome: "survived"
   readonly next_site: SiteId
-  /** The one with the furthest data takes over (SPEC RS7). */
+  /** The node with the most advanced data takes over (SPEC RS7). */
   readonly next_nodes: readonly string[]
-  /** The longest time until then. The promotion itself comes on top. */
+  /** The longest failover time, not including the promotion itself. */
   readonly takeover_ms: number
-  /** The witness's vote was needed lately. Waiting it out is part of `takeover_ms` (SPEC M12). */
+  /** The witness's vote was needed recently. `takeover_ms` includes the wait for its expiry (SPEC M12). */
   readonly witness_awake: boolean
 }
 
@@ -55,7 +55,7 @@ interface NotSurvived {
   /** Where an operator has to look or act. */
   readonly about_site?: string | undefined
   readonly about_nodes?: readonly string[] | undefined
-  /** Of `not-in-sync`, if this agent saw it begin. */
+  /** For `not-in-sync`: when it began, if this agent saw that. */
   readonly since_ms?: WallTime | undefined
 }
 
@@ -82,7 +82,7 @@ function outcomeOf(
   const outcome = "not-survived"
   const limit = siteLossLimit(config, service)
   if (limit !== undefined) return { outcome, cause: limit, reason: limitTexts[limit] }
-  if (lost === undefined) return { outcome, cause: "no-primary", reason: "no primary of it is known yet" }
+  if (lost === undefined) return { outcome, cause: "no-primary", reason: "no primary is known yet" }
   const others = sitesOfTicket(node, service.ticket).filter((site) => site !== lost)
   const [first, ...more] = others.filter((site) => hasDataAt(node, service, site))
   if (first === undefined) return withoutData(node, service, lost)
@@ -126,7 +126,7 @@ function outcomeAt(
   if (told?.kind !== "ready" || nodes.length === 0 || time === undefined)
     return described(
       node,
-      { cause: "site-unheard", reason: `${site} has not said that it would take over` },
+      { cause: "site-unheard", reason: `${site} has not confirmed that it would take over` },
       site,
     )
   const isAwake = told.isAwake || (lost === self.site && isAwakeHere(node, service))
@@ -139,7 +139,7 @@ function outcomeAt(
   }
 }
 
-/** The site may have spoken before it knew the newest set. */
+/** The site may have reported before it knew the newest set. */
 function stillInSync(
   node: ServiceState,
   service: ServiceConfig,

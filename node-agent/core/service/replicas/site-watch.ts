@@ -1,7 +1,7 @@
 /**
- * Tells people when a service with replicas would not survive the loss of its site, and when its writes wait
- * for a node that cannot leave the in-sync set (SPEC RS24). The primary's node reports. A new primary
- * does not know what the former one reported, so it says once how things stand.
+ * Alerts operators when a service with replicas would not survive the loss of its site, and when its writes
+ * wait for a node that cannot leave the in-sync set (SPEC RS24). The primary's node reports this. A new
+ * primary does not know what the old one reported, so it reports the current state once.
  */
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { isWitnessVoter } from "../../../../protocol/configuration/votes.ts"
@@ -51,7 +51,7 @@ export function stallOf(node: ServiceState, service: ServiceConfig): Stall | und
   }
 }
 
-/** Time for which a leaving node holds writes up before people are told: several posts to the witness. */
+/** How long a leaving node may block writes before an alert: time for several posts to the witness. */
 const stalledAfter = millis(3_000)
 
 /** Called in each step. */
@@ -99,7 +99,7 @@ function watchStall(
   const { node, now } = step
   const phase = node.activations.get(service.name)?.phase
   const stall = phase === "starting" || phase === "running" ? stallOf(node, service) : undefined
-  // Between two memberships nothing is known of the primary, and the wait may go on.
+  // Between two memberships the primary's state is unknown, and the wait may continue.
   if (phase === "running" && node.view === undefined && before !== undefined) return before
   const stalledAt = stall && (before?.stalledAt ?? now)
   const isStalled = stalledAt !== undefined && elapsed(stalledAt, now) >= stalledAfter

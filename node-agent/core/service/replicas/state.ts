@@ -6,39 +6,39 @@ import type { InstanceDetails, Position } from "../../step/replica.ts"
 export interface Instance {
   /** The latest order to follow a primary, as text. Undefined if the control process has none. */
   readonly followed: string | undefined
-  /** The membership and the in-sync set for which the position was asked last. */
+  /** The membership and the in-sync set for which the position was last requested. */
   readonly asked: string | undefined
   /** The answer, until all members have it. */
   readonly position: ToldReplica | undefined
-  /** As primary: what it has to wait for. */
+  /** As primary: the replicas that writes have to wait for. */
   readonly waits: Waits | undefined
-  /** As primary: the latest set that is in force, and how far all its nodes have the data. */
+  /** As primary: the latest set in force, and the position that all its nodes have reached. */
   readonly proven: { readonly set: string; readonly position: Position } | undefined
-  /** As primary: how far it is. */
+  /** As primary: its current write position. */
   readonly offset: number
-  /** As primary: how far it was, and when, for each replica. Moves on when the replica has got there. */
+  /** As primary: per replica, a past write position and its time. Advances when the replica reaches it. */
   readonly marks: ReadonlyMap<NodeId, { readonly offset: number; readonly at: Instant }>
-  /** As primary: the replicas that confirm its writes in time. Undefined before it told its progress. */
+  /** As primary: the replicas that confirm its writes in time. Undefined until its first report. */
   readonly confirming: readonly NodeId[] | undefined
-  /** As primary: when it told its progress last. */
+  /** As primary: when it last reported its progress. */
   readonly progressAt: Instant | undefined
-  /** As primary: how far replicas are behind, as all members learn it. */
+  /** As primary: the replication lag of each replica, as reported to the members. */
   readonly behind: readonly (readonly [NodeId, number])[]
   readonly details: InstanceDetails | undefined
-  /** As primary: whether it was told to prepare its end, and has. */
+  /** As primary: the state of its preparation for a switchover. */
   readonly preparation: "none" | "ordered" | "done"
 }
 
-/** What a node has seen of a service with replicas at several sites. No decision rests on it. */
+/** What a node has seen of a service with replicas at several sites. No decision depends on it. */
 export interface SiteWatch {
   /** Whether the in-sync set has nodes of several sites, and since when if this node saw that change. */
   readonly isSpread: boolean
   readonly since: WallTime | undefined
   /** As primary: since when writes wait for a node that cannot leave the set. */
   readonly stalledAt: Instant | undefined
-  /** As primary: the conditions that people were told of. */
+  /** As primary: the conditions that were reported to operators. */
   readonly isStalled: boolean
-  /** Undefined: a former primary may have told them either. */
+  /** Undefined if unknown, because a previous primary may have reported either value. */
   readonly isExposed: boolean | undefined
 }
 
@@ -55,10 +55,10 @@ interface Waits {
   readonly nodes: readonly NodeId[]
   /** Replicas that have to be in sync before it acknowledges any write. */
   readonly missing: number
-  /** What people were told of the in-sync set. */
+  /** The state of the in-sync set that was last reported to operators. */
   readonly company: Company
   readonly isOrdered: boolean
-  /** How far the primary was before it was ordered to wait. */
+  /** The primary's position before it was ordered to wait. */
   readonly position: Position
 }
 

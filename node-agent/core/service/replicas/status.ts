@@ -1,4 +1,4 @@
-/** What people see of the instances of a service with replicas. */
+/** The status of the instances of a service with replicas. */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { mandateMajority } from "../../../../protocol/configuration/votes.ts"
@@ -30,13 +30,13 @@ export interface ReplicaStatus {
    * that are connected, at the site of the primary.
    */
   readonly behind?: number
-  /** Of PostgreSQL. Known at the site of the node. */
+  /** PostgreSQL only. Known at the node's own site. */
   readonly timeline?: number
-  /** Data that only this node had, kept until a person removes them. */
+  /** Data that only this node had, kept until an operator removes it. */
   readonly diverged?: { readonly path: string; readonly acknowledged: boolean }
 }
 
-/** Of a service with replicas. */
+/** Status fields that only services with replicas have. */
 export interface ReplicationStatus {
   /** The instances, one for each node of the service. Older agents do not send them. */
   readonly replicas?: readonly ReplicaStatus[]
@@ -48,7 +48,7 @@ export interface ReplicationStatus {
   readonly stalled?: Stall | undefined
   /** This site has the ticket, and promotes no node before it knows that these sites have no newer data. */
   readonly awaited_sites?: readonly string[] | undefined
-  /** These sites are heard, but too many voters have lost their state. Only an operator can end the wait. */
+  /** These sites are reachable, but too many voters lost their state. Only an operator can end the wait. */
   readonly needs_decision?: true | undefined
   /** What the loss of the primary's site would do. Left out if the replicas are meant for one site. */
   readonly site_loss?: SiteLoss | undefined
