@@ -8,7 +8,7 @@ import { accepted, key } from "../../../support/config-builder.ts"
 test.each([
   ["a1", "is this node"],
   ["a2", "is a member of the ring"],
-  ["a3", "was heard 120 ms ago"],
+  ["a3", "was heard from 120 ms ago"],
   ["a4", undefined],
   ["b1", "belongs to site south"],
   ["c1", "config apply --destroyed west"],
