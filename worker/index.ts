@@ -10,7 +10,7 @@
  *   GET    /v1/clusters/:cluster             leases, sites, nodes, quota, events, incidents, deliveries
  *   DELETE /v1/clusters/:cluster             deletes the cluster, but keeps the epochs of its leases
  *   GET    /v1/clusters/:cluster/events      newest events, `?limit=1..1000`
- *   GET    /v1/clusters/:cluster/metrics     the same for Prometheus
+ *   GET    /v1/clusters/:cluster/metrics     the cluster's state for Prometheus
  *   POST   /v1/clusters/:cluster/move        moves the cluster to a new object
  *   ...    /v1/clusters/:cluster/...         alerts, credentials and node keys: `http/api.ts`
  *   ...    /dashboard/...                    the dashboard: `http/dashboard/routes.ts`

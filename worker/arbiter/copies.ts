@@ -6,7 +6,7 @@
  * reporting that the node is in their ring. An agent that has not reached any peer is therefore a suspect
  * while its node is in a ring that is still posting.
  *
- *   suspect  -- the ring is silent for `holdOff` ----->  admitted: it was a restart
+ *   suspect  -- the ring is silent for deadMan / 2 --->  admitted: it was a restart
  *   suspect  -- the ring still has another agent ---->  copy: refused for as long as it posts
  *
  * The witness's clock is used here, but only to refuse claims and to alert. It never expires a lease

@@ -17,6 +17,7 @@ export async function withoutRealTime(runtimeDirectory: string): Promise<readonl
         only: ["real-time"],
       })
       if (answer.kind === "error") return [answer.error]
+      // Every release begins this finding with the name of the kernel's scheduling policy.
       const isReady = answer.value.some(({ found }) => found.startsWith("SCHED_FIFO"))
       return isReady ? [] : [`${peer.name} runs without SCHED_FIFO`]
     }),
