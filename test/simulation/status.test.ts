@@ -159,7 +159,7 @@ const cases: readonly Case[] = [
     done: (world) => {
       world.witness.up = false
     },
-    seen: "if n1 or n2 is lost, ledger stops: the witness, whose vote is then needed, cannot be reached",
+    seen: "if n1 or n2 is lost, ledger stops: the witness's vote would be needed, but the witness is unreachable",
     undone: (world) => {
       world.witness.up = true
     },

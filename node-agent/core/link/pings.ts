@@ -1,9 +1,9 @@
 /**
  * Measures the links to a node for an operator (SPEC LN12): `quorumbeat ping`.
  *
- * A ping goes over every link to the node as a sealed frame of the length that the operator wants, and is
- * answered over the same link. The answer says when the ping arrived, and which earlier ones did, so that
- * the operator learns about each direction. Nothing here changes the state of a link.
+ * A ping goes over every link to the node as a sealed frame of the requested size, and is answered over the
+ * same link. The answer says when the ping arrived, and which earlier ones did, so that the operator learns
+ * about each direction. Nothing here changes the state of a link.
  */
 
 import { assert } from "../../../protocol/assert.ts"
@@ -26,7 +26,7 @@ import { sendOver } from "./send.ts"
 import { versionWith } from "./session.ts"
 import type { Link, LinksState, LinksStep, Ping } from "./state.ts"
 
-/** Time that an answer may take. The slowest profile has a round trip below half a second. */
+/** Timeout for an answer. Even in the slowest profile, a round trip takes less than half a second. */
 const patience = millis(1_000)
 
 /** Long frames take ten times as long over a serial line as the token. */
@@ -34,10 +34,10 @@ function patienceOf({ links: { spares } }: LinksState): Millis {
   return spares === undefined ? patience : millis(Math.max(patience, 10 * spares.timings.retransmit))
 }
 
-/** Pings of this node that may wait for answers at the same time. */
+/** Maximum number of outstanding pings from this node. */
 const waitingMax = 16
 
-/** An answer has 32 bits for the pings before. */
+/** An answer reports on earlier pings in a 32-bit mask. */
 const rememberedMax = 32
 
 export function startPing(step: LinksStep, request: number, { node: to, size }: PingCommand): void {
@@ -64,11 +64,11 @@ function refusalOf(node: LinksState, to: NodeId, size: number): CommandResult | 
   const other = node.config.nodes.find(({ id }) => id === to)
   if (other === undefined || to === node.self.id) return unknownNode(to)
   if (size < pingBytesMin || size > datagramBytesMax)
-    return refused("size", `a frame has ${pingBytesMin} to ${datagramBytesMax} bytes`)
+    return refused("size", `the frame size must be ${pingBytesMin} to ${datagramBytesMax} bytes`)
   const version = versionWith(node.sessions, to)
   if (version === undefined) return refused("not-heard", `${other.name} does not answer on any link`)
   if (version < answersPings) return refused("older-agent", `upgrade the agent of ${other.name} first`)
-  if (node.links.waiting.length >= waitingMax) return refused("busy", "too many pings wait for answers")
+  if (node.links.waiting.length >= waitingMax) return refused("busy", "too many pings are outstanding")
   return undefined
 }
 
@@ -79,7 +79,7 @@ function unknownNode(to: NodeId): CommandResult {
 export function onPing(step: LinksStep, from: NodeId, arrived: LinkId, frame: PingFrame): void {
   const { node, now } = step
   const link = node.links.peers.get(from)?.links[frame.link]
-  // A ping that arrives over another link than it was sent over says nothing about either link.
+  // A ping that arrives on a different link than it was sent on says nothing about either link.
   if (link === undefined || (arrived === "wan" ? 0 : arrived) !== frame.link) return
   if (frame.kind === "ping") {
     const at = Math.floor(shown(now) * 1_000) % u48Max

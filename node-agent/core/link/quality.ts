@@ -2,27 +2,27 @@
  * The level of a link (SPEC LN4, LN5), from its silence, loss, jitter and round trip, each with a threshold.
  * Pure.
  *
- * Silence is counted in looks and not in time, because a node that was stopped has looked only once since.
+ * Silence is measured in checks, not time, because a node that was paused has checked only once since.
  */
 import type { LinkThresholds } from "../../../protocol/configuration/cluster.ts"
 import { lossMax } from "../../../protocol/frames/frame.ts"
 import { type Millis, millis } from "../../../protocol/units.ts"
 import type { Link, LinkLevel } from "./state.ts"
 
-/** Looks without a frame, where a frame is due at each look. One look may fall between two frames. */
+/** Checks without a frame, where one is due at each check. A single check may fall between two frames. */
 const silentQuiet = 2
 
 const silentDown = 4
 
 export interface Judgement {
   readonly level: LinkLevel
-  /** Text for people; empty for `up`. */
+  /** Text for operators; empty for `up`. */
   readonly reason: string
 }
 
 const good: Judgement = { level: "up", reason: "" }
 
-/** Judges a link by incoming frames alone. A frame is due every `stride` looks. */
+/** Judges a link by incoming frames alone. A frame is due every `stride` checks. */
 export function judgeIncoming(
   link: Pick<Link, "silent" | "expected" | "lost" | "samples" | "jitter" | "rtt" | "incoming">,
   thresholds: LinkThresholds,
@@ -42,15 +42,10 @@ export function judgeIncoming(
   return link.silent >= silentQuiet * stride ? { level: "quiet", reason: "frames are missing" } : good
 }
 
-/**
- * A suspect link is good again below this share of a threshold, so that its level does
- * not flap at the threshold.
- */
+/** Hysteresis: a suspect link recovers only below this fraction of a threshold, so that it does not flap. */
 const betterShare = 0.8
 
-/**
- * Judges both directions (SPEC LN4.2): the worse of what this node receives and what the peer reports counts.
- */
+/** Rates both directions (SPEC LN4.2): the worse of this node's and the peer's measurements wins. */
 export function judgeLink(
   incoming: Judgement,
   peerReport: Link["peerReport"],
@@ -69,8 +64,8 @@ export function judgeLink(
 /**
  * Whether more frames are lost than the threshold allows.
  *
- * While the link is good, the loss must also exceed twice the deviation by chance, and the frames that a
- * probe may have overtaken.
+ * While the link is good, the loss must also exceed two standard deviations plus the frames that a probe may
+ * have overtaken.
  */
 function isLossBeyond(
   { expected, lost }: Pick<Link, "expected" | "lost">,
@@ -83,9 +78,7 @@ function isLossBeyond(
 
 export const underWayMax = 3
 
-/**
- * Number of round trips that are kept. With fewer than `samplesMin`, the figures are shown and not judged.
- */
+/** Number of round trips that are kept. With fewer than `samplesMin`, the values are shown but not rated. */
 const samplesMax = 16
 
 const samplesMin = 8
@@ -115,10 +108,10 @@ function median(values: readonly number[]): number {
 /** The counts are halved after this many frames. Old losses fade, and 0.1 % can be told from 0.2 %. */
 const lossWindow = 10_000
 
-/** Spare links carry few frames, and would show a fault for an hour after its end. */
+/** Spare links carry few frames, and would show a fault for an hour after it has cleared. */
 export const spareLossWindow = 32
 
-/** Updates the loss. The peer had sent `sent` frames in all when it sent this count. */
+/** Updates the loss. The peer had sent `sent` frames in total when it sent this count. */
 export function compareCounts(
   link: Pick<Link, "compared" | "expected" | "lost" | "received">,
   sent: number,
@@ -131,7 +124,7 @@ export function compareCounts(
   if (sent <= compared.sent) return { compared, expected: link.expected, lost: link.lost }
   const due = sent - compared.sent
   const expected = link.expected + due
-  // Below 0 for a moment if a frame arrives that already counted as lost.
+  // Briefly negative if a frame arrives that was already counted as lost.
   const lost = link.lost + due - (received - compared.received)
   const share = expected > window ? 0.5 : 1
   return { compared: now, expected: expected * share, lost: lost * share }

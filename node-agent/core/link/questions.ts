@@ -1,6 +1,6 @@
 /**
- * Questions of an operator's command to the agents of other nodes (SPEC LN13). The core only carries the
- * texts. The control process of the other node answers.
+ * Requests that an operator's command sends to the agents of other nodes (SPEC LN13). The core only
+ * transports the text; the other node's control process answers.
  */
 
 import { type AnswerFrame, frameLimits, type QuestionFrame } from "../../../protocol/frames/frame.ts"
@@ -13,7 +13,7 @@ import { send } from "./send.ts"
 import { versionWith } from "./session.ts"
 import type { Answered, Asked, LinksState, LinksStep } from "./state.ts"
 
-/** Time until the next part, which a program of the other node may have to work out. */
+/** Timeout for the next part. The other node may have to run a command to produce it. */
 const patience = millis(15_000)
 /** Longer than a round trip between sites. */
 const repeatAfter = millis(250)
@@ -28,7 +28,7 @@ export function startQuestion(step: LinksStep, request: number, { node: to, text
     return
   }
   const { links } = node
-  // Unlike a count, the time does not begin again with the agent, whose former question may still be known.
+  // Unlike a counter, the time does not restart with the agent, whose last question a peer may still have.
   const time = Math.floor(now) % numbers
   const id = isLater(time, links.lastQuestion) ? time : (links.lastQuestion + 1) % numbers
   links.lastQuestion = id
@@ -36,7 +36,7 @@ export function startQuestion(step: LinksStep, request: number, { node: to, text
   links.asked = [...links.asked, asked]
 }
 
-/** Questions are numbered in 32 bits. After 49 days the numbers begin again. */
+/** Question ids have 32 bits and wrap around after 49 days. */
 const numbers = 2 ** 32
 
 function isLater(id: number, known: number): boolean {
@@ -52,7 +52,7 @@ function refusalOf(node: LinksState, to: NodeId, text: string): CommandResult | 
   if (version === undefined) return refused("not-heard", `${other.name} does not answer on any link`)
   if (version < answersPings) return refused("older-agent", `upgrade the agent of ${other.name} first`)
   return node.links.asked.some((each) => each.to === to)
-    ? refused("busy", `another question to ${other.name} waits for its answer`)
+    ? refused("busy", `another request to ${other.name} is still pending`)
     : undefined
 }
 
@@ -93,7 +93,7 @@ export function onQuestionAnswered(
   answerPart(step, answered, 0)
 }
 
-/** An empty answer is one empty part. Whoever answers keeps to the limit. */
+/** An empty answer is one empty part. The responder must stay within the size limit. */
 function partsOf(text: string): readonly string[] {
   const count = Math.max(Math.ceil(Math.min(text.length, answerCharactersMax) / frameLimits.textBytes), 1)
   return Array.from({ length: count }, (_, part) =>

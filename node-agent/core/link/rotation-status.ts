@@ -1,17 +1,19 @@
-/** What people see of the ring key (SPEC KR). */
+/** The state of the ring key, as shown to operators (SPEC KR). */
 import type { Instant, NodeId } from "../../../protocol/units.ts"
 import type { RingKeys } from "../step/ring-keys.ts"
 import { awaitedNodes } from "./rotation.ts"
 import type { LinksState } from "./state.ts"
 
 export interface RingKeyStatus {
-  /** The newest key that this node has: its id, and a mark that does not give it away. */
+  /** The newest key that this node has: its id, and a fingerprint that does not reveal it. */
   readonly key: string
-  /** `accepting`: the former key seals. `sending`: this one does. `settled`: only this one is accepted. */
+  /**
+   * `accepting`: sealing with the old key. `sending`: with this key. `settled`: only this key is accepted.
+   */
   readonly step: RingKeys["kind"]
-  /** What this node knows of all nodes. */
+  /** The state of each node, as far as this node knows. */
   readonly nodes: readonly { readonly node: string; readonly state: "lacks" | "has" | "sends" | "left-out" }[]
-  /** The nodes that keep this node from its next step. */
+  /** The nodes that this node is waiting for before its next step. */
   readonly waits_for: readonly string[]
 }
 

@@ -1,10 +1,10 @@
 /**
- * Replaces the ring key while the cluster runs (SPEC KR). No node leads: each one tells the others which
- * nodes have the new key and which seal with it, as far as it knows. It takes its own next step when all do.
+ * Rotates the ring key while the cluster is running (SPEC KR). There is no leader: each node reports which
+ * nodes it knows to have the new key and to seal with it, and takes its next step once all of them do.
  *
- *   settled    makes a new key, or takes that of another node
- *   accepting  waits until all nodes have the new key, and seals with the former one
- *   sending    waits until all nodes seal with the new key, and still accepts the former one
+ *   settled    generates a new key, or fetches it from another node
+ *   accepting  waits until all nodes have the new key, and seals with the old one
+ *   sending    waits until all nodes seal with the new key, and still accepts the old one
  */
 
 import { after, elapsed, type Instant, millis, type NodeId } from "../../../protocol/units.ts"
@@ -25,15 +25,15 @@ import type { KeyRing } from "./session-state.ts"
 import { type SiteMessage, sendSiteMessage } from "./site-messages.ts"
 import type { LinksState, LinksStep, Rotation } from "./state.ts"
 
-/** Time between two messages about a rotation to the same node, because messages get lost. */
+/** Interval at which rotation messages to a node are repeated, because they can get lost. */
 const tellingPause = millis(1_000)
 /** Time before a node asks again for a copy of the new key. */
 const requestPause = millis(1_000)
-/** Time between two steps of a node. Datagrams under way still arrive, and each peer learns of the first. */
+/** Pause between two steps, so that datagrams in flight arrive and every peer learns of the first step. */
 const stepPause = millis(1_000)
-/** Time before a change of the key files that failed is tried again. */
+/** Delay before a failed change of the key files is retried. */
 const retryPause = millis(5_000)
-/** A node that was heard within this time is not left out. */
+/** A node that was heard within this time cannot be left out. */
 const presence = millis(10_000)
 
 type Told = SiteMessage & { readonly kind: "ring-key" }
@@ -63,13 +63,13 @@ export function keyRingOf(keys: RingKeys): KeyRing {
   return { active: keys.kind === "accepting" ? former : key, accepted: [key, former] }
 }
 
-/** A node that was left out, or has just joined, may come with the former key alone (SPEC KR4). */
+/** A node that was left out, or has just joined, may have only the old key (SPEC KR4). */
 function noteHolders({ sessions, config, rotation: { keys, has } }: LinksState): void {
   const lacking = config.nodes.map(({ id }) => id).filter((id) => !has.includes(id))
   noteLacking(sessions, keys?.kind === "sending" && lacking.length > 0 ? lacking : undefined)
 }
 
-/** `quorumbeat key rotate`: makes a new key, unless a rotation is under way. */
+/** `quorumbeat key rotate`: generates a new key, unless a rotation is under way. */
 export function beginRotation(step: LinksStep, request: number): void {
   const { node } = step
   const { keys, isChanging } = node.rotation
@@ -80,17 +80,20 @@ export function beginRotation(step: LinksStep, request: number): void {
       request,
       refused(
         "by-restarts",
-        "this agent has several --ring-key: end that change first, with the new key alone",
+        "this agent runs with several --ring-key options: restart it with only the new key first",
       ),
     )
   if (older.length > 0)
     return answer(
       step,
       request,
-      refused("older-agent", `upgrade the agent of ${older.join(", ")} first: it cannot take a new key`),
+      refused(
+        "older-agent",
+        `upgrade the agent of ${older.join(", ")} first: it does not support key rotation`,
+      ),
     )
   if (keys.kind !== "settled" || isChanging)
-    return answer(step, request, { kind: "done", message: "the ring key is being changed, and that goes on" })
+    return answer(step, request, { kind: "done", message: "a ring key rotation is already in progress" })
   update(node, { request })
   change(step, { kind: "create" })
 }
@@ -109,11 +112,15 @@ export function leaveOut(step: LinksStep, request: number, id: NodeId): void {
   if (name === undefined || id === node.self.id)
     return answer(step, request, refused("unknown-node", `there is no other node ${id}`))
   if (keys === undefined || keys.kind === "settled")
-    return answer(step, request, refused("nothing-to-do", "the ring key is not being changed"))
+    return answer(step, request, refused("nothing-to-do", "no ring key rotation is in progress"))
   if (isPresent(node, id, now))
-    return answer(step, request, refused("still-here", `${name} answers, and gets the new key by itself`))
+    return answer(
+      step,
+      request,
+      refused("still-here", `${name} is reachable and will get the new key automatically`),
+    )
   update(node, { leftOut: union(leftOut, [id]), nextTelling: now })
-  answer(step, request, { kind: "done", message: `the change of the ring key does not wait for ${name}` })
+  answer(step, request, { kind: "done", message: `the ring key rotation will not wait for ${name}` })
 }
 
 function isPresent({ links }: LinksState, id: NodeId, now: Instant): boolean {
@@ -141,12 +148,12 @@ export function nextRotationWork(node: LinksState): Instant | undefined {
 }
 
 function isNextStepSafe(node: LinksState, keys: RingKeys, now: Instant): boolean {
-  // A node that seals with the new key knew that all have it.
+  // A node seals with the new key only once it knows that all nodes have it.
   if (keys.kind === "accepting" && hearsKey(node.sessions, ringKeyId(keys.key))) return true
   return awaitedNodes(node, now).length === 0
 }
 
-/** The nodes that have to have the new key, or to seal with it, before this node takes its next step. */
+/** The nodes that must have the new key, or seal with it, before this node takes its next step. */
 export function awaitedNodes(node: LinksState, now: Instant): readonly NodeId[] {
   const { keys, has, sends, leftOut } = node.rotation
   const ready = keys?.kind === "accepting" ? has : sends
@@ -177,7 +184,7 @@ export function onRotationTold(step: LinksStep, from: NodeId, told: Told): void 
     learn(step, told)
     if (keys.kind === "settled" && told.former !== "") tell(step, from)
   } else if (keys.kind === "sending" && told.former === keys.key) {
-    // The peer replaces this key already, so it has sealed with it.
+    // The peer is already replacing this key, so it has sealed with it.
     learn(step, { has: [], sends: [from], left: [] })
   } else if (keys.kind === "sending" && told.former === keys.former && rotation.has.includes(from)) {
     // The peer has taken another new key since it took this one (SPEC KR8).
@@ -190,15 +197,15 @@ export function onRotationTold(step: LinksStep, from: NodeId, told: Told): void 
 }
 
 /**
- * Whether the peer's new key replaces the one that this node has. Of two for one, the one that seals already
- * counts, or else the higher one.
+ * Whether the peer's new key supersedes this node's key. If two new keys compete, the one that is already
+ * used for sealing wins, or else the higher one.
  */
 function isNewer(keys: RingKeys, { key, former, sends }: Told): boolean {
   if (keys.kind === "settled") return former === keys.key
   return keys.kind === "accepting" && former === keys.former && (sends.length > 0 || key > keys.key)
 }
 
-/** What another node knows of the same key is true for this node as well, because nodes go no step back. */
+/** Merges another node's knowledge of the same key. It stays true, because nodes never go back a step. */
 function learn({ node, now }: LinksStep, told: Pick<Told, "has" | "sends" | "left">): void {
   const { rotation } = node
   const sends = union(rotation.sends, told.sends)
@@ -259,10 +266,10 @@ export function onRingKeysChanged(step: LinksStep, keys: RingKeys): void {
   noteHolders(node)
   log(step, "info", "ring-keys-changed", { step: keys.kind, key: keys.key })
   if (rotation.request !== undefined)
-    answer(step, rotation.request, { kind: "done", message: `made the ring key ${keys.key}` })
+    answer(step, rotation.request, { kind: "done", message: `created ring key ${keys.key}` })
 }
 
-/** Nothing has changed. The present keys stay in use. */
+/** Nothing has changed. The current keys stay in use. */
 export function onRingKeysFailed(step: LinksStep, reason: string): void {
   const { node, now } = step
   const { request, problem } = node.rotation

@@ -1,10 +1,10 @@
 /**
  * Spare links (SPEC SL): serial lines and disks. They are slow, so they carry the ring only while no network
- * to the peer works. Otherwise they carry a probe now and then, which shows that they would.
+ * to the peer works. Otherwise they carry only an occasional probe, which shows that they work.
  *
- * No node has to notice a failure first: a frame that is repeated goes over the spare links too, and a frame
- * that comes first over a spare link is answered over it. While the ring rests on spare links, it works
- * with the timings that suit the slowest of them. Rights are counted as always.
+ * No node has to detect a failure first: a retransmitted frame also goes over the spare links, and a frame
+ * that arrives first over a spare link is answered over it. While the ring depends on spare links, it uses
+ * timings that suit the slowest of them. Lease durations do not change.
  */
 import type { Timings } from "../../../protocol/configuration/cluster.ts"
 import { spareTimings } from "../../../protocol/configuration/spare-links.ts"
@@ -12,13 +12,13 @@ import type { Frame, OrderedMessage } from "../../../protocol/frames/frame.ts"
 import { after, elapsed, type Instant, type Millis, millis, type NodeId } from "../../../protocol/units.ts"
 import type { Link, LinksState, LinksStep, PeerLinks, SpareState } from "./state.ts"
 
-/** One peer after the other is probed over its spare links. */
+/** Interval of probes over spare links, which go to one peer at a time. */
 export const probeSparesEvery = millis(1_000)
 
-/** Two beats of the slowest profile, so that a failure of one direction is not found again at each beat. */
+/** Two heartbeats of the slowest profile, so that a one-way failure is not rediscovered at each one. */
 const usedFor = millis(2_000)
 
-/** The timings that decide about progress. No right is counted by them. */
+/** The timings for retransmission and failure detection. No lease depends on them. */
 export function paceOf({ config, links }: LinksState): Timings {
   return links.spares?.inUse === true ? links.spares.timings : config.timings
 }
@@ -31,7 +31,7 @@ export function startSpares({ config, self }: Pick<LinksState, "config" | "self"
   return found && { timings: found.timings, perByte: found.perByte, inUse: false, turn: 0 }
 }
 
-/** Time until a token is sent again: the usual one, and what its messages take on a spare link. */
+/** The token's retransmission timeout: the usual one, plus the time its messages take on a spare link. */
 export function repeatTokenAfter(node: LinksState, messages: readonly OrderedMessage[]): Millis {
   const { retransmit } = paceOf(node)
   const { spares } = node.links
@@ -40,7 +40,7 @@ export function repeatTokenAfter(node: LinksState, messages: readonly OrderedMes
   return millis(retransmit + bytes * spares.perByte)
 }
 
-/** Links to a peer that are no networks, with their numbers from 0. */
+/** The spare links to a peer, with their zero-based link numbers. */
 export function sparesTo(node: LinksState, to: NodeId): readonly (readonly [number, Link])[] {
   const networks = node.self.links.length
   const links = node.links.peers.get(to)?.links ?? []
@@ -64,7 +64,7 @@ export function noteFirstOverSpare(step: LinksStep, from: NodeId, link: number, 
   if (link >= step.node.self.links.length && slotOf(kind) !== undefined) useSpares(step, from)
 }
 
-/** Decides whether the ring rests on spare links. Called in each step. */
+/** Decides whether the ring depends on spare links. Called in each step. */
 export function followSpares({ node, now }: LinksStep): void {
   const { spares, peers } = node.links
   if (spares === undefined) return
@@ -84,8 +84,8 @@ export function needsSpares(node: LinksState, peer: PeerLinks, now: Instant): bo
 }
 
 /**
- * Whether the peer was heard over the spare link lately, or at all while the link is not known to be down. A
- * link of a new member has had no probe yet. Three of four probes may be lost.
+ * Whether the peer was recently heard over this spare link, or over any link if this one is not known to be
+ * down. The link of a new member has not been probed yet. Three of four probes may be lost.
  */
 function mayWork(node: LinksState, peer: PeerLinks, link: Link, now: Instant): boolean {
   const isLate = (heard: Instant | undefined): boolean =>

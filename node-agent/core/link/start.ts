@@ -1,4 +1,4 @@
-/** The first state of links and sessions: no peer was heard yet. */
+/** The initial state of links and sessions: no peer was heard yet. */
 import { clusterTagOf } from "../../../protocol/frames/datagram.ts"
 import type { Instant } from "../../../protocol/units.ts"
 import { protocolVersions, type VersionRange } from "../../../protocol/version.ts"

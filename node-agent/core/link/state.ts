@@ -20,7 +20,8 @@ export interface LinksState extends Readonly<StepState> {
   readonly links: Links
   dropped: Readonly<Partial<Record<DropReason, number>>>
   /**
-   * How late this node has been lately. It needs that many more silences before it accuses a peer (SPEC LN8).
+   * How late this node has been recently. It needs that many extra missed replies before it accuses a peer
+   * (SPEC LN8).
    */
   localHealth: number
   rotation: Rotation
@@ -30,7 +31,7 @@ export interface LinksState extends Readonly<StepState> {
 
 export type LinksStep = Step<LinksState>
 
-/** The change of the ring key (SPEC KR), as far as this node knows. Assigned by `rotation.ts` only. */
+/** The ring key rotation (SPEC KR), as far as this node knows. Assigned by `rotation.ts` only. */
 export interface Rotation {
   /** Undefined if the agent was started with several keys, because they are then changed by restarts. */
   readonly keys: RingKeys | undefined
@@ -39,11 +40,11 @@ export interface Rotation {
   readonly sends: readonly NodeId[]
   /** Absent nodes for which an operator does not want to wait. */
   readonly leftOut: readonly NodeId[]
-  /** The key of which this node has asked for a copy. */
+  /** The key that this node has requested a copy of. */
   readonly wanted: RingKeyName | undefined
   /** The host is changing the key files. */
   readonly isChanging: boolean
-  /** Neither a change nor a copy is asked for before. */
+  /** No key change or copy is requested before this instant. */
   readonly pausedUntil: Instant
   readonly nextTelling: Instant
   /** Why the last change of the key files failed. */
@@ -53,8 +54,8 @@ export interface Rotation {
 }
 
 /**
- * From good to bad. `quiet`: frames are missing, but too few looks for a report. `alarming`: suspect
- * beyond a critical threshold.
+ * From good to bad. `quiet`: frames are missing, but for too few checks to report. `alarming`: suspect beyond
+ * a critical threshold.
  */
 export type LinkLevel = "up" | "quiet" | "suspect" | "alarming" | "down"
 
@@ -63,10 +64,10 @@ export const linkLevels: readonly LinkLevel[] = ["up", "quiet", "suspect", "alar
 export interface Link {
   /** Sealed frames sent to this peer over this link since this node started. */
   sent: number
-  /** Genuine frames received over this link since the peer started, copies included. */
+  /** Authentic frames received over this link since the peer started, copies included. */
   received: number
   heard: Instant | undefined
-  /** Number of looks in a row without a new frame. */
+  /** Number of consecutive checks without a new frame. */
   silent: number
   receivedAtLook: number
   /** The probe that waits for its answer. */
@@ -83,7 +84,7 @@ export interface Link {
    * Undefined before the first.
    */
   compared: { readonly sent: number; readonly received: number } | undefined
-  /** Frames that the peer sent, and how many of them were lost. Both fade after some thousands. */
+  /** Frames that the peer sent, and how many of them were lost. Both decay over a few thousand frames. */
   expected: number
   lost: number
   /** The peer's report on the frames that this node sends over this link. */
@@ -92,33 +93,33 @@ export interface Link {
   pinged: readonly number[]
   /** Level of the incoming direction alone, which is reported to the peer. */
   incoming: LinkLevel
-  /** Level of both directions. It improves only after several better looks. */
+  /** Level of both directions. It improves only after several better checks. */
   level: LinkLevel
   reason: string
   /** The level in the last report to operators. */
   reported: LinkLevel
-  /** Number of looks in a row that found the link better than `level`. */
+  /** Number of consecutive checks that found the link better than `level`. */
   better: number
-  /** How often the link failed again soon after a change. With each time, it takes more looks to improve. */
+  /** How often the link failed again soon after a change. Each relapse makes recovery take more checks. */
   relapses: number
   /** When `level` last changed. */
   since: Instant
-  /** One of the two nodes has no spare link with this number. Set if so. */
+  /** Set if one of the two nodes has no spare link with this number. */
   readonly isMissing?: true
 }
 
 export interface PeerLinks {
-  /** The start of the peer to which the counters belong. */
+  /** The incarnation of the peer to which the counters belong. */
   incarnation: Incarnation | undefined
   /**
-   * When this start was first heard. Undefined once it has been in a membership with this
-   * node, or before it is heard.
+   * When this incarnation was first heard. Undefined once it has been in a membership with this node, or
+   * before it is heard.
    */
   newSince: Instant | undefined
   heard: Instant | undefined
   /** Number of pings sent to this peer. */
   pings: number
-  /** Until then frames to this peer take the spare links too. Left out before the first time. */
+  /** Until this instant, frames to the peer also use the spare links. Unset before their first use. */
   sparesUntil?: Instant
   readonly links: readonly Link[]
 }
@@ -148,7 +149,7 @@ export interface Asked {
   readonly deadline: Instant
 }
 
-/** A question of another node. */
+/** A question from another node. */
 export interface Answered {
   readonly from: NodeId
   readonly id: number
@@ -159,7 +160,7 @@ export interface Answered {
 }
 
 export interface SpareState {
-  /** Those of the ring while it rests on spare links. */
+  /** The ring's timings while it depends on spare links. */
   readonly timings: Timings
   /** Time for each byte of a frame over the slowest spare link, in ms. */
   readonly perByte: number
@@ -172,15 +173,12 @@ export interface Links {
   readonly peers: Map<NodeId, PeerLinks>
   /** Undefined if the site has no spare links. */
   spares?: SpareState | undefined
-  /**
-   * The first step after this instant looks at the links. If there is none, a timer starts
-   * the look a little later.
-   */
+  /** The first step after this instant checks the links. If no step comes, a timer fires a little later. */
   nextLook: Instant
   looks: number
-  /** Highest token number that was handled at the last look. Silence counts only while the token moves. */
+  /** Highest token number that was handled at the last check. Silence counts only while the token moves. */
   handled: number
-  /** Position of the next peer to probe, for peers off the token's way and on it. */
+  /** Position of the next peer to probe, for peers off the token's path and on it. */
   turnOff: number
   turnOn: number
   nextId: number
@@ -212,8 +210,8 @@ export function createLinks(self: NodeConfig, others: readonly NodeConfig[], now
 }
 
 /**
- * Replaces the peers after a change of the configuration. Paths that stay keep their measurements, whatever
- * the numbers of their links are now. `before` are the nodes of the former configuration.
+ * Replaces the peers after a configuration change. Remaining paths keep their measurements, even if their
+ * link numbers change. `before` lists the nodes of the previous configuration.
  */
 export function configureLinks(
   { peers }: Links,
@@ -251,12 +249,12 @@ function pathsTo(
   return peer.site === self.site ? linksBetween(self, peer) : ["wan"]
 }
 
-/** Counts as down, so that it is no way to the peer. */
+/** Treated as down, so that it is never used to reach the peer. */
 function missingLink(now: Instant): Link {
   return { ...createLink(now), incoming: "down", level: "down", reported: "down", isMissing: true }
 }
 
-/** A new link counts as up, so that only faults are reported. */
+/** A new link starts as up, so that only faults are reported. */
 function createLink(now: Instant): Link {
   return {
     sent: 0,

@@ -1,7 +1,4 @@
-/**
- * What a node tells the witness so that it can tell the node from a copy, and what the node learns of copies
- * (SPEC CP3 to CP6).
- */
+/** How a node lets the witness distinguish it from a copy, and how it learns of copies (SPEC CP3 to CP6). */
 import type { NodeId } from "../../../protocol/units.ts"
 import { tellsOfCopies } from "../../../protocol/version.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
@@ -12,14 +9,14 @@ import type { QuorumState, QuorumStep } from "./state.ts"
 import { beginAct, endAct, isDriving, updateView } from "./view.ts"
 import { postSoon } from "./witness-state.ts"
 
-/** Which start of the agent posts, and whether any peer has answered it. */
+/** Which run of the agent is posting, and whether any peer has answered it. */
 export function startOf({ startId, sessions, peers }: QuorumState): Pick<Summary, "start" | "alone"> {
   if (startId === undefined) return {}
   const isAlone = [...peers.keys()].every((id) => peerIncarnation(sessions, id) === undefined)
   return isAlone ? { start: startId, alone: true } : { start: startId }
 }
 
-/** Only the coordinator posts often, so it tells the members. Older agents do not know the message. */
+/** Only the coordinator posts regularly, so it informs the members. Older agents do not know the message. */
 export function noteCopies(step: QuorumStep, { copies = [] }: Reply): void {
   const { node } = step
   if (!isDriving(node) || copies.join() === (node.view?.copies ?? []).join()) return
@@ -37,7 +34,7 @@ export function noteReclaim(node: QuorumState, request: number, post: number): v
   node.witness = { ...node.witness, reclaim: { request, post } }
 }
 
-/** Answers the operator if `post` was the one of `quorumbeat witness reclaim`. */
+/** Answers the operator if `post` was sent for `quorumbeat witness reclaim`. */
 export function endReclaim(step: QuorumStep, post: number, failure: string | undefined): void {
   const { node } = step
   const { reclaim } = node.witness
@@ -52,6 +49,6 @@ function resultOf(failure: string | undefined): CommandResult {
   const message =
     failure === "refused:counter-not-rising"
       ? "the witness is too old for this command; deploy the new witness first"
-      : `the witness did not take the post: ${failure}; see quorumbeat status`
+      : `the witness did not accept the post: ${failure}; see quorumbeat status`
   return { kind: "refused", reason: "not-reclaimed", message }
 }

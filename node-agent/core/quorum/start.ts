@@ -1,4 +1,4 @@
-/** How quorum begins: without a view, and with what the durable record knows of the witness. */
+/** The initial quorum state: no view, and the witness as stored in the durable record. */
 import { after, type Instant } from "../../../protocol/units.ts"
 import { initialState } from "../replicated/apply.ts"
 import type { RingState } from "../ring/state.ts"

@@ -1,4 +1,4 @@
-/** Whether the witness would give its vote if it were needed. People read it; no right rests on it. */
+/** Whether the witness would give its vote if needed. For display only; no right depends on it. */
 import type { NodeId } from "../../../protocol/units.ts"
 import type { QuorumState } from "./state.ts"
 
@@ -8,16 +8,18 @@ export function witnessTrouble(
   members: readonly NodeId[],
 ): string | undefined {
   const { quarantine, pin, reason = "", refused } = witness
-  if (quarantine !== undefined) return "the witness, whose vote is then needed, is in quarantine"
-  if (pin === undefined) return "the witness, whose vote is then needed, is not known yet"
+  if (quarantine !== undefined) return "the witness's vote would be needed, but the witness is quarantined"
+  if (pin === undefined) return "the witness's vote would be needed, but the witness is not known yet"
   if (isConfigurationRefused(reason))
-    return "the witness, whose vote is then needed, refuses this configuration"
+    return "the witness's vote would be needed, but the witness refuses this configuration"
   const reaches = (id: NodeId): boolean => {
     const isOwn = id === self.id
     const uplink = isOwn ? health.uplink : peers.get(id)?.health?.uplink
     return uplink !== "failing" && !refused.includes(id) && !(isOwn && witness.lost)
   }
-  return members.some(reaches) ? undefined : "the witness, whose vote is then needed, cannot be reached"
+  return members.some(reaches)
+    ? undefined
+    : "the witness's vote would be needed, but the witness is unreachable"
 }
 
 /** Splits a reason such as `refused:unknown-key` or `set-back:LEASE` into its code and its argument. */

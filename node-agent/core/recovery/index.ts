@@ -1,10 +1,10 @@
-/** The door of recovery: what becomes due for a node that lost its record. */
+/** Scheduled work of the recovery layer, for a node that lost its record. */
 import type { ServiceStep } from "../service/state.ts"
 import { type Due, noWakeUp } from "../step/due.ts"
 import { goOnWithoutWitness, nextForgotten, noteRecordComplete } from "./forgotten.ts"
 
 export const recoveryDue = {
   recordComplete: { run: noteRecordComplete, next: noWakeUp },
-  /** The witness was asked long enough without an answer. */
+  /** The wait for the witness has timed out. */
   witnessSilent: { run: goOnWithoutWitness, next: nextForgotten },
 } satisfies Record<string, Due<ServiceStep>>

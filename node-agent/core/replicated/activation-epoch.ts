@@ -17,7 +17,7 @@ export function isActivationEpoch(text: string): boolean {
   return /^\d{1,20}(\.\d{1,20}){0,7}$/.test(text)
 }
 
-/** Below 0 if `a` is lower. Compares number by number from the left; a missing number counts as 0. */
+/** Negative if `a` is lower. Compares number by number from the left; a missing number is treated as 0. */
 export function compareActivations(a: string, b: string): number {
   if (a === b) return 0
   const [left, right] = [numbersOf(a), numbersOf(b)]
@@ -28,7 +28,7 @@ export function compareActivations(a: string, b: string): number {
   return 0
 }
 
-/** Text that is no epoch has no numbers, so it is the lowest. */
+/** A string that is not an epoch has no numbers, so it sorts lowest. */
 function numbersOf(activation: string): readonly bigint[] {
   return isActivationEpoch(activation) ? activation.split(".").map(BigInt) : []
 }

@@ -1,8 +1,8 @@
 /**
- * Reasons of a member that decide where a service may run.
+ * Causes that a member reports and that affect where a service may run.
  *
- * A member sends a code and a sentence. Members of version 0.1.0 send and understand four sentences alone.
- * So each newer code travels with one of these four, and `detail` has what people need to know.
+ * A member sends a code and a sentence. Version 0.1.0 has no codes and understands only four sentences. So
+ * each newer code is sent with one of those four, and `detail` carries the text for operators.
  */
 import { type Inability, inabilities, type Obstacle } from "../step/obstacle.ts"
 
@@ -28,7 +28,7 @@ export function isInability(cause: Cause | undefined): cause is Inability {
   return cause !== undefined && cause !== "found-active"
 }
 
-/** The cause that a member reported, by its code or else by its sentence. Undefined if it decides nothing. */
+/** The cause that a member reported, by code or else by sentence. Undefined if placement is unaffected. */
 export function causeOf(reported: { readonly reason: string; readonly cause?: unknown }): Cause | undefined {
   return (
     causes.find((cause) => cause === reported.cause) ??
@@ -36,7 +36,7 @@ export function causeOf(reported: { readonly reason: string; readonly cause?: un
   )
 }
 
-/** What keeps a member from running a service, by its own report; undefined if it is able to. */
+/** The obstacle to running a service that a member reported; undefined if there is none. */
 export function obstacleIn(reported: {
   readonly cause?: Cause | undefined
   readonly detail?: string | undefined

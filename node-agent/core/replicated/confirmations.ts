@@ -1,8 +1,8 @@
-/** What operators and fence devices confirmed in this membership (SPEC S5). */
+/** Fencing confirmations from operators and fence devices in this membership (SPEC S5). */
 import type { Epoch, NodeId, Ticket } from "../../../protocol/units.ts"
 import type { OrderedState, ServiceRecord } from "./state.ts"
 
-/** Whether the node is confirmed to run the service no more. `ticket` is the ticket of the service. */
+/** Whether the node is confirmed not to be running the service. `ticket` is the ticket of the service. */
 export function isConfirmedOff(
   { confirmations }: OrderedState,
   { assignment }: ServiceRecord,

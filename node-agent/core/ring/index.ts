@@ -1,4 +1,4 @@
-/** The ring's interface: what it does with a frame, and what becomes due. */
+/** The ring's entry points: frame dispatch and scheduled work. */
 import { never } from "../../../protocol/assert.ts"
 import type { Frame } from "../../../protocol/frames/frame.ts"
 import { isLookDue, nextLinkWork, tickLinks } from "../link/links.ts"
@@ -21,7 +21,7 @@ import {
 import { nextPeerWork, onProbe, onProbeAnswered, onReachability, tickPeers } from "./peers.ts"
 import { callForToken, hasWay, onTokenAck, onTokenWanted, wayOf } from "./token.ts"
 
-/** Frames of the ring without the token, whose visit goes through all folders. */
+/** The ring's frames, except the token, which is handled by all layers. */
 type RingFrame = Exclude<
   Frame,
   {
@@ -46,7 +46,7 @@ export function onRingFrame(step: RingStep, sender: Joining, frame: RingFrame): 
     case "token-wanted":
       return onTokenWanted(step, frame.ring)
     case "probe":
-      // A node that boots cannot join yet, so it gives no reason to form a larger ring.
+      // A booting node cannot join yet, so it must not make its peers try to form a larger ring.
       return membership.kind === "booting" ? undefined : onProbe(step, from, frame.id)
     case "probe-ack":
       if (frame.id > ringProbeBase) return onRingProbeAnswered(step, from)

@@ -1,9 +1,8 @@
 /**
  * Old leases (SPEC L5 to L7): rights that may still be in use in rings that this node has left.
  *
- * An old lease ends L' after this node's last handling of the token in that ring, because by then
- * all rights that any member had there have ended. Members hand old leases on to the next
- * membership as remaining durations.
+ * An old lease expires L' after this node last handled the token in that ring, because by then the rights of
+ * all its members have expired. Members pass old leases to the next membership as remaining durations.
  */
 
 import {
@@ -18,7 +17,7 @@ import {
 import type { RingStep } from "./above.ts"
 
 export interface OldLease {
-  /** `ringKey` of the ring, or `boot.<node>.<incarnation>` for what was in use before a start. */
+  /** `ringKey` of the ring, or `boot.<node>.<incarnation>` for rights from before a restart. */
   readonly key: string
   /**
    * Members that may still hold rights there, without those known to have departed.
@@ -34,7 +33,7 @@ export interface ReportedLease {
   readonly remaining: Millis
 }
 
-/** The old leases that have not ended, as remaining durations (SPEC L6). */
+/** The old leases that have not expired, as remaining durations (SPEC L6). */
 export function reportOldLeases(leases: readonly OldLease[], now: Instant): readonly ReportedLease[] {
   return stillRunning(leases, now).map(({ key, members, end }) => ({
     key,
@@ -48,10 +47,10 @@ export function stillRunning(leases: readonly OldLease[], now: Instant): readonl
 }
 
 /**
- * Joins own and reported old leases; the latter count from `now`, when they are received.
+ * Merges own and reported old leases. Reported durations start at `now`, the time of receipt.
  *
- * For one ring the earliest end counts, because all rights there end within L' after the last
- * handling of *any* member.
+ * For each ring the earliest expiry wins, because all of its rights expire within L' after the last handling
+ * by *any* member.
  */
 export function mergeOldLeases(
   own: readonly OldLease[],
@@ -77,7 +76,7 @@ export function mergeOldLeases(
   return [...merged.values()]
 }
 
-/** A node that leaves a member out has heard that it departed. */
+/** A node omits a member only if it knows that the member has departed. */
 function membersInBoth(a: OldLease, b: OldLease): readonly NodeId[] | undefined {
   if (a.members === undefined || b.members === undefined) return a.members ?? b.members
   const { members } = b
@@ -103,8 +102,8 @@ export function activationInstant(
 }
 
 /**
- * The old lease of a ring that was just left. `leaseStretched` is L', and counts from the
- * receipt of the last token.
+ * The old lease of a ring that was just left. `leaseStretched` is L', and is measured from the receipt of the
+ * last token.
  */
 export function leaseOfRing(
   key: string,

@@ -1,6 +1,4 @@
-/**
- * The first state of the ring: the node waits until no right from before its start can be in use (SPEC L7).
- */
+/** The initial state of the ring: the node waits until all rights from before its start expire (SPEC L7). */
 import { after, type Instant, stretched } from "../../../protocol/units.ts"
 import type { StepState } from "../step/state.ts"
 import { initialConditions } from "./conditions.ts"

@@ -1,4 +1,4 @@
-/** Work that becomes due. A node does it in each step, and is woken when the next work becomes due. */
+/** Scheduled work. A node runs whatever is due in each step, and sets its timer for the next item. */
 import type { Instant } from "../../../protocol/units.ts"
 import type { Step } from "./step.ts"
 
@@ -9,5 +9,5 @@ export interface Due<AnyStep extends Step<unknown> = Step> {
   readonly next: (node: AnyStep["node"]) => Instant | undefined
 }
 
-/** For work that only becomes due through this step or through the next event. */
+/** For work that needs no timer, because only an event can make it due. */
 export const noWakeUp = (): undefined => undefined

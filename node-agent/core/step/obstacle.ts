@@ -1,29 +1,29 @@
-/** What keeps a node from running a service at the moment, and is no fault of the service (SPEC S23). */
+/** Reasons why a node currently cannot run a service, where the service is not at fault (SPEC S23). */
 
 export const inabilities = [
-  /** The control process is away, so the node cannot start anything. */
+  /** The control process is not connected, so the node cannot start anything. */
   "no-control",
-  /** The gate fences the service, and the node has none. */
+  /** The service relies on the gate for fencing, and the node has no gate. */
   "no-gate",
-  /** The watchdog fences the service, and that of the node is not armed. */
+  /** The service relies on watchdog fencing, and the node's watchdog is not armed. */
   "no-watchdog",
-  /** The interface for a floating address is missing. */
+  /** The interface for a virtual IP is missing. */
   "no-interface",
-  /** The interface for a floating address has no carrier. */
+  /** The interface for a virtual IP has no carrier. */
   "no-carrier",
-  /** Another machine has the floating address. */
+  /** Another machine has the virtual IP. */
   "address-in-use",
-  /** The machine has the floating address as an address of its own. */
+  /** The virtual IP is one of the machine's own addresses. */
   "own-address",
-  /** The node reaches nobody on the interface for a floating address, and another node does. */
+  /** The node reaches no host through a virtual IP's interface, while another node does. */
   "isolated",
-  /** A program, an agent or a unit is missing, or cannot be run. */
+  /** A command, a resource agent or a unit is missing or cannot be run. */
   "no-program",
   /** A service outside the cluster that a resource needs, such as a DNS server, is unreachable or refuses. */
   "external-service",
-  /** The agent cannot write a file without which it starts nothing. */
+  /** The agent cannot write a file that it needs before it starts anything. */
   "cannot-write",
-  /** The right to start the service ended before the start began. */
+  /** The right to start the service expired before the start began. */
   "right-ended",
   /** A hazard in the configuration disables the service on all nodes (SPEC C20). */
   "disabled",
@@ -33,6 +33,6 @@ export type Inability = (typeof inabilities)[number]
 
 export interface Obstacle {
   readonly cause: Inability
-  /** For people, for example `eth1 has no carrier`. */
+  /** Text for operators, for example `eth1 has no carrier`. */
   readonly detail: string
 }

@@ -1,4 +1,4 @@
-/** Chance as an argument: a small seeded generator (mulberry32) in the state. Not for keys or nonces. */
+/** A small seeded random generator (mulberry32) that is part of the state. Not for keys or nonces. */
 
 export interface Random {
   state: number

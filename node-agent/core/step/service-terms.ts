@@ -1,7 +1,7 @@
 /**
- * What others count on when they take a service over, as a file says it (SPEC S27): which nodes and sites
- * may run the service, and when an owner is fenced by time. A node keeps these terms of its former files
- * until the service was assigned by the present one.
+ * The takeover terms of a service, as set by a configuration file (SPEC S27): which nodes and sites may run
+ * it, and how long until an absent owner is fenced. A node keeps the terms of its previous files until the
+ * service has been assigned under the current one.
  */
 import { never } from "../../../protocol/assert.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
@@ -20,32 +20,32 @@ import type { DurableState } from "./durable.ts"
 export interface ServiceTerms {
   readonly service: ServiceName
   readonly nodes: readonly NodeId[]
-  /** One ticket and its sites; more if several files count. */
+  /** One ticket and its sites; more if several files apply. */
   readonly tickets: readonly Ticket[]
   readonly sites: readonly SiteId[]
   /** Whether the witness has a vote on the ticket; both if files differ. */
   readonly witness: readonly boolean[]
-  /** Time from the end of the rights until an owner is fenced; null if time does not fence it. */
+  /** Time from the expiry of its rights until an owner is fenced; null if waiting does not fence it. */
   readonly fencedAfter: Millis | null
   /**
-   * Timeouts of the watchdogs that fence it, in the order of `nodes`. Left out if all are alike. Where files
-   * differ in them, each node counts as one with the longest.
+   * Timeouts of the watchdogs that fence it, in the order of `nodes`. Omitted if all are equal. If the files
+   * disagree on them, the longest timeout is assumed for every node.
    */
   readonly watchdogs?: readonly Millis[] | undefined
 }
 
-/** Those of the present file, and those of former ones that may still count. */
+/** The terms of the current file, and those of previous files that may still apply. */
 export interface FileTerms {
   readonly file: readonly ServiceTerms[]
   readonly former: readonly ServiceTerms[]
 }
 
-/** Terms that several services have alike, as members report them. */
+/** Terms that several services have in common, as members report them. */
 export interface SharedTerms extends Omit<ServiceTerms, "service"> {
   readonly services: readonly ServiceName[]
 }
 
-/** Reports have little room, so more different terms than this are reported as one, with the most of each. */
+/** Space in reports is limited. Beyond this many distinct terms, they are merged into the strictest. */
 const sharedMax = 4
 
 export function shared(all: readonly ServiceTerms[]): readonly SharedTerms[] {
@@ -86,7 +86,7 @@ function timeoutsOf({ nodes }: ClusterConfig, ids: readonly NodeId[]): readonly 
   return ids.flatMap((id) => nodes.find((node) => node.id === id)?.watchdog?.timeout ?? [])
 }
 
-/** Time from the end of the rights until these owners are fenced; undefined if time does not fence them. */
+/** Time from the expiry of their rights until these owners are fenced; undefined if waiting is not enough. */
 export function fencedAfter(
   config: ClusterConfig,
   { proof }: ServiceConfig,
@@ -108,7 +108,7 @@ export function fencedAfter(
   }
 }
 
-/** Terms of former files that may still count, from the durable record. */
+/** Terms of previous files that may still apply, from the durable record. */
 export function formerTerms(
   config: ClusterConfig,
   durable: DurableState | undefined,
@@ -126,7 +126,7 @@ export function differing(
   return all.filter((each) => !known.has(JSON.stringify(each)))
 }
 
-/** One entry for each service, with the most that any of its terms asks for. */
+/** One entry per service, which combines the strictest of all its terms. */
 export function mergedTerms(all: readonly ServiceTerms[]): readonly ServiceTerms[] {
   const merged = new Map<ServiceName, ServiceTerms>()
   for (const each of all) {

@@ -1,7 +1,7 @@
 /**
- * The votes of a site as a file says them (SPEC V13). Files may be edited on one node after another, and
- * nodes with different files could each find a majority of their own. So a node also keeps the votes of its
- * former files, until no node can go by them any more.
+ * The votes of a site, as set by a configuration file (SPEC V13). Files may be edited one node at a time, and
+ * nodes with different files could each find their own majority. So a node also keeps the votes of its
+ * previous files, until no node can be using them any more.
  */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout, type VoteLayout } from "../../../protocol/configuration/votes.ts"
@@ -15,7 +15,7 @@ export interface SiteVotes {
   readonly layout: VoteLayout
 }
 
-/** More files than this, none of which the site agreed on, leave the node without quorum. */
+/** With more files than this, none of them agreed by the site, the node has no quorum. */
 const filesMax = 6
 
 /** A site may have lost all its nodes, and then no node has a vote. */
@@ -28,7 +28,7 @@ export function votesIn(config: ClusterConfig, site: SiteId): SiteVotes {
 /** No set of nodes is a majority. */
 const noVotes: VoteLayout = { voters: [], weight: 0, majority: 1 }
 
-/** Votes of former files that other nodes may still go by, from the durable record. */
+/** Votes of previous files that other nodes may still use, from the durable record. */
 export function formerVotes(
   config: ClusterConfig,
   site: SiteId,
@@ -41,8 +41,8 @@ export function formerVotes(
 }
 
 /**
- * Does the file put the node into another site than the one of its record? A site that only has another
- * name has no node that is new to this one.
+ * Whether the file puts the node in a different site than its record does. A site that was only renamed
+ * contains no node that is new to this one.
  */
 export function hasMoved(config: ClusterConfig, site: SiteId, durable: DurableState | undefined): boolean {
   const last = durable?.configuration?.votes?.[0]
@@ -57,7 +57,7 @@ export function isSame(a: SiteVotes, b: SiteVotes): boolean {
 
 /**
  * The layouts that a view with these votes has to satisfy. The witness's vote counts only where all files
- * have a witness and the same name of the site, because the quorum lease is lent to a name.
+ * have a witness and the same site name, because the quorum lease is lent to a name.
  */
 export function layoutsIn(all: readonly SiteVotes[]): readonly VoteLayout[] {
   const [first] = all

@@ -1,17 +1,17 @@
 /**
- * A node that may be a copy is held at its start (SPEC CP1, CP2): it sends nothing, posts nothing and starts
- * nothing. The host finds out why, and says when the reason is gone.
+ * A node that may be a copy is held at startup (SPEC CP1, CP2): it sends nothing, posts nothing and starts
+ * nothing. The host determines the reason, and reports when it is gone.
  */
 import type { StepState } from "./state.ts"
 import { log, type Step } from "./step.ts"
 
 export interface StartHold {
   readonly kind: "other-machine" | "no-ring-address"
-  /** For people: which identity differs, or which addresses are missing. */
+  /** For operators: which identity differs, or which addresses are missing. */
   readonly detail: string
 }
 
-/** A node that has begun is not held again, because a pulled cable may take its address away. */
+/** A running node is never held again, because a pulled cable can remove its address. */
 export function onHoldChanged(step: Step, hold: StartHold | undefined): void {
   if (step.node.startHold === undefined) return
   step.node.startHold = hold
@@ -26,15 +26,15 @@ export function logHold(step: Step): void {
 
 export function holdText({ kind, detail }: StartHold): string {
   return kind === "other-machine"
-    ? `the state of this node belongs to another machine (${detail}), so the agent does nothing`
-    : `this machine has none of the node's ring addresses (${detail}), so the agent does nothing`
+    ? `the state of this node belongs to another machine (${detail}), so the agent stays inactive`
+    : `this machine has none of the node's ring addresses (${detail}), so the agent stays inactive`
 }
 
 /** `quorumbeat node adopt`. The host answers the operator once the state belongs to this machine. */
 export function adoptMachine({ node, effects }: Step<StepState>, request: number): void {
   if (node.startHold?.kind === "other-machine") effects.push({ kind: "adopt-machine", request })
   else {
-    const result = { kind: "done", message: "the state belongs to this machine already" } as const
+    const result = { kind: "done", message: "the state already belongs to this machine" } as const
     effects.push({ kind: "answer-operator", request, result })
   }
 }

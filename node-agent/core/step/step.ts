@@ -18,7 +18,7 @@ export function log(step: Step, level: LogLevel, event: string, fields: LogField
   step.effects.push({ kind: "log", level, event, fields })
 }
 
-/** Orders a write of the record. Returns its number, which `persisted` reports once it is on the disk. */
+/** Requests a write of the record. Returns its number, which `persisted` reports once it is on the disk. */
 export function persist(step: Step, change: Partial<DurableState>): number {
   const { node } = step
   const write = node.durable.ordered + 1
@@ -59,7 +59,7 @@ export function noteWritten(node: StepState, write: number): void {
   node.durable = { ...node.durable, written: Math.max(node.durable.written, write), problem: undefined }
 }
 
-/** The latest write failed. The host tries again by itself. */
+/** The latest write failed. The host retries automatically. */
 export function noteUnwritten(node: StepState, problem: string): void {
   node.durable = { ...node.durable, problem }
 }

@@ -74,7 +74,7 @@ describe("a whole cluster survives the next failure", () => {
 })
 
 describe("a failure would stop a service", () => {
-  const needed = "the witness, whose vote is then needed,"
+  const needed = "the witness's vote would be needed, but the witness"
   test.each<[string, Situation, readonly Threat[]]>([
     [
       "all other nodes are in standby",
@@ -89,7 +89,7 @@ describe("a failure would stop a service", () => {
     [
       "the witness cannot be reached when it is needed",
       { layout: "1x2", change: unreachable },
-      [threat("n1", `${needed} cannot be reached`), threat("n2", `${needed} cannot be reached`)],
+      [threat("n1", `${needed} is unreachable`), threat("n2", `${needed} is unreachable`)],
     ],
     [
       "the witness does not know the configuration",

@@ -145,7 +145,7 @@ describe("[A15] a configuration", () => {
     for (const id of [2, 3]) odd.member(id, otherChecksum)
     expect(odd.seconds(8, "none")).toEqual([])
     expect(odd.seconds(6, "none")[0]).toMatch(
-      /^configuration-mismatch n1: version 1, [0-9a-f]{8}: services stay/,
+      /^configuration-mismatch n1: version 1, [0-9a-f]{8}: services are left unchanged/,
     )
     for (const id of [2, 3]) odd.member(id, odd.node.health.configChecksum)
     expect(odd.seconds(8, "none")).toEqual([])
