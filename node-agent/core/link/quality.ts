@@ -73,10 +73,10 @@ function isLossBeyond(
   wasGood: boolean,
 ): boolean {
   const usual = (expected * ppm) / lossMax
-  return lost > (wasGood ? usual + 2 * Math.sqrt(usual) + underWayMax : usual)
+  return lost > (wasGood ? usual + 2 * Math.sqrt(usual) + inFlightMax : usual)
 }
 
-export const underWayMax = 3
+export const inFlightMax = 3
 
 /** Number of round trips that are kept. With fewer than `samplesMin`, the values are shown but not rated. */
 const samplesMax = 16

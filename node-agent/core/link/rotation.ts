@@ -26,7 +26,7 @@ import { type SiteMessage, sendSiteMessage } from "./site-messages.ts"
 import type { LinksState, LinksStep, Rotation } from "./state.ts"
 
 /** Interval at which rotation messages to a node are repeated, because they can get lost. */
-const tellingPause = millis(1_000)
+const reportInterval = millis(1_000)
 /** Time before a node asks again for a copy of the new key. */
 const requestPause = millis(1_000)
 /** Pause between two steps, so that datagrams in flight arrive and every peer learns of the first step. */
@@ -34,7 +34,7 @@ const stepPause = millis(1_000)
 /** Delay before a failed change of the key files is retried. */
 const retryPause = millis(5_000)
 /** A node that was heard within this time cannot be left out. */
-const presence = millis(10_000)
+const reachableWithin = millis(10_000)
 
 type Told = SiteMessage & { readonly kind: "ring-key" }
 
@@ -113,7 +113,7 @@ export function leaveOut(step: LinksStep, request: number, id: NodeId): void {
     return answer(step, request, refused("unknown-node", `there is no other node ${id}`))
   if (keys === undefined || keys.kind === "settled")
     return answer(step, request, refused("nothing-to-do", "no ring key rotation is in progress"))
-  if (isPresent(node, id, now))
+  if (isReachable(node, id, now))
     return answer(
       step,
       request,
@@ -123,9 +123,9 @@ export function leaveOut(step: LinksStep, request: number, id: NodeId): void {
   answer(step, request, { kind: "done", message: `the ring key rotation will not wait for ${name}` })
 }
 
-function isPresent({ links }: LinksState, id: NodeId, now: Instant): boolean {
+function isReachable({ links }: LinksState, id: NodeId, now: Instant): boolean {
   const heard = links.peers.get(id)?.heard
-  return heard !== undefined && elapsed(heard, now) < presence
+  return heard !== undefined && elapsed(heard, now) < reachableWithin
 }
 
 export function tickRotation(step: LinksStep): void {
@@ -135,9 +135,9 @@ export function tickRotation(step: LinksStep): void {
   if (!isChanging && pausedUntil <= now && isNextStepSafe(node, keys, now))
     change(step, { kind: keys.kind === "accepting" ? "send" : "drop" })
   if (nextTelling > now) return
-  update(node, { nextTelling: after(now, tellingPause) })
+  update(node, { nextTelling: after(now, reportInterval) })
   noteHolders(node)
-  for (const { id } of node.config.nodes) if (id !== node.self.id) tell(step, id)
+  for (const { id } of node.config.nodes) if (id !== node.self.id) sendProgress(step, id)
 }
 
 export function nextRotationWork(node: LinksState): Instant | undefined {
@@ -159,10 +159,10 @@ export function awaitedNodes(node: LinksState, now: Instant): readonly NodeId[] 
   const ready = keys?.kind === "accepting" ? has : sends
   return node.config.nodes
     .map(({ id }) => id)
-    .filter((id) => !ready.includes(id) && (!leftOut.includes(id) || isPresent(node, id, now)))
+    .filter((id) => !ready.includes(id) && (!leftOut.includes(id) || isReachable(node, id, now)))
 }
 
-function tell({ node, ...step }: LinksStep, to: NodeId): void {
+function sendProgress({ node, ...step }: LinksStep, to: NodeId): void {
   const { keys, has, sends, leftOut } = node.rotation
   if (keys === undefined || (versionWith(node.sessions, to) ?? 0) < rotatesKeys) return
   sendSiteMessage({ node, ...step }, to, {
@@ -182,7 +182,7 @@ export function onRotationTold(step: LinksStep, from: NodeId, told: Told): void 
   if (keys === undefined) return
   if (told.key === keys.key) {
     learn(step, told)
-    if (keys.kind === "settled" && told.former !== "") tell(step, from)
+    if (keys.kind === "settled" && told.former !== "") sendProgress(step, from)
   } else if (keys.kind === "sending" && told.former === keys.key) {
     // The peer is already replacing this key, so it has sealed with it.
     learn(step, { has: [], sends: [from], left: [] })

@@ -1,7 +1,7 @@
 /** The ring's entry points: frame dispatch and scheduled work. */
 import { never } from "../../../protocol/assert.ts"
 import type { Frame } from "../../../protocol/frames/frame.ts"
-import { isLookDue, nextLinkWork, tickLinks } from "../link/links.ts"
+import { isLinkCheckDue, nextLinkWork, tickLinks } from "../link/links.ts"
 import { type Due, noWakeUp } from "../step/due.ts"
 import type { RingStep } from "./above.ts"
 import { nextWatch, onRingProbeAnswered, ringProbeBase, watchRing } from "./detector.ts"
@@ -19,7 +19,7 @@ import {
   onJoin,
 } from "./membership.ts"
 import { nextPeerWork, onProbe, onProbeAnswered, onReachability, tickPeers } from "./peers.ts"
-import { callForToken, hasWay, onTokenAck, onTokenWanted, wayOf } from "./token.ts"
+import { callForToken, hasTokenPath, onTokenAck, onTokenWanted, tokenPathOf } from "./token.ts"
 
 /** The ring's frames, except the token, which is handled by all layers. */
 type RingFrame = Exclude<
@@ -79,10 +79,10 @@ export const ringDue = {
   /** The links watch the path of the token, which only the ring knows. */
   links: {
     run: (step) => {
-      const way = isLookDue(step) ? wayOf(step.node) : undefined
-      if (way !== undefined) tickLinks(step, way)
+      const path = isLinkCheckDue(step) ? tokenPathOf(step.node) : undefined
+      if (path !== undefined) tickLinks(step, path)
     },
-    next: (node) => (hasWay(node) ? nextLinkWork(node) : undefined),
+    next: (node) => (hasTokenPath(node) ? nextLinkWork(node) : undefined),
   },
   /** Hellos, and probes of nodes that are not members. */
   peers: { run: tickPeers, next: nextPeerWork },

@@ -57,7 +57,7 @@ export function shared(all: readonly ServiceTerms[]): readonly SharedTerms[] {
   }
   const [first, ...rest] = all
   if (groups.size <= sharedMax || first === undefined) return [...groups.values()]
-  const { service: _, ...most } = rest.reduce(both, first)
+  const { service: _, ...most } = rest.reduce(strictest, first)
   return [{ services: all.map(({ service }) => service), ...most }]
 }
 
@@ -131,14 +131,14 @@ export function mergedTerms(all: readonly ServiceTerms[]): readonly ServiceTerms
   const merged = new Map<ServiceName, ServiceTerms>()
   for (const each of all) {
     const known = merged.get(each.service)
-    merged.set(each.service, known === undefined ? each : both(known, each))
+    merged.set(each.service, known === undefined ? each : strictest(known, each))
   }
   return [...merged.values()]
 }
 
-function both(a: ServiceTerms, b: ServiceTerms): ServiceTerms {
+function strictest(a: ServiceTerms, b: ServiceTerms): ServiceTerms {
   const isByTime = a.fencedAfter !== null && b.fencedAfter !== null
-  const isAlike = JSON.stringify(a.watchdogs) === JSON.stringify(b.watchdogs)
+  const sameWatchdogs = JSON.stringify(a.watchdogs) === JSON.stringify(b.watchdogs)
   return {
     service: a.service,
     nodes: [...new Set([...a.nodes, ...b.nodes])].sort((x, y) => x - y),
@@ -146,6 +146,6 @@ function both(a: ServiceTerms, b: ServiceTerms): ServiceTerms {
     sites: [...new Set([...a.sites, ...b.sites])].sort(),
     witness: [...new Set([...a.witness, ...b.witness])].sort(),
     fencedAfter: isByTime ? millis(Math.max(a.fencedAfter, b.fencedAfter)) : null,
-    ...(isAlike && a.watchdogs !== undefined ? { watchdogs: a.watchdogs } : {}),
+    ...(sameWatchdogs && a.watchdogs !== undefined ? { watchdogs: a.watchdogs } : {}),
   }
 }

@@ -1,6 +1,6 @@
 /** SPEC W6: which witness object is believed. */
 import { describe, expect, test } from "vitest"
-import { acceptUnknown, adoptPin, believed } from "../../../../node-agent/core/quorum/pin.ts"
+import { acceptUnknown, adoptPin, isTrusted } from "../../../../node-agent/core/quorum/pin.ts"
 import { noteWatch } from "../../../../node-agent/core/quorum/watch.ts"
 import { epoch, millis, siteId } from "../../../../protocol/units.ts"
 import { type LeaseSummary, voiceLease } from "../../../../protocol/witness/lease.ts"
@@ -25,7 +25,7 @@ function reply(node: TestNode, witness: string, leases: readonly LeaseSummary[] 
 /** A node that believes `pinned` and saw (2, 5) at 1000, having sent document 1 at `sentAt`. */
 function believing(sentAt = 1100): TestNode {
   const node = nodeInView(config, [1, 2])
-  believed(stepAt(node, 1000), reply(node, pinned))
+  isTrusted(stepAt(node, 1000), reply(node, pinned))
   noteWatch(stepAt(node, 1000), name, lease(2, 5), pinned, lease(2, 5))
   node.witness = {
     ...node.witness,
@@ -36,7 +36,7 @@ function believing(sentAt = 1100): TestNode {
 
 test("[W6] the first object met is pinned, stored, and sent to the members", () => {
   const node = nodeInView(config, [1, 2])
-  expect(believed(stepAt(node, 1000), reply(node, pinned))).toBe(true)
+  expect(isTrusted(stepAt(node, 1000), reply(node, pinned))).toBe(true)
   expect(node.witness.pin).toBe(pinned)
   expect(node.durable.state.witness?.incarnation).toBe(pinned)
   expect(pendingOf(node)).toEqual([{ kind: "pin", witness: pinned }])
@@ -50,8 +50,8 @@ describe("[W6] first contact is for a membership that has quorum alone, and may 
   ])("$what: not pinned, nobody is paged, an operator may accept it", ({ node: make, now }) => {
     const node = make()
     const step = stepAt(node, now)
-    expect(believed(step, reply(node, pinned))).toBe(false)
-    expect(believed(step, reply(node, pinned))).toBe(false)
+    expect(isTrusted(step, reply(node, pinned))).toBe(false)
+    expect(isTrusted(step, reply(node, pinned))).toBe(false)
     expect(node.witness).toMatchObject({ pin: undefined, quarantine: undefined, reason: "first-contact" })
     expect(node.unsent).toEqual([])
     expect(pendingOf(node)).toEqual([])
@@ -61,20 +61,20 @@ describe("[W6] first contact is for a membership that has quorum alone, and may 
 
   test("a member that has the pin sends it to half of the site", () => {
     const node = nodeInView(config, [1])
-    believed(stepAt(node, 1000), reply(node, other))
+    isTrusted(stepAt(node, 1000), reply(node, other))
     adoptPin(stepAt(node, 1000), pinned)
-    expect(believed(stepAt(node, 1100), reply(node, pinned))).toBe(true)
-    expect(believed(stepAt(node, 1100), reply(node, other))).toBe(false)
+    expect(isTrusted(stepAt(node, 1100), reply(node, pinned))).toBe(true)
+    expect(isTrusted(stepAt(node, 1100), reply(node, other))).toBe(false)
   })
 })
 
 test("[W6] a node that lost its record believes none until a member sends it the pin", () => {
   const node = startedNode(config, 1, "lost")
-  expect(believed(stepAt(node, 1000), reply(node, pinned))).toBe(false)
+  expect(isTrusted(stepAt(node, 1000), reply(node, pinned))).toBe(false)
   expect(node.witness.quarantine).toBe("no-pin")
   adoptPin(stepAt(node, 1100), pinned)
-  expect(believed(stepAt(node, 1200), reply(node, pinned))).toBe(true)
-  expect(believed(stepAt(node, 1300), reply(node, other))).toBe(false)
+  expect(isTrusted(stepAt(node, 1200), reply(node, pinned))).toBe(true)
+  expect(isTrusted(stepAt(node, 1300), reply(node, other))).toBe(false)
 })
 
 test("[W6] a pin is not changed by what a member sends", () => {
@@ -86,12 +86,12 @@ test("[W6] a pin is not changed by what a member sends", () => {
 test("[W6] another object is quarantined, reported once, and forgotten when the true one answers again", () => {
   const node = believing()
   const step = stepAt(node, 1200)
-  expect(believed(step, reply(node, other))).toBe(false)
-  expect(believed(step, reply(node, other))).toBe(false)
+  expect(isTrusted(step, reply(node, other))).toBe(false)
+  expect(isTrusted(step, reply(node, other))).toBe(false)
   expect(
     step.effects.filter((each) => each.kind === "log" && each.event === "witness-quarantined"),
   ).toHaveLength(1)
-  expect(believed(step, reply(node, pinned, [lease(2, 6)]))).toBe(true)
+  expect(isTrusted(step, reply(node, pinned, [lease(2, 6)]))).toBe(true)
 })
 
 describe("set back", () => {
@@ -103,29 +103,29 @@ describe("set back", () => {
     { what: "a lower epoch, asked after it", tag: [1, 9], sentAt: 1100, ok: false },
   ] as const)("[W6] $what: believed is $ok", ({ tag: [of, seq], sentAt, ok }) => {
     const node = believing(sentAt)
-    expect(believed(stepAt(node, 1200), reply(node, pinned, [lease(of, seq)]))).toBe(ok)
+    expect(isTrusted(stepAt(node, 1200), reply(node, pinned, [lease(of, seq)]))).toBe(ok)
   })
 
   test("[W6] the tag that was seen, now with another holder: not believed, whenever it was asked", () => {
     const node = believing(999)
     const forked = { ...lease(2, 5), holder: { kind: "site", site: siteId("south") } as const }
-    expect(believed(stepAt(node, 1200), reply(node, pinned, [forked]))).toBe(false)
+    expect(isTrusted(stepAt(node, 1200), reply(node, pinned, [forked]))).toBe(false)
     expect(node.witness.quarantine).toBe(`set-back:${name}`)
   })
 
   test("[W6] it stays quarantined, whatever it says later, until an operator accepts it", () => {
     const node = believing()
-    believed(stepAt(node, 1200), reply(node, pinned, [lease(1, 1)]))
-    expect(believed(stepAt(node, 1300), reply(node, pinned, [lease(9, 9)]))).toBe(false)
+    isTrusted(stepAt(node, 1200), reply(node, pinned, [lease(1, 1)]))
+    expect(isTrusted(stepAt(node, 1300), reply(node, pinned, [lease(9, 9)]))).toBe(false)
     expect(acceptUnknown(stepAt(node, 1400))).toBe(true)
-    expect(believed(stepAt(node, 1500), reply(node, pinned, [lease(1, 2)]))).toBe(true)
+    expect(isTrusted(stepAt(node, 1500), reply(node, pinned, [lease(1, 2)]))).toBe(true)
   })
 })
 
 test("[W6] an accepted object is not claimed from before TTL' has passed since it was first seen", () => {
   const node = believing()
   expect(acceptUnknown(stepAt(node, 1100))).toBe(false)
-  believed(stepAt(node, 1200), reply(node, other))
+  isTrusted(stepAt(node, 1200), reply(node, other))
   expect(acceptUnknown(stepAt(node, 3000))).toBe(true)
   expect(node.witness).toMatchObject({ pin: other, believeFrom: 1200 + (10_000 * 1.001) / 0.999 })
 })

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest"
 import { layoutsOf, votersAmong } from "../../../../node-agent/core/quorum/rights.ts"
 import type { View } from "../../../../node-agent/core/quorum/state.ts"
 import {
-  goOnWithoutWitness,
+  continueWithoutWitness,
   mustAskWitness,
   nextForgotten,
   noteRecordComplete,
@@ -141,7 +141,7 @@ describe("[V12] a whole site asks the witness", () => {
   ])("in vain, and $what: goes on unaided $unaided", ({ now, until, unaided }) => {
     const node = asking(until)
     expect(nextForgotten(node)).toBe(Math.max(until, nextForgotten(asking(0)) ?? 0))
-    goOnWithoutWitness(stepAt(node, now))
+    continueWithoutWitness(stepAt(node, now))
     expect(node.withoutWitness).toBe(unaided)
     expect(node.membership.kind).toBe(unaided ? "gather" : "operational")
   })
@@ -159,7 +159,7 @@ describe("[V12] a whole site asks the witness", () => {
     }
     const node = asking(9000, { voice })
     if (node.ring !== undefined) node.ring = { ...node.ring, lease: at(12_000) }
-    goOnWithoutWitness(stepAt(node, 11_100))
+    continueWithoutWitness(stepAt(node, 11_100))
     expect(node.withoutWitness).toBe(unaided)
   })
 

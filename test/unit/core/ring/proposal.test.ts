@@ -5,11 +5,11 @@ import {
   agreed,
   cliques,
   isRoundSince,
+  isSameJoin,
   type Join,
   nextRound,
   proposalOf,
   type SentJoin,
-  saysTheSame,
 } from "../../../../node-agent/core/ring/proposal.ts"
 import { createRandom, draw } from "../../../../node-agent/core/step/random.ts"
 import { type Incarnation, incarnation, type NodeId, nodeId } from "../../../../protocol/units.ts"
@@ -245,7 +245,7 @@ test("[R6] two joins are equal only if all their parts are", () => {
     proposal: ids(1, 2),
     evidence,
   })
-  expect(saysTheSame(join(), join())).toBe(true)
+  expect(isSameJoin(join(), join())).toBe(true)
   const others: readonly Partial<SentJoin>[] = [
     { hears: [] },
     { hears: [{ node: nodeId(2), incarnation: incarnation(2) }] },
@@ -256,8 +256,8 @@ test("[R6] two joins are equal only if all their parts are", () => {
     { evidence: { ...evidence, echoes: [{ node: nodeId(2), round: 2 }] } },
     { evidence: { ...evidence, relayed: [{ by: nodeId(2), of: nodeId(3) }] } },
   ]
-  for (const other of others) expect(saysTheSame({ ...join(), ...other }, join())).toBe(false)
-  expect(saysTheSame({ ...join(), evidence: undefined }, { ...join(), evidence: undefined })).toBe(true)
+  for (const other of others) expect(isSameJoin({ ...join(), ...other }, join())).toBe(false)
+  expect(isSameJoin({ ...join(), evidence: undefined }, { ...join(), evidence: undefined })).toBe(true)
 })
 
 describe("[R6] accusations", () => {
