@@ -3,7 +3,7 @@ import { type Due, noWakeUp } from "../step/due.ts"
 import { spreadFile } from "./agreed-file.ts"
 import { driveConfiguration, nextConfigurationWork } from "./change.ts"
 import { nextStepWork, proposeNextStep } from "./next-step.ts"
-import { tellDifferences } from "./own-file.ts"
+import { reportDifferences } from "./own-file.ts"
 import { relayOn } from "./received.ts"
 import { driveRequest, nextRequestWork } from "./request.ts"
 import { spreadToSites } from "./site-files.ts"
@@ -15,7 +15,7 @@ export const configurationDue = {
   changes: { run: driveConfiguration, next: nextConfigurationWork },
   relay: { run: relayOn, next: ({ configuration }) => configuration.relaying?.nextAt },
   nextStep: { run: proposeNextStep, next: nextStepWork },
-  file: { run: tellDifferences, next: noWakeUp },
+  file: { run: reportDifferences, next: noWakeUp },
   agreedFile: { run: spreadFile, next: noWakeUp },
   siteFiles: { run: spreadToSites, next: noWakeUp },
   /** Ends the period in which ring leases of a longer `lease_ms` may still be valid. */

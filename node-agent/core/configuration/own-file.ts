@@ -17,7 +17,7 @@ export function onFileCompared({ node }: ChangeStep, differences: readonly strin
 }
 
 /** Each member reports its differences once per view, because a new view starts without them. */
-export function tellDifferences(step: ChangeStep): void {
+export function reportDifferences(step: ChangeStep): void {
   const { node } = step
   const { view, membership } = node
   const { fileDifferences } = node.configuration

@@ -12,7 +12,7 @@ import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import type { ConfigureCommand } from "../step/events.ts"
 import { report } from "../step/notices.ts"
-import { isStoppedForGood, refusalOf, replacedHere } from "./change.ts"
+import { isStoppedByOperator, refusalOf, replacedHere } from "./change.ts"
 import { refusalOfRenewed, votesEnded } from "./destroyed.ts"
 import { isHeld, refusalOfHold, releaseHolds, stopTimeout } from "./holds.ts"
 import { isOver } from "./removed-services.ts"
@@ -53,7 +53,7 @@ export function onConfigure(
   const deadline = after(notBefore, patienceFor(node, document))
   const asked = { request, version, checksum, document, destroyed, notBefore, deadline, ring: "" }
   const services = replacedHere(node, configChange(node.config, read, node.kinds, destroyed))
-  if (services.every((name) => isStoppedForGood(node, name))) setRequest(node, asked)
+  if (services.every((name) => isStoppedByOperator(node, name))) setRequest(node, asked)
   else {
     const stops = { services, by: after(notBefore, stopTimeout(node, services)), ring: "" }
     setRequest(node, { ...asked, request: undefined, stops })

@@ -29,7 +29,7 @@ export interface Clone {
 const unknown: Clone = { ordered: undefined, runs: undefined, reason: "" }
 
 /** Called in each step. */
-export function tendClones(step: ServiceStep): void {
+export function driveClones(step: ServiceStep): void {
   const { node } = step
   for (const { name, nodes } of node.config.clones ?? []) {
     if (!nodes.includes(node.self.id)) continue

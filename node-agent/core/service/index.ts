@@ -4,9 +4,9 @@ import { takeNothing } from "../configuration/agreed-file.ts"
 import { type Due, noWakeUp } from "../step/due.ts"
 import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
-import { lookAgain, nextLook, onServiceLookedAt } from "./ability.ts"
+import { checkObstacles, nextObstacleCheck, onObstacleChecked } from "./ability.ts"
 import { renewServices } from "./activations.ts"
-import { onCloneTold, tendClones } from "./clones.ts"
+import { driveClones, onCloneTold } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
 import { onDeviceChecked, onFenceConfirmed, onFenceFailed } from "./coordinator/fencing.ts"
 import { leave, leaveOn, nextLeaveWork } from "./departure.ts"
@@ -26,11 +26,11 @@ import {
 } from "./outcomes.ts"
 import { sendPhases } from "./phases.ts"
 import { onFormerServiceTold } from "./replace.ts"
-import { onReplicaTold, tendReplicas } from "./replicas/instance.ts"
+import { driveReplicas, onReplicaTold } from "./replicas/instance.ts"
 import { watchSites } from "./replicas/site-watch.ts"
 import type { ServiceStep } from "./state.ts"
 import { onSuspended } from "./suspend.ts"
-import { nextWatchdogWork, onWatchdogArmed, onWatchdogFailed, tendWatchdog } from "./watchdog.ts"
+import { driveWatchdog, nextWatchdogWork, onWatchdogArmed, onWatchdogFailed } from "./watchdog.ts"
 
 /** Events that no lower layer handles. */
 type ServiceEvent = Exclude<
@@ -77,7 +77,7 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
     case "service-found":
       return onServiceFound(step, event.service)
     case "service-looked-at":
-      return onServiceLookedAt(step, event.service, event.obstacle)
+      return onObstacleChecked(step, event.service, event.obstacle)
     case "clone-told":
       return onCloneTold(step, event)
     case "replica-told":
@@ -118,19 +118,19 @@ function onMachineChecked(step: ServiceStep, fault: string | undefined): void {
 
 export const serviceDue = {
   /** Directs the instances of services with replicas. A primary knows whom to wait for before it starts. */
-  replicas: { run: tendReplicas, next: noWakeUp },
+  replicas: { run: driveReplicas, next: noWakeUp },
   /** A primary reports its progress several times a second, so its node needs no timer for this. */
   replicaSites: { run: watchSites, next: noWakeUp },
   /** Directs the services that run on all nodes, and reports where they run. */
-  clones: { run: tendClones, next: noWakeUp },
+  clones: { run: driveClones, next: noWakeUp },
   /** Extends the rights of running services for as long as the membership and its site have theirs. */
   rights: { run: renewServices, next: noWakeUp },
   activations: { run: watchActivations, next: nextActivationWork },
   /** Finds out where this node is able to run services again. */
-  looks: { run: lookAgain, next: nextLook },
+  looks: { run: checkObstacles, next: nextObstacleCheck },
   commands: { run: tickCommands, next: nextCommandWork },
   /** Orders reports of what changed on this node, so that all members know it. */
   phases: { run: sendPhases, next: noWakeUp },
   leaving: { run: leaveOn, next: nextLeaveWork },
-  watchdog: { run: tendWatchdog, next: nextWatchdogWork },
+  watchdog: { run: driveWatchdog, next: nextWatchdogWork },
 } satisfies Record<string, Due<ServiceStep>>

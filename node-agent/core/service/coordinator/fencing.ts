@@ -70,7 +70,7 @@ export function fenceNodes(step: ServiceStep, targets: readonly NodeId[]): void 
 }
 
 /** Whether an operator has to act, because the node has no fence device or an attempt has failed. */
-export function isPersonNeeded(node: ServiceState, target: NodeId): boolean {
+export function isOperatorNeeded(node: ServiceState, target: NodeId): boolean {
   const failures = attemptOf(node, target)?.failures ?? 0
   return !isFenceable(node, target) || failures > 0
 }

@@ -40,7 +40,7 @@ import { isOvertaken, presentAssignment } from "../replicas/sets.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { type Candidacy, failbackOf, isAble, noNodeAble, targetOf } from "./candidates.ts"
-import { isPersonNeeded } from "./fencing.ts"
+import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
 import { prerequisitesOf, startsAfter } from "./sequence.ts"
 import { condemned, stuckOn } from "./unstoppable.ts"
@@ -399,11 +399,11 @@ export function reasonOf(
     case "revoke":
       return { code: placement.reason }
     case "blocked": {
-      const code = placement.nodes.some((id) => isPersonNeeded(node, id)) ? "needs-confirmation" : "fencing"
+      const code = placement.nodes.some((id) => isOperatorNeeded(node, id)) ? "needs-confirmation" : "fencing"
       return { code, nodes: placement.nodes.map((id) => nameOf(node, id)) }
     }
     case "turn-off":
-      return placement.node !== node.self.id && isPersonNeeded(node, placement.node)
+      return placement.node !== node.self.id && isOperatorNeeded(node, placement.node)
         ? stopFailed(node, service, placement.node)
         : { code: "fencing-owner", node: nameOf(node, placement.node) }
   }

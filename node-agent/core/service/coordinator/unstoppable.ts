@@ -89,7 +89,7 @@ function hasOnlyStuckServices(node: ServiceState, member: NodeId): boolean {
 }
 
 /** A node never fences itself. A coordinator that has to be fenced hands over its role first. */
-export function leaveTurningOffToOthers(step: ServiceStep): void {
+export function handOverBeforeFencing(step: ServiceStep): void {
   const { node } = step
   const { view, self } = node
   if (view === undefined || condemned(node) !== self.id) return

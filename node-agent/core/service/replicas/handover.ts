@@ -19,7 +19,7 @@ import {
   isHeard,
   lacksData,
   newestSet,
-  tellSitesNow,
+  sendHeartbeatNow,
 } from "../../ticket/in-sync-sites.ts"
 import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { updateTicket } from "../../ticket/pledges.ts"
@@ -41,7 +41,7 @@ const answeredWithin = millis(5_000)
 const standsBackFor = millis(20_000)
 
 /** Coordinator: decides whether the site wants the ticket. Returns the site that should get it. */
-export function tendHandover(step: ServiceStep, state: TicketState): SiteId | undefined {
+export function driveHandover(step: ServiceStep, state: TicketState): SiteId | undefined {
   const { node, now } = step
   const situations = situationsOn(node, state, now)
   const isHolder = hasMandate(node, state, now)
@@ -54,7 +54,7 @@ export function tendHandover(step: ServiceStep, state: TicketState): SiteId | un
   const handover = isLeft ? "left" : isHolder && isUnable ? "sought" : undefined
   if (handover !== state.handover || stoodBackAt !== state.stoodBackAt)
     updateTicket(node, state.ticket, () => ({ handover, stoodBackAt }))
-  if (handover === "sought" && state.handover !== handover) tellSitesNow(step)
+  if (handover === "sought" && state.handover !== handover) sendHeartbeatNow(step)
   return next
 }
 

@@ -46,7 +46,7 @@ export interface SiteWatch {
  * `alone`: if the primary fails, the service waits for it. `too-small`: writes wait until another replica is
  * in sync.
  */
-export type Company = "in-sync" | "alone" | "too-small"
+export type Redundancy = "in-sync" | "alone" | "too-small"
 
 interface Waits {
   /** The activation of the primary. */
@@ -56,7 +56,7 @@ interface Waits {
   /** Replicas that have to be in sync before it acknowledges any write. */
   readonly missing: number
   /** The state of the in-sync set that was last reported to operators. */
-  readonly company: Company
+  readonly company: Redundancy
   readonly isOrdered: boolean
   /** The primary's position before it was ordered to wait. */
   readonly position: Position

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest"
 import { step } from "../../../../node-agent/core/node.ts"
 import type { Message } from "../../../../node-agent/core/replicated/messages.ts"
-import { nextLook } from "../../../../node-agent/core/service/ability.ts"
+import { nextObstacleCheck } from "../../../../node-agent/core/service/ability.ts"
 import { reconcileActivations } from "../../../../node-agent/core/service/activations.ts"
 import { notePhase } from "../../../../node-agent/core/service/phases.ts"
 import type { NodeEvent } from "../../../../node-agent/core/step/events.ts"
@@ -83,14 +83,14 @@ describe("a node that an obstacle keeps from running a service", () => {
 
   test("[S23] looks again after 1 s, then after waits that double to 10 s", () => {
     const node = unable()
-    expect(nextLook(node)).toBe(2030)
+    expect(nextObstacleCheck(node)).toBe(2030)
     expect(looksAt(node, 2029)).toBe(0)
     let now = 2030
     for (const wait of [2_000, 4_000, 8_000, 10_000, 10_000]) {
       expect(looksAt(node, now)).toBe(1)
       expect(looksAt(node, now)).toBe(0)
       tell(node, now, lookedAt(unplugged))
-      expect(nextLook(node)).toBe(now + wait)
+      expect(nextObstacleCheck(node)).toBe(now + wait)
       now += wait
     }
     expect(kinds(node).filter((kind) => kind === "service-unable")).toHaveLength(1)
@@ -104,7 +104,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     expect(pendingOf(node).at(-1)).toMatchObject({ phase: "stopped" })
     expect(pendingOf(node).at(-1)).not.toMatchObject({ cause: "no-carrier" })
     expect(kinds(node)).toEqual(["service-unable", "service-able"])
-    expect(nextLook(node)).toBeUndefined()
+    expect(nextObstacleCheck(node)).toBeUndefined()
   })
 
   test("[S23] is able although another node has the floating address, if that node runs the service", () => {
@@ -123,7 +123,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     const node = unable()
     tell(node, 1100, { kind: "control-lost" })
     expect(looksAt(node, 5000)).toBe(0)
-    expect(nextLook(node)).toBeUndefined()
+    expect(nextObstacleCheck(node)).toBeUndefined()
   })
 
   test("[S23] a start that ended with the control process is no failure", () => {
@@ -131,7 +131,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     const obstacle = { cause: "no-control", detail: "the control process ended" } as const
     tell(node, 1030, { kind: "service-start-failed", service: ledger, operation, reason: "away", obstacle })
     expect(node.activations.get(ledger)?.failure).toBeUndefined()
-    expect(nextLook(node)).toBeUndefined()
+    expect(nextObstacleCheck(node)).toBeUndefined()
   })
 
   test("[S23] is passed over, and named if no other node is able", () => {

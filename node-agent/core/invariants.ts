@@ -111,7 +111,7 @@ const invariants: readonly Invariant[] = [
 ]
 
 /** `before`: the numbers before the step. */
-export function assertSound(node: NodeState, before: Numbers): void {
+export function assertInvariants(node: NodeState, before: Numbers): void {
   for (const { truth, holds } of invariants) if (!holds(node)) broken(truth)
   if (hasFallen(numbersOf(node), before)) broken("counters and epochs never decrease")
 }
