@@ -85,7 +85,7 @@ describe("an operator command fails without asking the core", () => {
 })
 
 it("a refusal ends the command with status 1 and the reason", async () => {
-  const { run } = await agent({ kind: "refused", reason: "no-voice", message: "not now" })
+  const { run } = await agent({ kind: "refused", reason: "no-quorum", message: "not now" })
   const failure = await run(service, ["start", "ledger"]).catch((cause) => cause)
-  expect(failure).toMatchObject({ status: 1, message: "refused (no-voice): not now" })
+  expect(failure).toMatchObject({ status: 1, message: "refused (no-quorum): not now" })
 })

@@ -6,6 +6,7 @@ import { join } from "node:path"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { config } from "../../../../node-agent/cli/config/config.ts"
 import { type Note, writeNote } from "../../../../node-agent/cli/config/older-agents.ts"
+import type { Refusal } from "../../../../node-agent/core/step/effects.ts"
 import { apiSocketPath, LocalApi } from "../../../../node-agent/host/control/api/local-api.ts"
 import type { StatusReport } from "../../../../node-agent/host/control/messages.ts"
 import { loadConfigFile, readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
@@ -30,7 +31,7 @@ interface Agent {
   readonly note?: Note
   readonly unproved?: StatusReport["unproved_stops"]
   /** `before`: the kinds of earlier commands. */
-  readonly refuses?: (kind: string, before: readonly string[]) => string | undefined
+  readonly refuses?: (kind: string, before: readonly string[]) => Refusal["reason"] | undefined
 }
 
 /** Runs the command against an agent of a cluster with three nodes and version 1. */
@@ -216,7 +217,7 @@ describe("[LC8] config apply with a changed service, at an agent of 0.2.0", () =
   })
 
   it("does not stop it if the agent refuses the change anyway", async () => {
-    const refuses = () => "settling"
+    const refuses = () => "settling" as const
     const { status, ordered } = await applyAt({ running: web(1, 50), refuses }, web(2, 51), "--yes")
     expect(status).toMatchObject({ status: 1, message: "refused (settling): not now" })
     expect(ordered).toEqual(["configure"])
