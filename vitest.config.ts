@@ -19,9 +19,9 @@ const isNamed = process.argv.some((word) => word.endsWith(".long.test.ts"))
 const exclude = isLongRun || isNamed ? [] : ["**/*.long.test.ts"]
 
 const hasOwnMachines = mayCreateNamespaces()
-// Without machines of their own, tests that start processes run one after the other.
+// Without namespace isolation, tests that start processes run sequentially.
 const maxWorkers = hasOwnMachines ? 6 : 1
-/** Node imports the files by itself: Vitest's module runner takes longer than many a test, and slows the simulator by a third. */
+/** Node imports the files natively: Vitest's module runner takes longer than many tests, and slows the simulator by a third. */
 const native = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   runner: "test/support/native-runner.ts",
@@ -29,7 +29,7 @@ const native = {
 const sharing = { pool: shared(patientMachine), runner: "test/support/shared-runner.ts" }
 const computing = { ...native, maxWorkers, ...(hasOwnMachines ? sharing : {}) }
 
-/** Runtimes of the Worker run one file after the other, too. */
+/** Worker runtimes also run one file at a time. */
 const sharedRuntimes = {
   name: "shared-runtimes",
   configureVitest({ project: { config } }: VitestPluginContext) {

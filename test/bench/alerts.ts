@@ -1,4 +1,4 @@
-/** From an event to a pager and what it costs: one embedded witness, one receiver on this machine. */
+/** Latency and cost of an alert, from event to pager: one embedded witness, one receiver on this machine. */
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { loadConfigFile } from "../../node-agent/host/files/toml-file.ts"

@@ -1,4 +1,4 @@
-/** kill -9 of the active node's control process only: nothing may move, and the writes go on. */
+/** kill -9 of the active node's control process only: nothing may move, and writes must continue. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { type Section, verdictLine, withCluster } from "./section.ts"

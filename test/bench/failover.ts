@@ -1,7 +1,7 @@
 /**
- * kill -9 of the active node's real-time process until the service writes on another node, one machine's CLOCK_MONOTONIC
+ * Time from kill -9 of the active node's real-time process to the first write on another node, using one CLOCK_MONOTONIC
  * at both ends. Kills are spread evenly over the heartbeat interval; every second victim is the ring's representative,
- * whose death is noticed last. The ledger daemon of the killed node is alive all the time: it is its lease that ends.
+ * whose death is noticed last. The ledger daemon of the killed node stays alive: only its lease expires.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ProfileName } from "../../protocol/configuration/cluster.ts"

@@ -1,8 +1,8 @@
 /**
- * What an agent costs that has nothing to do: processor time of all threads of both processes, and memory.
+ * The cost of an idle agent: CPU time of all threads of both processes, and memory.
  *
  * Memory is the proportional set size that the agent would have on a machine of its own. Here many Node processes share
- * the pages of one binary, and their proportional sizes as the kernel counts them flatter each of them.
+ * the pages of one binary, so the kernel's proportional sizes would be too low.
  */
 import { readdirSync, readFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"

@@ -1,6 +1,6 @@
 /**
- * Processor time of what the real-time process does with the largest valid configurations, at the first call
- * and at the fastest of five: `node test/bench/largest-file.ts [NODES]`.
+ * CPU time that the real-time process spends on the largest valid configurations, for the first call
+ * and for the fastest of five: `node test/bench/largest-file.ts [NODES]`.
  */
 import { inlineToml, largestConfig, relations } from "../support/largest-config.ts"
 import { realTimeWork } from "../unit/core/largest-work.ts"

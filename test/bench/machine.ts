@@ -1,4 +1,4 @@
-/** What the figures were measured on. */
+/** Describes the machine that the figures were measured on. */
 import { existsSync, readFileSync } from "node:fs"
 import { cpus, loadavg, release, totalmem, version } from "node:os"
 

@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: measures the figures of docs/performance.md. Prints the machine and, for each part, the smallest,
- * middle, 95th percentile and largest of its repeats. Decides nothing: slow machines are slow.
+ * `npm run bench`: measures the figures of docs/performance.md. Prints the machine and, for each part, the minimum,
+ * median, 95th percentile and maximum of its repeats. There is no pass or fail: results depend on the machine.
  */
 import { parseArgs } from "node:util"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
@@ -27,11 +27,11 @@ const repeatsDefault = 30
 
 const usage = `Usage: npm run bench -- [options] [section ...]
 
-Measures on this machine, with nothing else running, and prints min / median / p95 / max. Sections (all of them):
+Measures on this machine, with nothing else running, and prints min / median / p95 / max. Sections (default: all):
 ${sections.map(({ name, title }) => `  ${name.padEnd(20)} ${title}`).join("\n")}
 
-  --repeats=N   kills of each failover section (${repeatsDefault})
-  --keep        keep the folder with logs and traces (kept anyway when something fails)`
+  --repeats=N   kills per failover section (${repeatsDefault})
+  --keep        keep the directory with logs and traces (always kept after a failure)`
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -45,7 +45,7 @@ async function main(): Promise<number> {
   const unknown = positionals.find((name) => !sections.some((section) => section.name === name))
   const repeats = Number(values.repeats)
   if (values.help || unknown !== undefined || !(Number.isInteger(repeats) && repeats > 0)) {
-    say(unknown === undefined ? usage : `no section ${unknown}\n\n${usage}`)
+    say(unknown === undefined ? usage : `unknown section ${unknown}\n\n${usage}`)
     return values.help ? 0 : 2
   }
   endEverythingAtExit()

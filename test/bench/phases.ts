@@ -1,4 +1,4 @@
-/** Where the time of a takeover goes, from the heir's trace: when it noticed, had a new view, had its voice, started. */
+/** Failover time by phase, from the successor's trace: detection, new membership, quorum, service start. */
 import { readFileSync } from "node:fs"
 
 /** Milliseconds from the kill. */

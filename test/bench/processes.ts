@@ -1,4 +1,4 @@
-/** What the witness's workerd uses, by /proc. */
+/** Resource usage of the witness's workerd, read from /proc. */
 import { readdirSync, readFileSync } from "node:fs"
 import type { Cluster } from "../support/cluster/cluster.ts"
 

@@ -1,4 +1,4 @@
-/** One part of the bench, and the cluster that it measures. */
+/** One part of the benchmark, and the cluster that it measures. */
 import { mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { Cluster, type ClusterPlan } from "../support/cluster/cluster.ts"

@@ -1,6 +1,6 @@
 /**
  * Two sites of two nodes and the witness, with the timings of new clusters: the holder's site loses its power, the WAN is cut,
- * and the witness is away while the WAN is cut. Agents and workerd are real; nodes share one machine.
+ * and the witness is down while the WAN is cut. Agents and workerd are real; nodes share one machine.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { loadConfigFile } from "../../node-agent/host/files/toml-file.ts"

@@ -1,4 +1,4 @@
-/** Figures of a series, and how they are printed. */
+/** Statistics of a series, and their formatting. */
 
 export interface Statistics {
   readonly count: number

@@ -1,6 +1,6 @@
 /**
  * One embedded witness with a thousand clusters of two sites, of which one in a hundred is in a split. The sites of a
- * healthy cluster only give signs of life. Those of a split one renew a lease each second, and each renewal is a row.
+ * healthy cluster only send heartbeats. The sites of a split one renew a lease each second, and each renewal writes a row.
  */
 import { readFileSync } from "node:fs"
 import { monitorEventLoopDelay } from "node:perf_hooks"

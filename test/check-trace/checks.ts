@@ -1,7 +1,7 @@
 /**
- * The invariants over merged traces (SPEC I1 to I4). A right is taken to be used from the step that got it to its deadline, or to the step
- * that gave it up: more than was used, never less. What two nodes of one machine did is compared exactly; with a clock
- * uncertainty only what is wrong by more than it is a violation, and what could be is counted.
+ * Checks the invariants on merged traces (SPEC I1 to I4). A right is assumed to be in use from the step that acquired it to its deadline, or to the step
+ * that released it, which never underestimates. Nodes on one machine are compared exactly; with a clock
+ * uncertainty, only an overlap that exceeds it is a violation, and smaller possible overlaps are counted.
  */
 import { compareEpochs } from "../support/cluster/ledger.ts"
 import type { Agreement, Exercise, Right, Traces } from "./trace-file.ts"

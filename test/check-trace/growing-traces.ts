@@ -1,4 +1,4 @@
-/** Traces of agents that still run, read again and again: each line once. */
+/** Follows the traces of running agents, reading each line once. */
 import { NewLines } from "../support/new-lines.ts"
 import { isOfInterest, mergeTraces, type Traces } from "./trace-file.ts"
 

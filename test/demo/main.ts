@@ -1,5 +1,5 @@
 /**
- * `npm run demo`: the main job on this machine, with real processes: two sites of two nodes, the embedded witness, a WAN
+ * `npm run demo`: the main scenario on this machine, with real processes: two sites of two nodes, the embedded witness, a WAN
  * that is cut, nodes and a site that are killed. Exit status 0 only if every step was as expected.
  */
 import { checkTraces } from "../check-trace/checks.ts"
@@ -12,7 +12,7 @@ import { stay } from "./stay.ts"
 import { stepsOn, tracesOf } from "./steps.ts"
 import { formatTable, isPassed, playAll } from "./verdict.ts"
 
-/** The industrial profile's ring; between the sites half the default patience, so that the demo takes half the time. */
+/** The industrial profile's ring; between the sites half the default timeouts, so that the demo takes half the time. */
 const timings = {
   voice_ttl_ms: ttl,
   mandate_ttl_ms: ttl,

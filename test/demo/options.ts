@@ -1,4 +1,4 @@
-/** What `npm run demo --` takes. */
+/** The options of `npm run demo`. */
 import { parseArgs } from "node:util"
 import { type Break, breaks } from "./breaks.ts"
 
@@ -11,16 +11,16 @@ export interface DemoOptions {
 
 export const usage = `Usage: npm run demo -- [options]
 
-Plays the main job on this machine: two sites of two nodes, a witness, a WAN that is cut, nodes and a whole site that are
-killed; and checks that at every instant one node at most runs the service. Exit status 0 only if everything passed.
+Runs two sites of two nodes and a witness on this machine. Cuts the WAN, kills nodes and a whole site, and checks
+that at most one node runs the service at any time. Exits with status 0 only if every step passed.
 
-  --break=RULE      take one safety rule out of the program; the demo must then fail:
+  --break=RULE      remove one safety rule from the build; the demo must then fail:
 ${breaks.map(({ name, explanation }) => `                      ${name}\n                        ${explanation}`).join("\n")}
-  --stay            leave everything running afterwards, and say how to look around
-  --keep            keep the folder with logs, traces and keys (kept anyway when something fails)
-  --base-port=PORT  first of 20 ports to use (a free block)`
+  --stay            leave everything running afterwards, and print how to inspect it
+  --keep            keep the directory with logs, traces and keys (always kept after a failure)
+  --base-port=PORT  first of 20 ports to use (default: a free block)`
 
-/** A text: what is wrong with the options. */
+/** Returns an error message if the options are invalid. */
 export function readOptions(parameters: readonly string[]): DemoOptions | string {
   try {
     const { values } = parseArgs({

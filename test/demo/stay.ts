@@ -1,4 +1,4 @@
-/** `--stay`: leaves the cluster running and says how to look around. */
+/** `--stay`: leaves the cluster running and prints how to inspect it. */
 import type { Cluster } from "../support/cluster/cluster.ts"
 import type { Workplace } from "../support/cluster/workplace.ts"
 
@@ -10,7 +10,7 @@ export function stay({ layout, agents }: Cluster, { program, directory }: Workpl
   const [, second] = layout.sites
   const lines = [
     "",
-    "Everything is still running. Look around from another terminal:",
+    "Everything is still running. Inspect it from another terminal:",
     "",
     ...status,
     `  ${quorumbeat} status --watch --runtime-dir ${first?.node.runtimeDirectory}`,
@@ -20,7 +20,7 @@ export function stay({ layout, agents }: Cluster, { program, directory }: Workpl
     `  ${quorumbeat} service move ledger n2 --runtime-dir ${first?.node.runtimeDirectory}`,
     `  ${quorumbeat} ticket move main ${second?.name} --runtime-dir ${first?.node.runtimeDirectory}`,
     "",
-    "What the service writes, what the agents log, the witness as its operator sees it:",
+    "Watch the service's writes, the agents' logs and the witness's status:",
     "",
     `  tail -f ${layout.ledgerFile}`,
     `  tail -f ${agents.map(({ node }) => node.logFile).join(" ")}`,
@@ -30,7 +30,7 @@ export function stay({ layout, agents }: Cluster, { program, directory }: Workpl
     "",
     ...agents.map(({ name, pid }) => `  kill -9 ${pid}   # ${name}`),
     "",
-    `Everything is in ${directory}. Ctrl-C ends it all.`,
+    `Everything is in ${directory}. Press Ctrl-C to stop the cluster.`,
     "",
   ]
   process.stdout.write(`${lines.join("\n")}\n`)

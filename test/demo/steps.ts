@@ -1,4 +1,4 @@
-/** The play, in order. Each step begins where the one before it left the cluster. */
+/** The demo's steps, in order. Each step starts from the state that the previous one left. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { checkTraces } from "../check-trace/checks.ts"
 import { readTraces, type Traces } from "../check-trace/trace-file.ts"
@@ -18,17 +18,17 @@ export function stepsOn(stage: Stage): readonly Step[] {
   return [
     {
       name: "cluster forms",
-      expected: "4 nodes healthy: 2 rings, both sites and the witness heard",
+      expected: "4 nodes healthy: 2 rings, both sites and the witness reachable",
       play: () => formCluster(stage),
     },
     {
       name: "service active",
-      expected: "on one node, no other",
+      expected: "on exactly one node",
       play: () => startService(stage),
     },
     {
       name: "kill -9 of the active node",
-      expected: "its neighbour takes over, by the vote of the witness, after its last write",
+      expected: "its neighbour takes over, with the witness's vote, after the last write",
       play: () => killOwner(stage),
     },
     {
@@ -37,13 +37,13 @@ export function stepsOn(stage: Stage): readonly Step[] {
       play: () => restartNode(stage),
     },
     {
-      name: `witness down for ${(1.5 * ttl) / 1000} s, WAN whole`,
+      name: `witness down for ${(1.5 * ttl) / 1000} s, WAN up`,
       expected: `nothing happens, no pause of ${gapMax} ms`,
       play: () => stopWitness(stage, 1.5 * ttl),
     },
     {
       name: "WAN cut",
-      expected: `exactly one site goes on: the holder, no pause of ${gapMax} ms`,
+      expected: `exactly one site continues: the holder, no pause of ${gapMax} ms`,
       play: () => cutWan(stage),
     },
     {
@@ -52,7 +52,7 @@ export function stepsOn(stage: Stage): readonly Step[] {
       play: () => restartWitness(stage, ttl / 2),
     },
     {
-      name: "holder cut from WAN and witness",
+      name: "holder cut off from WAN and witness",
       expected: "it stops; only then the other site starts, at a higher epoch",
       play: () => isolateHolder(stage),
     },
@@ -78,12 +78,12 @@ export function stepsOn(stage: Stage): readonly Step[] {
     },
     {
       name: "I1 to I4, from the traces",
-      expected: "no two ever had a right at once, epochs rise, all members agree",
+      expected: "no two nodes ever held the same right, epochs rise, all members agree",
       play: () => examineTraces(stage),
     },
     {
       name: "alerts",
-      expected: "the webhook heard of the lost nodes; every signature is right",
+      expected: "the webhook received the node-down alerts; every signature is valid",
       play: () => checkAlerts(stage),
     },
   ]
@@ -143,7 +143,7 @@ async function stopWitness(stage: Stage, duration: number): Promise<Seen> {
 async function cutWan(stage: Stage): Promise<Seen> {
   const before = stage.owner()
   await stage.cluster.network.setWan("cut")
-  // Until every pledge of the other site has ended, and then as long again as a claim and a start would take.
+  // Until every vote of the other site has expired, and then as long again as a claim and a start would take.
   const seen = await stage.assertUndisturbed(before, ttlWaited + siteTakeoverSlack)
   const other = stage.otherSite(stage.siteOf(before.node))
   await assertWithoutMandate(stage, other)
@@ -154,7 +154,7 @@ async function assertWithoutMandate(stage: Stage, site: string): Promise<void> {
   for (const agent of stage.cluster.agentsOf(site)) {
     const answer = await agent.status()
     if (answer?.status.rights.mandates.some(({ held }) => held) === true) {
-      throw new StepFailed(`${agent.name} holds the mandate too`)
+      throw new StepFailed(`${agent.name} holds the ticket too`)
     }
   }
 }
@@ -164,7 +164,7 @@ async function restartWitness(stage: Stage, duration: number): Promise<Seen> {
   await stage.cluster.witness.kill()
   await sleep(duration)
   await stage.cluster.witness.start()
-  // Had it come back too late, the mandate would end within one TTL from the last renewal.
+  // Had it come back too late, the ticket would expire within one TTL from the last renewal.
   return stage.assertUndisturbed(before, ttl)
 }
 
@@ -232,7 +232,7 @@ async function examineTraces(stage: Stage): Promise<Seen> {
     throw new StepFailed(`${activations} activations for ${owners} owners in the traces`)
   const [first] = checkTraces(traces).violations
   if (first !== undefined) throw new StepFailed(first)
-  const seen = `${activations} activations, none at once; ${agreements.length} deliveries, all alike`
+  const seen = `${activations} activations, no overlap; ${agreements.length} deliveries, all identical`
   return { seen, milliseconds: undefined }
 }
 

@@ -1,4 +1,4 @@
-/** The demo's steps and what came of them, as they happen and as the table at the end. */
+/** Prints the results of the demo's steps, as they happen and as a table at the end. */
 
 export interface Step {
   readonly name: string

@@ -1,4 +1,4 @@
-// What people and the kernel do to interfaces and addresses while a floating address runs there. To add a case, add an
+// Changes that operators and the kernel make to interfaces and addresses under a virtual IP. To add a case, add an
 // entry to the table: each one gets two new machines, `near` with the floating address and `far`.
 
 import { expect, it, onTestFinished } from "vitest"

@@ -1,4 +1,4 @@
-// Nodes whose CLOCK_MONOTONIC runs at rates of their own, as far apart as time daemons can make them (SPEC Q6): the service's
+// Nodes whose CLOCK_MONOTONIC runs at different rates, as far apart as time daemons can make them (SPEC Q6): the service's
 // own log shows who wrote when.
 
 import { dirname, join } from "node:path"
@@ -84,12 +84,12 @@ describe("[Q2] [Q6] clocks that time daemons adjust", () => {
 })
 
 it("without [Q2], with rights on the adjusted clock, two owners write at once", async () => {
-  const takenOut = patch(
+  const removedRule = patch(
     "node-agent/host/kernel/clock.ts",
     "if (native === undefined) return undefined",
     "if (native !== undefined) return undefined",
   )
-  const workplace = await createWorkplace("adjusted", [takenOut])
+  const workplace = await createWorkplace("adjusted", [removedRule])
   const lab = new Lab({ ...plan, program: workplace.program })
   try {
     await lab.open()

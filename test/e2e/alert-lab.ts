@@ -1,4 +1,4 @@
-/** A real witness (workerd) and a node that only posts what a test says: enough for tests of what people are told. */
+/** A real witness (workerd) and a node that only posts what a test specifies, which is enough to test notifications. */
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll } from "vitest"
@@ -9,7 +9,7 @@ import { Cluster } from "../support/cluster/cluster.ts"
 import { type Poster, posterOf, unwrap } from "../support/cluster/poster.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
 
-/** Hooks for the present `describe`. The witness is not started. */
+/** Hooks for the current `describe`. The witness is not started. */
 export function useAlertLab(name: string): AlertLab {
   const lab = new AlertLab(name)
   beforeAll(() => lab.open())

@@ -1,5 +1,5 @@
-// A real Alertmanager as receiver (Debian's package prometheus-alertmanager; `.ci/run` installs it): it takes what we send,
-// folds repeats, ends what we resolve and tells its own receiver so; and its refusals mean what we take them for.
+// A real Alertmanager as receiver (Debian's package prometheus-alertmanager; `.ci/run` installs it): it accepts our alerts,
+// deduplicates repeats, resolves what we resolve and notifies its own receiver; its errors mean what we assume.
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { createServer, type Server } from "node:http"

@@ -1,4 +1,4 @@
-/** A second service for labs: it runs on a node as long as its file is there, so that a test can start and kill it by hand. */
+/** A second service for labs: it runs on a node as long as its file exists, so that a test can start and kill it by hand. */
 import { mkdirSync } from "node:fs"
 import { dirname, join } from "node:path"
 import type { ClusterLayout } from "../support/cluster/layout.ts"

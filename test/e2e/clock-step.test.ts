@@ -1,5 +1,5 @@
-// Wall clocks that are set while everything runs (what NTP or a person may do): no right rests on them.
-// By libfaketime, which leaves CLOCK_MONOTONIC alone here.
+// Wall clocks that are set while everything runs (by NTP or an operator): no right depends on them.
+// Uses libfaketime, which leaves CLOCK_MONOTONIC alone here.
 
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

@@ -1,4 +1,4 @@
-// What bash, zsh and fish make of the beginning of a command when a person presses the tab key.
+// Tab completion of partial commands in bash, zsh and fish.
 
 import { execFileSync } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"

@@ -1,5 +1,5 @@
-// A cluster of real processes gets other configurations: live, by `quorumbeat config apply`, and by edited files. Two nodes
-// become three and four and two again, with kills in the middle, while the service goes on and never acts twice.
+// A cluster of real processes is reconfigured: live with `quorumbeat config apply`, and by edited files. Two nodes
+// become three and four and two again, with kills in the middle, while the service keeps running and never has two owners.
 
 import { randomBytes } from "node:crypto"
 import { existsSync, readFileSync, writeFileSync } from "node:fs"

@@ -1,4 +1,4 @@
-// The dashboard of an agent in a real browser: a person watches a failover, operates the cluster with the keyboard, and removes
+// The dashboard of an agent in a real browser: a user watches a failover, operates the cluster with the keyboard, and removes
 // a link.
 
 import type { Browser, Page } from "playwright-core"

@@ -1,7 +1,7 @@
 /**
- * PostgreSQL at two sites with a writing client, while agents and witness change between release 0.2.0 and the present
- * program. The methods are what an operator does, and what may go wrong meanwhile. Each ends with a check that the primary
- * has every acknowledged write, and that no two servers acknowledged writes at a time.
+ * PostgreSQL at two sites with a writing client, while agents and witness change between release 0.2.0 and the current
+ * program. The methods are operator actions and the faults that may interrupt them. Each ends with a check that the primary
+ * has every acknowledged write, and that no two servers acknowledged writes at the same time.
  */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
@@ -40,7 +40,7 @@ interface Parts {
   readonly client: Watched
 }
 
-/** For the present test. Agents and witness are those of `release`, and the primary is at site `a`. */
+/** For the current test. Agents and witness run `release`, and the primary is at site `a`. */
 export async function startReleased(release: string, nodesPerSite: number): Promise<DatabaseUpgrade> {
   const workplace = await createWorkplace("database-upgrade")
   const { directory } = workplace

@@ -1,5 +1,5 @@
-// The Debian package for this machine's processor: what is in it, and its life on a machine with systemd, which is a container
-// here. `npm run test:vm -- i6300esb:package` shows the same life in a virtual machine.
+// The Debian package for this machine's architecture: its contents, and its lifecycle on a machine with systemd, which is a container
+// here. `npm run test:vm -- i6300esb:package` shows the same lifecycle in a virtual machine.
 
 import { execFileSync, spawnSync } from "node:child_process"
 import { copyFileSync, readFileSync } from "node:fs"

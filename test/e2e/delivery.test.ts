@@ -1,5 +1,5 @@
 // Real receivers, good and bad, behind a real witness (workerd): one server for each way to answer. The witness is killed and
-// restarted in the middle, also without the key that seals the receivers' secrets. The paging lane is used, whose first
+// restarted in the middle, once without the key that encrypts the receivers' secrets. The paging lane is used, whose first
 // retries come after seconds.
 
 import { readFileSync } from "node:fs"
@@ -151,7 +151,7 @@ describe("receivers behind a real witness", () => {
     expect(told.length).toBeGreaterThan(0)
   })
 
-  it("[A11] the key of receivers' secrets opens them, is missed when it is not there, and can be changed", {
+  it("[A11] the receiver key decrypts the receivers' secrets, is reported when missing, and can be changed", {
     timeout: 180_000,
   }, async () => {
     const report = (subject: string): Promise<void> => lab.report("service-failed", subject)
@@ -184,7 +184,7 @@ describe("receivers behind a real witness", () => {
 
     await restartWith(2, 1)
     await told("lamp")
-    // Sealed with the newest when it was next opened: the former one is not needed any more.
+    // Re-encrypted with the newest key on the next read, so the old key is no longer needed.
     await restartWith(2)
     await report("door")
     await told("door")

@@ -1,4 +1,4 @@
-// The witness is away: a node tells the receivers itself, under the ids that the witness gives the same incidents later.
+// The witness is down: a node notifies the receivers itself, under the ids that the witness gives the same incidents later.
 
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

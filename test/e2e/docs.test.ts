@@ -1,4 +1,4 @@
-// The README's smallest real cluster, set up step by step with the commands and the configuration that stand there, and then the
+// The README's smallest real cluster, set up step by step with the commands and the configuration shown there, and then the
 // commands of the manual on it.
 
 import { writeFileSync } from "node:fs"
@@ -32,7 +32,7 @@ async function addressAnswers(): Promise<void> {
   })
 }
 
-it("the README's cluster answers at its floating address", addressAnswers)
+it("the README's cluster answers at its virtual IP", addressAnswers)
 
 it("its status has the lines and columns of the example in docs/operating.md", async () => {
   const labelsOf = (text: string): readonly string[] =>

@@ -1,4 +1,4 @@
-// The rules that the driver of every kind keeps, with real programs on two machines. To add a kind, add its entry to
+// The contract that every driver must satisfy, with real programs on two machines. To add a kind, add its entry to
 // `test/support/drivers/entries.ts`.
 
 import { once } from "node:events"

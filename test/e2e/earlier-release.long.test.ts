@@ -1,4 +1,4 @@
-// The state in the middle of an upgrade from 0.1.0: the present commands with its agents, and the present program with its files.
+// The state in the middle of an upgrade from 0.1.0: the current CLI with 0.1.0 agents, and the current program with 0.1.0 files.
 
 import { spawnSync } from "node:child_process"
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs"

@@ -173,7 +173,7 @@ async function rack() {
   return { ipmi, device, devices, events, logged }
 }
 
-describe("[S15] a cluster whose service nothing ends by itself", () => {
+describe("[S15] a cluster whose service never stops on its own", () => {
   const controllers = new Map<string, Ipmi>()
   const lab = useLab({
     name: "fencing",

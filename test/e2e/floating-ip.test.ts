@@ -1,5 +1,5 @@
-// A floating address of real agents in network namespaces, with real nftables, and a client that asks every 10 ms: by IPv4
-// and IPv6, as any client and by a frame to every node's hardware address. Whatever fails, never two nodes answer.
+// A virtual IP of real agents in network namespaces, with real nftables, and a client that asks every 10 ms: by IPv4
+// and IPv6, as any client and by a frame to every node's hardware address. Whatever fails, at most one node answers.
 
 import { existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs"
 import { delimiter, join } from "node:path"
@@ -65,7 +65,7 @@ function useScene(nodes: readonly string[]): Scene {
   }
 }
 
-/** Another node, the heir, answers at both addresses after `fault` befell the one that did. */
+/** A successor answers at both addresses after `fault` hits the owner. */
 async function succession(
   scene: Scene,
   fault: (owner: string) => void,
@@ -74,7 +74,7 @@ async function succession(
   fault(victim)
   const others = scene.stage.nodes.filter((node) => node !== victim)
   const heir = await scene.stage.settled(patience, others)
-  // Long enough for a late answer of the former owner to show.
+  // Long enough for a late answer of the old owner to show.
   await sleep(1_000)
   return { victim, heir }
 }

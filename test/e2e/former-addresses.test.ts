@@ -1,4 +1,4 @@
-// An agent is killed with its virtual IPs on the machine, and the next one starts with a file that does not give them to it.
+// An agent is killed with its virtual IPs on the machine, and the next one starts with a file that does not assign them to it.
 
 import { generateKeyPairSync } from "node:crypto"
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs"

@@ -1,4 +1,4 @@
-// The gate alone, with real nftables, between two network namespaces: what passes when, whatever becomes of the process.
+// The gate alone, with real nftables, between two network namespaces: what passes when, whatever happens to the process.
 
 import type { ChildProcess } from "node:child_process"
 import { join } from "node:path"
@@ -23,13 +23,13 @@ beforeAll(() => {
 })
 afterAll(() => network.remove())
 
-/** A gate on `near` with both floating addresses. */
+/** A gate on `near` with both virtual IPs. */
 const gateOf = (
   mode: NonNullable<DrivenGatePlan["mode"]> = "owned",
   environment: Readonly<Record<string, string>> = {},
 ) => new DrivenGate({ network, machine: "near", addresses: [floating, floating6], mode, environment })
 
-/** Asked anew: who did not answer a moment ago is not asked by ARP again at once. */
+/** Start afresh: ARP does not immediately retry an address that has just failed to answer. */
 function answers(address: string): boolean {
   network.run("far", "ip", ["neigh", "flush", "all"])
   return network.succeeds("far", "ping", ["-c", "1", "-W", "0.3", address])
@@ -50,14 +50,14 @@ function giveAddresses(): void {
   network.run("near", "ip", ["addr", "replace", `${floating6}/64`, "dev", "eth0", "nodad"])
 }
 
-/** Sends what comes to standard input to the floating address, and prints what comes back. */
+/** Sends standard input to the virtual IP and prints the reply. */
 const asking = `
 const socket = require("node:dgram").createSocket("udp6")
 socket.on("message", (answer) => console.log(String(answer)))
 socket.bind(0, "fd77:1::2")
 process.stdin.on("data", (text) => socket.send(text, ${probePort}, "${floating6}"))
 `
-/** Bytes that came to whoever answers at the floating address and wait to be read. */
+/** Unread bytes queued at the node that answers at the virtual IP. */
 function unread(): number {
   const sockets = network
     .run("near", "ss", ["-Hlun", "sport", "=", `:${probePort}`])
@@ -206,7 +206,7 @@ describe("the gate", () => {
     expect(open()).toEqual([true, true])
   })
 
-  it("[G4] others' rules stay; what a former agent left is replaced, and closed from the first step on", async () => {
+  it("[G4] foreign rules stay; a previous agent's rules are replaced, and the gate is closed from the start", async () => {
     network.run(
       "near",
       "nft",
@@ -421,7 +421,7 @@ describe("the gate", () => {
 /** Of what `open` or `late` answered, in milliseconds of CLOCK_MONOTONIC. */
 const endIn = (answer: string): number => Number(answer.split(" ").at(-1))
 
-/** Asks the floating address every 5 ms once it is told to, when by the clock; then prints the latest that was answered. */
+/** On request, polls the virtual IP every 5 ms and timestamps each probe; then prints the last one answered. */
 const askingForTime = `
 const socket = require("node:dgram").createSocket("udp4")
 let last = 0

@@ -1,4 +1,4 @@
-// Debian's haproxy on two machines with real agents, and a floating address that goes only where it answers. Each
+// Debian's haproxy on two machines with real agents, and a virtual IP that runs only where haproxy answers. Each
 // machine is a container, whose first process is the agent.
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
@@ -58,7 +58,7 @@ frontend web
   },
 })
 
-/** The machine whose haproxy answers at the floating address. */
+/** The machine whose haproxy answers at the virtual IP. */
 function answering(what: string, except?: string): Promise<string> {
   const ask = `exec 3<>/dev/tcp/${floating}/8080 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && tail -n 1 <&3`
   return waitFor({ what, limit: patience, interval: 100 }, () => {

@@ -1,5 +1,5 @@
 /**
- * What people, programs and the kernel do to one machine of `hosts.test.ts`, and how it is undone. The agent is process 1 of
+ * Faults that operators, programs and the kernel cause on one machine of `hosts.test.ts`, and how they are repaired. The agent is process 1 of
  * the machine. The interface `eth0` has the address for the ring, and `eth1` belongs to the network of the services.
  */
 import { setTimeout as sleep } from "node:timers/promises"

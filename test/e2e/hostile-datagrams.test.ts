@@ -1,4 +1,4 @@
-// Datagrams from a stranger on the network, thousands of them: dropped, counted by reason, and the ring does not notice.
+// Datagrams from an unknown sender on the network, thousands of them: dropped, counted by reason, and the ring does not notice.
 
 import { execFile } from "node:child_process"
 import { randomBytes, randomInt } from "node:crypto"
@@ -89,7 +89,7 @@ const attacks: readonly Attack[] = [
   { reason: "oversized", make: (frame) => Buffer.concat([frame, randomBytes(randomInt(1_200, 30_000))]) },
 ]
 
-/** Genuine frames of its present sessions. */
+/** Genuine frames of its current sessions. */
 function sealedFrames({ name }: Agent): Promise<readonly Buffer[]> {
   const known = new Set(sniffer.frames(name))
   return waitFor({ what: `frames to ${name}`, limit: patience }, () => {

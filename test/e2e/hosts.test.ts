@@ -1,7 +1,7 @@
-// What happens to real machines while agents and a service run on them. To add a case, add an entry to the table: what is
-// done to a machine, and what must be seen until it is undone. Each machine is a container with its own network, disks
+// Faults of real machines while agents and a service run on them. To add a case, add an entry to the table: what is
+// done to a machine, and what must be observed until it is undone. Each machine is a container with its own network, disks
 // and processes, and `host-troubles.ts` has what can be done to it. After each case all must be healthy again. Cases in
-// which several machines are in trouble follow the table.
+// which several machines fail follow the table.
 
 import { execFileSync } from "node:child_process"
 import { readdirSync, readFileSync, writeFileSync } from "node:fs"
@@ -201,7 +201,7 @@ describe("disks for lease files", () => {
 })
 
 describe("a full disk for the durable record", () => {
-  /** A node for which the others gathered in vain is held off for up to a minute (SPEC R5). */
+  /** A node that the others failed to form a ring with is held off for up to a minute (SPEC R5). */
   const takenBack = 90_000
 
   it("[D1] of the owner: nothing moves while it has nothing to store, also when another machine is lost", async () => {
@@ -328,7 +328,7 @@ describe("a service that no machine is able to run", () => {
     })
   }
 
-  it("[S23] runs again by itself: its network was down while the agents started, and then another machine had its address", async () => {
+  it("[S23] recovers automatically: its network was down while the agents started, and then another machine had its address", async () => {
     await Promise.all(lab.cluster.agents.map((agent) => agent.kill()))
     for (const machine of lab.machines.all) machine.unplug(1)
     for (const agent of lab.cluster.agents) agent.start()

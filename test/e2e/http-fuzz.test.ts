@@ -1,4 +1,4 @@
-// Every HTTP server of the program gets damaged, oversized and aborted requests. None may end a process or fail inside.
+// Every HTTP server of Quorumbeat gets malformed, oversized and aborted requests. None may crash a process or cause an internal error.
 
 import { readFileSync, writeFileSync } from "node:fs"
 import { connect } from "node:net"

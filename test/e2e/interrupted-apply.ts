@@ -35,7 +35,7 @@ export interface Applying {
   readonly repeat: (at: Agent) => Promise<string>
 }
 
-/** Applies a change of the service with the present program. Resolves while the service is stopping. */
+/** Applies a change of the service with the current program. Resolves while the service is stopping. */
 export async function beginApply(lab: Lab, at: Agent): Promise<Applying> {
   const { directory, configFile } = lab.cluster.layout
   const [file, brake, braking] = [

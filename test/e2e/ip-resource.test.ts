@@ -1,4 +1,4 @@
-// A floating address as a resource, between two network namespaces, without a gate: added, announced, looked at, removed.
+// A virtual IP as a resource, between two network namespaces, without a gate: added, announced, monitored, removed.
 
 import { once } from "node:events"
 import { createInterface } from "node:readline"

@@ -1,4 +1,4 @@
-// Two hosts on which only the program is installed become a cluster with a floating address, by the commands that a person
+// Two hosts on which only Quorumbeat is installed become a cluster with a virtual IP, with the commands that a user
 // types, and a third machine joins it while it runs.
 
 import { afterAll, beforeAll, expect, it } from "vitest"
@@ -93,7 +93,7 @@ it.each([
   expect((await machines.on("a1", "ls /etc/quorumbeat/node.key")).status).not.toBe(0)
 })
 
-it("two hosts become a cluster with a floating address, with four commands and within a minute", async () => {
+it("two hosts become a cluster with a virtual IP, with four commands and within a minute", async () => {
   const from = performance.now()
   const code = await codeOn("a2")
   const answers = ["", "office", "berlin", "10.0.0.50/24", "https://witness.example", "operator.credential"]
@@ -210,7 +210,7 @@ it("a third machine joins while the service runs, and the service stays as it is
   expect(await healthyService("a3", 3)).toBe(before)
 })
 
-it("[LC8] a floating address is added and removed again, and the other service stays as it is", async () => {
+it("[LC8] a virtual IP is added and removed again, and the other service stays as it is", async () => {
   const before = await healthyService("a2", 3)
   await machines.must("a2", "quorumbeat service add ip 10.0.0.51/24 billing")
   const answers = { what: "the new address answers", limit: 30_000, interval: 300 }

@@ -1,6 +1,6 @@
 /**
- * A cluster of real processes for one test file: built and started before its first test, brought back to health before each
- * (so a test that fails spoils no other), checked for exclusivity after each, and ended, by pid, after the last.
+ * A cluster of real processes for one test file: built and started before its first test, restored to health before each
+ * (so a failure does not affect other tests), checked for exclusivity after each, and killed, by pid, after the last.
  */
 import { afterAll, afterEach, beforeAll, beforeEach } from "vitest"
 import { Lab, type LabPlan } from "../support/cluster/lab.ts"
@@ -30,7 +30,7 @@ export const twoByTwo: readonly SitePlan[] = [
   { name: "south", nodes: ["s1", "s2"] },
 ]
 
-/** Hooks for the present file. Its tests share the cluster. */
+/** Hooks for the current file. Its tests share the cluster. */
 export function useLab(plan: LabPlan): Lab {
   const lab = new Lab(plan)
   beforeAll(() => lab.open())

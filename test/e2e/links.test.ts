@@ -1,5 +1,5 @@
-// Three nodes on machines of their own with two networks between them, one IPv4 and one IPv6: a pulled network costs nothing,
-// and two nodes of which one does not hear the other end in different rings.
+// Three nodes on machines of their own with two networks between them, one IPv4 and one IPv6: losing one network has no effect,
+// and two nodes with a one-way link end up in different rings.
 
 import { spawnSync } from "node:child_process"
 import { setTimeout as sleep } from "node:timers/promises"

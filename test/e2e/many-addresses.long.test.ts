@@ -38,7 +38,7 @@ it("[G2] 32 services with a virtual IP each lose no lease with the profile `ener
   const logs = () => cluster.agents.map(({ node }) => readFileSync(node.logFile, "utf8")).join("")
   const lapses = () => logs().split("ring-lease-lapsed").length - 1
 
-  // A busy machine may hold an agent up once. An agent that is overloaded by itself has no calm period.
+  // A busy machine may stall an agent once. An agent that overloads itself has no calm period.
   await waitFor(
     { what: "100 renewals without a lapse", limit: 60_000, instead: () => `${lapses()} lapses` },
     async () => {

@@ -1,4 +1,4 @@
-// The ways to install the program with npm, with the Node and npm of this machine, which may be older than the one that the
+// The ways to install Quorumbeat with npm, with the Node and npm of this machine, which may be older than the one that the
 // program needs. npm takes all packages from its cache, because tests have no network.
 
 import { execFileSync } from "node:child_process"

@@ -1,5 +1,5 @@
 // Agents of Debian's `resource-agents`, run as the control process runs them. To add one, add an entry to the table: it is
-// looked at, started, found running by the next control process, and stopped, or refused.
+// probed, started, found running by the next control process, and stopped, or refused.
 import { execFileSync } from "node:child_process"
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"

@@ -1,5 +1,5 @@
-// What a person sees at a paging service, behind a real witness (workerd): requests fail, answers are lost, the witness is
-// killed in the middle, and things are sent twice. There is one incident all the same, and in the end it is resolved.
+// What an operator sees at a paging service, behind a real witness (workerd): requests fail, responses are lost, the witness is
+// killed in the middle, and things are sent twice. There is still only one incident, and in the end it is resolved.
 
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { type Mischief, PagingServices, type ServiceName } from "../support/cluster/paging-services.ts"

@@ -1,5 +1,5 @@
 // PostgreSQL with real agents, prepared as docs/services.md says: a pair at one site, a machine at another, and the witness.
-// Each machine is a container, whose first process is the agent. When that is killed, everything on the machine ends at once.
+// Each machine is a container, whose first process is the agent. When that is killed, everything on the machine dies immediately.
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, expect, it } from "vitest"
@@ -14,7 +14,7 @@ import { quickSites, useLab } from "./lab.ts"
 const db = serviceName("db")
 const port = 5544
 
-/** Room for a database of 40 MB, its journal, and what is kept of a former primary. */
+/** Room for a 40 MB database, its WAL, and the saved data of an old primary. */
 const diskMegabytes = 600
 const settings = {
   shared_buffers: "16MB",
@@ -87,7 +87,7 @@ const isInSync = ({ state, owner = "", replicas = [] }: Shown): boolean =>
 const clientOf = (machine: string) => connect(lab.machines.of(machine).folder("sockets"), port)
 
 let series = 0
-/** The first number of another client, beyond those of the former ones. */
+/** The first number for a new client, above those of all earlier clients. */
 function nextNumber(): number {
   series += 1
   return series * 1_000_000
@@ -219,7 +219,7 @@ it.each(faults)("no acknowledged write is lost when $title", async ({ done, seen
   expect(await numbersOn(next)).toEqual(expect.arrayContaining(writer.acknowledged))
 })
 
-/** Writes more than the files of the journal hold that are ready, as clients do who try again and again. */
+/** Writes more than the preallocated WAL files hold, like clients that keep retrying. */
 async function writeMuch(machine: string): Promise<void> {
   const client = clientOf(machine)
   const statement = "SELECT pg_logical_emit_message(false, 'test', repeat('x', 1000000))"

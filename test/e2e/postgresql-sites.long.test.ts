@@ -1,4 +1,4 @@
-// As postgresql-sites.test.ts: two nodes at each site, a database that cannot run on its node, and a long cut of the WAN.
+// Like postgresql-sites.test.ts: two nodes at each site, a database that cannot run on its node, and a long cut of the WAN.
 
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

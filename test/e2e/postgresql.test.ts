@@ -1,4 +1,4 @@
-// What the agent does with PostgreSQL, on real servers. The tests call the verbs in the order of SPEC RS, as the
+// What the agent does with PostgreSQL, on real servers. The tests call the actions in the order of SPEC RS, as the
 // control process of each node does. Epochs name activations.
 
 import { appendFileSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs"
@@ -42,7 +42,7 @@ afterEach(async ({ task }) => {
   await removeServers(servers)
 })
 
-/** a1 is the primary and acknowledges what it has by itself. */
+/** a1 is the primary and acknowledges writes without a replica. */
 async function startPrimary(): Promise<void> {
   await a1.resource.start(signal)
   await a1.promote(first)
@@ -93,7 +93,7 @@ async function becomesReplicaAfterCrash(primary: Server): Promise<void> {
 }
 
 describe("a takeover", () => {
-  it("loses no acknowledged write, and the former primary follows the new one", async () => {
+  it("loses no acknowledged write, and the old primary follows the new one", async () => {
     await formPair()
     const writer = new Writer(a1.client(), 1)
     await waitFor({ what: "writes", limit: 20_000 }, () => writer.acknowledged.length > 20 || undefined)
@@ -169,7 +169,7 @@ describe("a takeover", () => {
     expect(now() - from).toBeLessThan(10_000)
   })
 
-  it("[PG4] rewinds a former primary that has more, and keeps its journal, or all data if it had acknowledged them alone", async () => {
+  it("[PG4] rewinds an old primary that has more, and keeps its WAL, or all data if it had acknowledged them alone", async () => {
     await formPair()
     await a2.resource.follow(undefined, signal)
     expect(await takesWrites(a1)).toBe(false)
@@ -196,7 +196,7 @@ describe("a takeover", () => {
     expect(existsSync(join(`${a2.data}.diverged`, data, "data/PG_VERSION"))).toBe(true)
   })
 
-  it("[PG4] copies a replica anew whose rewind was interrupted", async () => {
+  it("[PG4] re-clones a replica whose rewind was interrupted", async () => {
     await formPair()
     await a2.resource.follow(undefined, signal)
     await takesWrites(a1)
@@ -221,7 +221,7 @@ describe("a takeover", () => {
     expect(await numbers(a1)).toEqual([])
   })
 
-  it("copies a replica anew that was away for longer than the journal is kept", async () => {
+  it("re-clones a replica that was away for longer than the WAL is kept", async () => {
     await formPair()
     await a2.resource.stop(signal)
     await a1.resource.waitFor([], 0, signal)

@@ -1,4 +1,4 @@
-// A witness of one's own behind HTTPS, with a certificate of a private authority: a TLS server stands in front of a real workerd.
+// A self-hosted witness behind HTTPS, with a certificate from a private CA: a TLS server runs in front of a real workerd.
 
 import { connect } from "node:net"
 import { join } from "node:path"

@@ -1,5 +1,5 @@
-// The life of a Corosync cluster whose device is as 0.2.0 added it: corosync-qnetd is installed, the device is updated, the
-// cluster moves to another witness, a node is installed again, and a dead node is deleted and comes back.
+// The lifecycle of a Corosync cluster whose device was added by 0.2.0: corosync-qnetd is installed, the device is updated, the
+// cluster moves to another witness, a node is reinstalled, and a dead node is deleted and comes back.
 
 import { readFileSync, writeFileSync } from "node:fs"
 import { afterAll, beforeAll, expect, it } from "vitest"

@@ -1,5 +1,5 @@
 // Debian's Redis on two machines with real agents, run by the OCF agent. Each machine is a container, whose first process
-// is the agent. When that is killed, everything on the machine ends at once.
+// is the agent. When that is killed, everything on the machine dies immediately.
 
 import { spawn } from "node:child_process"
 import { once } from "node:events"
@@ -76,7 +76,7 @@ const isInSync = ({ state, replicas = [] }: Shown): boolean =>
     .sort()
     .join() === "following,primary"
 
-/** Runs commands at the floating address in one connection, and returns an answer for each. */
+/** Runs commands at the virtual IP over one connection, and returns one reply for each. */
 function ask(...commands: readonly string[]): readonly string[] {
   const script = `printf '%s\\n' "$@" | REDISCLI_AUTH=${password} timeout 5 redis-cli -h ${floating}`
   return lab.machines

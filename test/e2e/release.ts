@@ -1,4 +1,4 @@
-/** The program of a released version, as `test/fixtures` holds it. */
+/** The executable of a released version, from `test/fixtures`. */
 import { execFileSync } from "node:child_process"
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -9,7 +9,7 @@ const root = resolve(import.meta.dirname, "../..")
 
 export type Release = "0.1.0" | "0.2.0"
 
-/** Unpacks it for the present test file and returns the path of `quorumbeat.js`. */
+/** Unpacks it for the current test file and returns the path of `quorumbeat.js`. */
 export function useRelease(version: Release): string {
   const directory = mkdtempSync(join(tmpdir(), `quorumbeat-${version}-`))
   afterAll(() => rmSync(directory, { recursive: true, force: true }))

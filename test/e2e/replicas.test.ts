@@ -1,4 +1,4 @@
-// A service with replicas on three real agents: no write that a client was told of is lost, whoever dies or hands over.
+// A service with replicas on three real agents: no acknowledged write is lost in any failover or switchover.
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -72,7 +72,7 @@ let count = 0
 /** Every write that was answered. */
 const acknowledged: string[] = []
 
-/** One write to the node, answered within the time that a client has patience. */
+/** One write to the node, answered within the client's timeout. */
 async function write(node: string): Promise<void> {
   count += 1
   const id = `w${count}`

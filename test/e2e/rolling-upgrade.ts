@@ -1,5 +1,5 @@
 /**
- * A released program and the present one in one cluster of real processes. Nodes and witness are upgraded and
+ * A released program and the current one in one cluster of real processes. Nodes and witness are upgraded and
  * downgraded one by one, while the service keeps running. For a while each site has another version.
  */
 import { readFileSync, writeFileSync } from "node:fs"
@@ -27,7 +27,7 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
       await install(lab.program)
     })
 
-    it("[W20] has another version at each site under the present witness, which replaces either site by the other", async () => {
+    it("[W20] has another version at each site under the current witness, which replaces either site by the other", async () => {
       await installWitness(lab.program)
       const { site } = lab.ownerAgent().node
       const other = lab.otherSite(site)
@@ -132,7 +132,7 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
     await lab.settled()
   }
 
-  /** The present witness has a second key, which agents of 0.1.0 do not know. */
+  /** The current witness has a second key, which agents of 0.1.0 do not know. */
   async function installWitness(program: string): Promise<void> {
     const { witness, layout } = lab.cluster
     await witness.kill()

@@ -1,5 +1,5 @@
 /**
- * Runs in the network namespace of a sample. Asks its witness on behalf of the test, which is outside, and takes
+ * Runs in the network namespace of a sample. Queries its witness on behalf of the test, which is outside, and receives
  * the notifications that the witness sends to the sample's receivers.
  */
 import { once } from "node:events"

@@ -1,5 +1,5 @@
 /**
- * One of the clusters that a released version left behind, opened in a copy by the present program.
+ * One of the clusters that a released version left behind, opened in a copy by the current program.
  *
  * Each copy has a network and a /srv of its own, because the samples name fixed addresses and the path of their
  * services' program. So several copies are open side by side.

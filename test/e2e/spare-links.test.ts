@@ -1,5 +1,5 @@
 // Two nodes on machines of their own with one network, a shared disk and a serial line between them. Neither has a majority
-// alone, so the service runs only while they have a ring: it shows at once whether the ring lives on.
+// alone, so the service runs only while they have a ring: it shows immediately whether the ring survives.
 
 import { spawnSync } from "node:child_process"
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs"

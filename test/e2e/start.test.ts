@@ -1,4 +1,4 @@
-// The agent of a cluster of one node, as a user starts it. If something that it is started with is wrong, it says all that is
+// The agent of a cluster of one node, as a user starts it. If any of its inputs is invalid, it reports everything that is
 // wrong and starts nothing.
 
 import { chmodSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs"
@@ -150,7 +150,7 @@ describe("an agent ends before it has joined a ring", () => {
   })
 })
 
-it("[H18] has every right by itself, runs its service, tells its hook of each change, and leaves in order at SIGTERM", async () => {
+it("[H18] has every right on its own, runs its service, notifies its hook of each change, and shuts down cleanly on SIGTERM", async () => {
   const agent = lab.agent("a1")
   agent.start()
   const status = await lab.statusWhen(agent, "its service runs", ({ services }) =>

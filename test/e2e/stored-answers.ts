@@ -32,7 +32,7 @@ const changing = new Set([
 /** Incidents of these kinds end some time after they began. */
 const passing = new Set(["takeover", "delivery-failed", "mandate-moved", "service-unable"])
 
-/** Is it an incident that has ended since by itself? */
+/** Is it an incident that has since resolved automatically? */
 function isPassing({ kind }: { readonly kind: string }): boolean {
   return passing.has(kind)
 }

@@ -1,4 +1,4 @@
-// Two sites of two nodes and a witness: whatever is cut or lost, one site at most goes on. More cuts, and a witness that
+// Two sites of two nodes and a witness: whatever is cut or lost, at most one site continues. More cuts, and a witness that
 // restarts during one, are in `test/simulation/quiet-witness.test.ts`.
 
 import { readdirSync, readFileSync, rmSync } from "node:fs"

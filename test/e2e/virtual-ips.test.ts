@@ -1,4 +1,4 @@
-// Virtual IPs of three real agents on hosts and networks that are in their way. The nodes have a second link, eth1.
+// Virtual IPs of three real agents on misconfigured or conflicting hosts and networks. The nodes have a second link, eth1.
 
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"

@@ -1,6 +1,6 @@
 /**
- * A WAN that remembers what passes over it: a relay like the kit's, in the test's own process. Each node gets a WAN
- * address of its own here (127.2.SITE.NODE), and what is sent to it is kept and passed on.
+ * A WAN that records its traffic: a relay like the kit's, in the test's own process. Each node gets a WAN
+ * address of its own here (127.2.SITE.NODE), and what is sent to it is recorded and forwarded.
  */
 import { createSocket, type Socket } from "node:dgram"
 import type { ClusterLayout, NodeLayout } from "../support/cluster/layout.ts"

@@ -1,4 +1,4 @@
-// A real kernel with an emulated watchdog of hardware, and the real agent in it: one fault of those that
+// A real kernel with an emulated hardware watchdog, and the real agent in it: one of the faults that
 // `npm run test:vm` goes through.
 
 import { describe, expect, it } from "vitest"

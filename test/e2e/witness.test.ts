@@ -1,4 +1,4 @@
-// Two sites of one node each, and what becomes of their service while the witness rests, moves and gets another key. The
+// Two sites of one node each, and what happens to their service while the witness is idle, moves and gets another key. The
 // simulation does the first with the timings of new clusters, and `npm run bench -- site-loss wan-cut` measures how fast it is.
 
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs"
@@ -66,7 +66,7 @@ describe("[W18] a cluster whose witness moves", () => {
 })
 
 describe("[LC20] [W20] a cluster whose witness gets another key", () => {
-  it("keeps its service on the witness's vote, and a site that was away comes back with the former key", async () => {
+  it("keeps its service on the witness's vote, and a site that was away comes back with the old key", async () => {
     const { witness, layout } = lab.cluster
     const { directory, configFile, credentialFile } = layout
     const restart = async () => {

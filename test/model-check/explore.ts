@@ -1,6 +1,6 @@
 /**
- * Breadth-first exploration of every way in which at most so many things go wrong within so many quanta. States that go
- * on alike are explored once for each budget that no other covers.
+ * Breadth-first exploration of all runs with a bounded number of faults within a bounded number of quanta. Equivalent
+ * states are explored once for each budget that no other covers.
  */
 import { headerBytes, sealTagBytes } from "../../protocol/frames/datagram.ts"
 import { decodeFrame } from "../../protocol/frames/frames.ts"
@@ -239,7 +239,7 @@ function textOf({ kind, ...more }: Deviation | Disturbance): string {
 /** The core's own assertions count as violations. Anything else is a fault of the checker. */
 function brokenBy(cause: unknown): string {
   if (cause instanceof Endless) return cause.message
-  // By name, because a core with a rule taken out is bundled with a class of its own.
+  // By name, because a core with a rule removed is bundled with a class of its own.
   if (cause instanceof Error && cause.name === "BrokenInvariant") return `assertion: ${cause.message}`
   throw cause
 }

@@ -1,6 +1,6 @@
 /**
  * `npm run model-check`: explores small clusters exhaustively within bounds. Exit status 0 only if all was explored and nothing
- * was violated; with --mutations, if every one was found.
+ * was violated; with --mutations, if every one was caught.
  */
 import { parseArgs } from "node:util"
 import {
@@ -19,19 +19,19 @@ import { mutations } from "./mutations.ts"
 
 const usage = `Usage: npm run model-check -- [options]
 
-Explores every way in which at most so many things go wrong within so many quanta of ${quantum} ms, beginning with a cluster that is
-formed and runs its service. Things that go wrong: a datagram of ring or site, a post, a reply is lost, late by
-${standard.delays.join(" or ")} quanta, or its receiver dies before it; a write is late or lost with its process; a process dies, starts again, or is
-stopped for ${standard.stands.join(" or ")} quanta; a way is cut, in one or both directions, or all are healed; of two halves the one loses
-the witness and the other gets it (twice at least, 100 quanta deep).
+Explores all runs with a bounded number of faults within a bounded number of ${quantum} ms quanta, starting from a cluster that
+has formed and runs its service. Faults: a ring or site datagram, a post or a reply is lost, is late by
+${standard.delays.join(" or ")} quanta, or its receiver dies before it; a write is late or lost with its process; a process dies, restarts, or is
+stopped for ${standard.stands.join(" or ")} quanta; a path is cut in one or both directions, or all paths are healed; one half loses
+the witness and the other gains it (needs at least two disturbances and 100 quanta).
 
   --cluster NAME        ${clusterNames.join(" | ")} (default: all)
-  --packets N           of the first kind, on one path (default 1)
-  --disturbances N      of processes and ways (default 1)
+  --packets N           packet faults per run (default 1)
+  --disturbances N      process and path faults per run (default 1)
   --depth N             quanta (default 60)
-  --clocks N            so many combinations of slow and fast clocks, the worst first (default 1; all: 8, which takes hours)
-  --states-max N        end there (default ${standard.statesMax})
-  --mutations           instead: switch off one rule of the protocol after the other; each must be found`
+  --clocks N            combinations of slow and fast clocks, worst first (default 1; all: 8, which takes hours)
+  --states-max N        stop after this many states (default ${standard.statesMax})
+  --mutations           remove each protocol rule in turn instead; every removal must be caught`
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
@@ -116,7 +116,7 @@ function budgetText({ packets, disturbances }: Budget): string {
 function resultText({ states, transitions, depth, takeovers, stopped, violation }: Exploration): string {
   const figures = `${states} states, ${transitions} transitions, depth ${depth}, ${takeovers} takeovers`
   if (violation !== undefined) return `${violation.what} (${figures})`
-  return `${figures}, ${stopped === undefined ? "all explored" : "ENDED at the most states allowed"}`
+  return `${figures}, ${stopped === undefined ? "all explored" : "STOPPED at the state limit"}`
 }
 
 process.exit(await main())

@@ -1,4 +1,4 @@
-/** Exploration of a program with one rule switched off: bundled from source with patches, like a demo's broken build. */
+/** Explores a build with one rule removed, bundled from patched source like the demo's broken build. */
 import { importPatched } from "../support/patched.ts"
 import { faultsOf, standard } from "./clusters.ts"
 import type { Exploration } from "./explore.ts"

@@ -1,3 +1,3 @@
-/** What is bundled with a rule switched off. */
+/** The entry point that is bundled with a rule removed. */
 export { formed, rateVectors } from "./clusters.ts"
 export { explore } from "./explore.ts"

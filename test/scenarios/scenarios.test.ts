@@ -1,4 +1,4 @@
-/** Plays every script of this folder; `RECORD=1` writes the traces anew. Explain each line that changes. */
+/** Runs every script in this directory; `RECORD=1` regenerates the traces. Explain each line that changes. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"

@@ -1,4 +1,4 @@
-/** Files that are edited on some nodes of a cluster that never changed live: which one counts (SPEC LC12). */
+/** Files that are edited on some nodes of a cluster that never changed live: which one wins (SPEC LC12). */
 import { describe, expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
@@ -85,7 +85,7 @@ describe("[LC12] a file that the site has not agreed on", () => {
     expect(world.violations).toEqual([])
   })
 
-  test("does not count again once the site has gone back to the former file", () => {
+  test("does not take effect again once the site has gone back to the old file", () => {
     const world = startedWorld(3)
     world.kill(3)
     restart(world, edited(3), 1, 2)
@@ -95,7 +95,7 @@ describe("[LC12] a file that the site has not agreed on", () => {
     world.start(3)
     world.run(10_000)
     expect(world.active("ledger")).toHaveLength(1)
-    // Node 3 had the former file all the time, and alone tells node 2 that it counts again.
+    // Node 3 had the old file all the time, and is the only one to tell node 2 that it applies again.
     world.kill(1)
     world.start(2)
     world.run(20_000)
@@ -104,7 +104,7 @@ describe("[LC12] a file that the site has not agreed on", () => {
     expect(world.violations).toEqual([])
   })
 
-  test("does not count after a power failure of both nodes, if one has the former file", () => {
+  test("does not take effect after a power failure of both nodes, if one has the old file", () => {
     const world = startedWorld(2)
     world.powerOff(1, 2)
     restart(world, edited(2), 1)

@@ -1,4 +1,4 @@
-/** Looks for the run in which a rule that was taken out is missed. */
+/** Searches for a run that catches a removed rule. */
 import { configOf } from "../support/layouts.ts"
 import { importPatched } from "../support/patched.ts"
 import type { Mutation } from "./mutations.ts"

@@ -1,4 +1,4 @@
-/** What clocks show is nobody's business but their owner's. */
+/** No node depends on the readings of another node's clock. */
 import { expect, test } from "vitest"
 import { calmConfigOf } from "../support/calm.ts"
 import { World } from "./world/world.ts"

@@ -1,4 +1,4 @@
-/** A service that runs on all nodes, and one that goes only where it runs, with the real core (SPEC S29, S30). */
+/** A service that runs on all nodes, and one that is placed only where the first runs, with the real core (SPEC S29, S30). */
 import { expect, test } from "vitest"
 import { nodeId } from "../../protocol/units.ts"
 import { service } from "../support/config-builder.ts"

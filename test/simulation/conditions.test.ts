@@ -1,6 +1,6 @@
 /**
- * SPEC A15 through everything that is ours: a member notices, tells its coordinator over the ring, which posts it, and the
- * real router makes an incident of it that ends when it is over.
+ * SPEC A15 end to end: a member detects a fault and reports it over the ring, its coordinator posts it, and the
+ * real router opens an incident that is resolved when the fault ends.
  */
 import { expect, test } from "vitest"
 import { wallTime } from "../../protocol/units.ts"

@@ -1,8 +1,8 @@
 /**
  * Live changes of the configuration amid faults: nodes are added and removed, votes, policies and timings change, at random
- * instants and at random nodes, while machines are killed, frozen, cut off and forget. What no fault may break is
+ * instants and at random nodes, while machines are killed, frozen, cut off and wiped. The invariants are
  * checked after each step by an oracle in true time (I1 to I4), and once the faults stop the service becomes active (P1).
- * `SEEDS=200 FIRST=1000` runs more and others.
+ * `SEEDS=200 FIRST=1000` runs more or different seeds.
  */
 import { describe, expect, test } from "vitest"
 import { changesOf, changingLayouts } from "../support/changing.ts"

@@ -1,4 +1,4 @@
-/** What rights and proofs a live change must not outlast (SPEC LC2, LC5, W9). */
+/** The rights and fencing evidence that a live change must not outlast (SPEC LC2, LC5, W9). */
 import { describe, expect, test } from "vitest"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { calmRing } from "../support/calm.ts"
@@ -90,7 +90,7 @@ test("[LC5] [M4] who was away for a whole version is bound by the TTL that it ne
   world.cut("south", "@witness")
   expect(apply(world, 1, plain(3, 10_000))).toContain("done")
   world.run(4000)
-  // The other node of north has the pledge from the memo, and was never told of version 2.
+  // The other node of north has the vote from the memo, and never learned of version 2.
   world.kill(1)
   world.start(2)
   world.run(40_000)

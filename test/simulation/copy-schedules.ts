@@ -1,4 +1,4 @@
-/** Courses of events with a copy of a machine (SPEC CP). Each says what broke, as in `schedules.ts`. */
+/** Schedules with a copy of a machine (SPEC CP). Each returns what broke, as in `schedules.ts`. */
 import { statusOf } from "../../node-agent/core/status.ts"
 import { localTime } from "../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
@@ -44,7 +44,7 @@ function identicalCopy(config: ClusterConfig): string | undefined {
   const silent = [1, 2].find((id) => witnessStatus(world, id).copies?.length !== 1)
   if (silent !== undefined) return world.violations[0] ?? `node ${silent} names no copy`
   const broken = failover(world)
-  // No ring speaks for the node any more.
+  // No ring represents the node any more.
   world.powerOff(2)
   world.run(100_000)
   return broken ?? world.violations[0]

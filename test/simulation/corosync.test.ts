@@ -1,6 +1,6 @@
 /**
- * The vote of the witness for Corosync clusters: random faults in virtual time, what a failure costs, and each rule taken out
- * of the source. `SEEDS=500 FIRST=1000` runs more and others.
+ * The vote of the witness for Corosync clusters: random faults in virtual time, what a failure costs, and each rule removed
+ * from the source. `SEEDS=500 FIRST=1000` runs more or different seeds.
  */
 import { describe, expect, test } from "vitest"
 import { importPatched } from "../support/patched.ts"
@@ -84,7 +84,7 @@ describe("what a failure costs a cluster of two nodes", () => {
     expect(world.machine(2).vote).toBe("ack")
   })
 
-  test("[QD3] a service that starts again renews the lease of its former start", () => {
+  test("[QD3] a service that restarts renews the lease of its previous run", () => {
     for (let seed = 1; seed <= 20; seed++) {
       const world = started(seed)
       world.powerOff(world.machine(1))

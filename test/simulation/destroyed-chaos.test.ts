@@ -1,6 +1,6 @@
 /**
  * [LC21] Sites are destroyed amid other faults, and an operator removes them at random nodes and instants.
- * `SEEDS=200 FIRST=1000` runs more and others.
+ * `SEEDS=200 FIRST=1000` runs more or different seeds.
  */
 import { describe, expect, test } from "vitest"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"
@@ -21,7 +21,7 @@ const layouts: Readonly<Record<string, Plain>> = {
   "four sites and a witness": { ...sitesOf({ a: 1, b: 1, c: 1, d: 1 }), witness },
 }
 
-/** Destroys sites for good, and has operators remove them. */
+/** Destroys sites permanently; operators then remove them. */
 class Disaster {
   readonly #random: () => number
   readonly #plain: Plain

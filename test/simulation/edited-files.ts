@@ -1,4 +1,4 @@
-/** Courses of events with files that an operator has edited on some nodes only, each made for a rule. */
+/** Schedules with files that an operator has edited on some nodes only, each written for one rule. */
 
 import type { ClusterConfig, ServiceConfig } from "../../protocol/configuration/cluster.ts"
 import { millis } from "../../protocol/units.ts"
@@ -81,7 +81,7 @@ export function ownerLeftOut(world: World): string | undefined {
 
 /**
  * [S27] South has a file by which the service takes longer to end. It must not take the service over, because north, which has
- * the former file, would not wait long enough when south dies.
+ * the old file, would not wait long enough when south dies.
  */
 export function marginLengthened(world: World): string | undefined {
   editFiles(world, withService(world.config, selfLease(30_000)), 3, 4)

@@ -1,4 +1,4 @@
-/** Random faults in all layouts with what the drawn clusters lack: spare links, fence devices and services that stay apart. */
+/** Random faults in all layouts with features that the random clusters do not have: spare links, fence devices and services that stay apart. */
 import { describe, expect, test } from "vitest"
 import { node, type Plain, service } from "../support/config-builder.ts"
 import { configOf, type LayoutName, layoutNames, selfLease } from "../support/layouts.ts"

@@ -1,7 +1,7 @@
 /**
- * Many seeds of random faults in every layout: what no fault may break is checked after each step (I1-I4, and that no
+ * Many seeds of random faults in every layout: the invariants are checked after each step (I1-I4, and that no
  * deadline is beyond its proof), and once the faults stop the service becomes active (P1). `SEEDS=200 FIRST=1000` runs
- * more and others; a seed that fails is printed with what broke.
+ * more or different seeds; a seed that fails is printed with what broke.
  */
 import { describe, expect, test } from "vitest"
 import { service } from "../support/config-builder.ts"

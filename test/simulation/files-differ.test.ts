@@ -120,7 +120,7 @@ describe("[V13] votes that were edited by hand", () => {
     expect(world.violations).toEqual([])
   })
 
-  test("count as soon as a majority by the former file is back", () => {
+  test("take effect as soon as a majority under the old file is back", () => {
     const world = restarted(votes(5), 1)
     expect(world.active("ledger")).toEqual([])
     world.start(3)
@@ -205,7 +205,7 @@ test("[S27] a service with an edited file waits for nodes that are away, until a
   expect(world.violations).toEqual([])
 })
 
-test("[V13] a node that gets a live change as a file no longer goes by the votes of its former one", () => {
+test("[V13] a node that gets a live change as a file no longer uses the votes of its old one", () => {
   const config = (count: number, version: number) => {
     const plain = calmCluster(4, version)
     return { ...plain, node: (plain.node as readonly Plain[]).slice(4 - count) }
@@ -279,7 +279,7 @@ test("[M2] the vote of a node that the claimant's file puts into another site do
   )
   world.start()
   expect(world.runUntil(() => world.active("ledger").join() === "1", 60_000)).toBe(true)
-  // Now node 3 speaks for the south, and nobody for the west.
+  // Now node 3 has quorum in the south, and no node has it in the west.
   world.kill(2, 5)
   world.run(20_000)
   const votes = [...world.core(1).tickets.values()].flatMap((state) => [...state.votes])

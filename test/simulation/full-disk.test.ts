@@ -1,4 +1,4 @@
-/** A node whose disk is full can be in no further ring, for it stores nothing. The others must not give theirs up for it. */
+/** A node whose disk is full cannot join a new ring, because it cannot store anything. The others must not give theirs up for it. */
 import { expect, test } from "vitest"
 import { siteId, ticketName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"

@@ -1,6 +1,6 @@
 /**
  * [A6] Incidents end when their causes do, and not before, whatever happens to the nodes that report them. The
- * histories are generated: nodes and their ways to the witness and to each other fail and come back.
+ * histories are generated: nodes and their paths to the witness and to each other fail and come back.
  */
 import fc from "fast-check"
 import { expect, test } from "vitest"

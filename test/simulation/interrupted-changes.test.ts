@@ -217,7 +217,7 @@ describe("[LC24] a service that has to stop for a change", () => {
       },
       answer: "the witness does not answer",
     },
-  ])("is not stopped in vain: $what", ({ answer, meanwhile, ...setting }) => {
+  ])("is not stopped needlessly: $what", ({ answer, meanwhile, ...setting }) => {
     const world = started(trio, setting)
     const epoch = world.epochOf(1, ledger)
     meanwhile?.(world)

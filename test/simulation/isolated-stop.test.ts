@@ -1,4 +1,4 @@
-/** [R13] A node that nobody hears has nobody to tell that it leaves. */
+/** [R13] A node that no peer receives from cannot announce that it is leaving. */
 import { expect, test } from "vitest"
 import { calmConfigOf } from "../support/calm.ts"
 import { World } from "./world/world.ts"

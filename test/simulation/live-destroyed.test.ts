@@ -1,4 +1,4 @@
-/** [LC21] A site is destroyed, and the cluster goes on without it, while the agents of the others run. */
+/** [LC21] A site is destroyed, and the cluster continues without it, while the agents of the others run. */
 import { expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
 import { type SiteId, siteId, ticketName } from "../../protocol/units.ts"

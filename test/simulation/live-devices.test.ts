@@ -1,4 +1,4 @@
-/** [LC10] Fence devices, the profile and the way to the witness change while agents run. */
+/** [LC10] Fence devices, the profile and the path to the witness change while agents run. */
 import { expect, test } from "vitest"
 import { type Plain, service, witness } from "../support/config-builder.ts"
 import { apply, changeableWorld, cluster, versions } from "../support/configurations.ts"

@@ -1,4 +1,4 @@
-/** [LC22] A change that one site makes leaves the ring of another site whole, and its services running. */
+/** [LC22] A change that one site makes leaves the ring of another site intact, and its services running. */
 import { describe, expect, test } from "vitest"
 import { accepted, type Plain, parse, service, sitesOf, witness } from "../support/config-builder.ts"
 import { change, versions } from "../support/configurations.ts"

@@ -282,7 +282,7 @@ function stoppedAtNorth(engine?: Worlds): World {
   return world
 }
 
-/** South misses the removal and runs the service. Its agent dies, and the other nodes there take the removal up. */
+/** South misses the removal and runs the service. Its agent dies, and the other nodes there apply the removal. */
 function shortenedAway(engine?: Worlds): readonly string[] {
   const world = stoppedAtNorth(engine)
   for (const id of [2, 3, 4, 5]) for (const other of [1, "@witness"]) world.cut(id, other)

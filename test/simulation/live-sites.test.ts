@@ -79,7 +79,7 @@ describe("[LC18] tickets", () => {
     expect(world.violations).toEqual([])
   })
 
-  test("get other sites in two steps, and the service continues above its former epochs", () => {
+  test("get other sites in two steps, and the service continues above its old epochs", () => {
     const world = started(three(1))
     const others = (version: number) =>
       three(version, {
@@ -152,7 +152,7 @@ const byAnyTerms: Patch = {
   replace: "change.needsAllSites",
 }
 
-test("[LC8] a service comes back with another proof only when no site takes it over by the former one", async () => {
+test("[LC8] a service comes back with another fencing method only when no site takes it over with the old one", async () => {
   const operated = { proof: "operator" }
   expect(cameBack(operated)).toEqual([expect.stringContaining("no majority of site")])
   expect(cameBack(selfLease)).toEqual(["done: configuration version 3 is active"])
@@ -181,7 +181,7 @@ const fromZero: Patch = {
   replace: "? ticket.epoch : epoch(0)",
 }
 
-test("[LC18] a ticket that comes back continues above its former epochs", async () => {
+test("[LC18] a ticket that comes back continues above its old epochs", async () => {
   expect(keptByOneSite()).toEqual([])
   const broken = (await importPatched("test/simulation/world/world.ts", [fromZero])) as Worlds
   expect(keptByOneSite(broken).join()).toContain("I3")
@@ -371,7 +371,7 @@ describe("[LC14] the witness of several sites", () => {
   })
 })
 
-test("[LC8] a site that never ran a service does not take its owner out of its nodes", () => {
+test("[LC8] a site that never ran a service does not remove its owner from its nodes", () => {
   const world = started(three(1))
   const owner = ownerOf(world)
   const others = [1, 2, 3].filter((id) => id !== owner)

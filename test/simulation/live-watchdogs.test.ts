@@ -172,7 +172,7 @@ function lengthenedAlone(module: Worlds): World {
   return world
 }
 
-test("a longer timeout waits until no other site counts on the former one", async () => {
+test("a longer timeout waits until no other site relies on the old one", async () => {
   expect(lengthenedAlone(worlds).violations).toEqual([])
   const atOnce: Patch = {
     file: "node-agent/core/service/watchdog.ts",
@@ -202,7 +202,7 @@ function shortenedAlone(module: Worlds, longest: number): readonly string[] {
   return [answer, ...world.violations]
 }
 
-test("with several sites, a service comes back with shorter timeouts when no site counts on the former ones", async () => {
+test("with several sites, a service comes back with shorter timeouts when no site relies on the old ones", async () => {
   for (const longest of [2, 40])
     expect(shortenedAlone(worlds, longest)).toEqual([expect.stringContaining("no majority of site")])
   const byAnyTerms: Patch = {

@@ -1,4 +1,4 @@
-/** What nodes keep of what they learnt from others, and nodes that lost all of it (SPEC S8, V12, W6). */
+/** What nodes store about their peers, and nodes that lost their record (SPEC S8, V12, W6). */
 import { describe, expect, test } from "vitest"
 import { hasVoice } from "../../node-agent/core/quorum/rights.ts"
 import { localTime } from "../../node-agent/simulation/machine.ts"
@@ -137,7 +137,7 @@ test("[V12] votes come back where the witness was never met", () => {
 })
 
 describe("[V12] a whole site asks the witness for what nobody else in it remembers", () => {
-  /** Node 1 of two acts alone under higher and higher voice epochs, and loses its record. */
+  /** Node 1 of two acts alone under higher and higher quorum lease epochs, and loses its record. */
   function forgetsAlone(): World {
     const world = new World(calmConfigOf("1x2"), { seed: 3 })
     world.start()
@@ -228,7 +228,7 @@ describe("[V12] a whole site asks the witness for what nobody else in it remembe
     },
   )
 
-  test("that it once asked in vain says nothing of what another did since", () => {
+  test("an earlier failed request says nothing about what another node has done since", () => {
     const last = oneSite(3, { policy: "last-man-standing" })
     const world = worldOf({ ...last, witness, timings: calmRing, service: [service("ledger", selfLease)] })
     world.start()

@@ -1,4 +1,4 @@
-/** SPEC VL6, I5: a view knows what the memo says before anything that it orders counts. */
+/** SPEC VL6, I5: a membership knows what the memo says before anything that it orders takes effect. */
 import { expect, test } from "vitest"
 import { serviceName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"

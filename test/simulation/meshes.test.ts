@@ -1,6 +1,6 @@
 /**
  * SPEC R5, R6: whatever is cut between three, four or five nodes, one way or both, those that reach each other pairwise form
- * one ring, the same on all its members, and then nothing moves any more. A long run tries every graph of five nodes cut both ways
+ * one ring, the same on all its members, and then it stays stable. A long run tries every graph of five nodes cut both ways
  * (1024) and of four cut in any direction (4096), which takes some minutes. Otherwise, graphs that differ only by the node at which the
  * ring begins are tried once, and most of five nodes once for each shape.
  */

@@ -1,4 +1,4 @@
-/** A move that counts once leaves no preference behind. */
+/** A one-time move leaves no preference behind. */
 import { expect, test } from "vitest"
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"

@@ -1,5 +1,5 @@
 /**
- * Runs many seeds side by side, one thread for each processor. A thread takes the next seed as soon as it has finished one.
+ * Runs many seeds in parallel, one thread per CPU. A thread takes the next seed as soon as it has finished one.
  */
 import { availableParallelism } from "node:os"
 import { parentPort, Worker } from "node:worker_threads"

@@ -1,4 +1,4 @@
-/** A view that lost the witness's voice to another one and got it back, its ring unbroken all the time (SPEC VL8). */
+/** A view that lost the quorum lease to another one and got it back, its ring unbroken all the time (SPEC VL8). */
 import { expect, test } from "vitest"
 import { serviceName, siteId, ticketName } from "../../protocol/units.ts"
 import { calmConfigOf } from "../support/calm.ts"
@@ -106,7 +106,7 @@ test("[VL8] [M11] a release that waited for the memo is not sent when the other 
   world.run(8000)
   world.cut(1, 2)
   world.run(3000)
-  // Assigned anew, and so without doubt.
+  // Newly assigned, so there is no doubt.
   world.command(1, { kind: "service-stop", service: serviceName("ledger") })
   expect(world.runUntil(() => world.active("ledger").length === 0, 3000)).toBe(true)
   world.run(500)
@@ -157,7 +157,7 @@ test("[VL8] [VL6] nothing from before starts before it knows what the other one 
   give(0)
   expect(world.runUntil(() => world.core(1).view?.quorateAt !== undefined, 9000)).toBe(true)
   world.run(500)
-  // Ordered, and delivered only when the voice has run out: node 2 could not store its epoch.
+  // Ordered, and delivered only when the quorum lease has run out: node 2 could not store its epoch.
   world.command(1, { kind: "service-start", service: ledger })
   expect(world.runUntil(() => world.core(1).view?.underWay.has("assign:ledger") === true, 3000)).toBe(true)
   world.run(100)

@@ -1,4 +1,4 @@
-/** The nodes register a configuration that came as a file with the witness by themselves (SPEC W19). */
+/** The nodes register a configuration that came as a file with the witness automatically (SPEC W19). */
 import { describe, expect, test } from "vitest"
 import type { Patch } from "../../node-agent/build.ts"
 import { calmConfigOf } from "../support/calm.ts"

@@ -1,4 +1,4 @@
-/** What a coordinator knows of the voice when the role has gone from one member to another (SPEC S3, W11, VL8). */
+/** What a coordinator knows about the quorum lease when the role has moved from one member to another (SPEC S3, W11, VL8). */
 import { expect, test } from "vitest"
 import { nodeId } from "../../protocol/units.ts"
 import { voiceLease } from "../../protocol/witness/lease.ts"
@@ -10,7 +10,7 @@ import { World } from "./world/world.ts"
 const margin = 30_000
 const slow = service("ledger", { proof: "self-lease", self_lease_margin_ms: margin })
 
-/** Node 1 runs the service, its half of the site has the voice, and the other half is cut off from all. */
+/** Node 1 runs the service, its half of the site has the quorum lease, and the other half is cut off from everything. */
 function splitWorld(): World {
   const options = { seed: 1, netJitter: 0, rateError: 0 }
   const world = new World(calmConfigOf("1x4", { service: [slow] }), options)

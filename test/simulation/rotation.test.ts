@@ -140,7 +140,7 @@ test.each(mutations)("without `$rule` something breaks", async ({ schedule, patc
   expect(engine.schedules[schedule]()).toBeDefined()
 })
 
-test("[KR4] [KR6] a node that was left out returns, and gets the new key before the former one is dropped", () => {
+test("[KR4] [KR6] a node that was left out returns, and gets the new key before the old one is dropped", () => {
   expect(schedules["returns-left-out"]()).toBeUndefined()
 })
 

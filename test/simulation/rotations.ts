@@ -1,4 +1,4 @@
-/** Rotations of the ring key that chance would seldom draw. Each returns what broke, or undefined. */
+/** Rotations of the ring key that random runs seldom produce. Each returns what broke, or undefined. */
 
 import { configOf, type LayoutName } from "../support/layouts.ts"
 import { World } from "./world/world.ts"
@@ -47,7 +47,7 @@ export const schedules = {
     world.start(3)
     return outcomeOf(world)
   },
-  /** A node that was left out returns before the former key is dropped, for which the others wait for another node. */
+  /** A node that was left out returns before the old key is dropped, for which the others wait for another node. */
   "returns-left-out"() {
     const world = formed("1x3")
     const [, , third] = nodesOf(world)

@@ -1,6 +1,6 @@
 /**
- * The largest sites: thirty nodes in one ring, three sites of ten. They form, survive kills, and no frame is beyond its
- * bound (an ordered message, list or datagram that were would end the node). A view of thirty takes no thirty rotations.
+ * The largest sites: thirty nodes in one ring, three sites of ten. They form, survive kills, and no frame exceeds its
+ * bound (an oversized ordered message, list or datagram would crash the node). Forming takes fewer than thirty rotations.
  */
 import { expect, test } from "vitest"
 import { accepted, oneSite, type Plain, parse, service, sitesOf } from "../support/config-builder.ts"

@@ -1,4 +1,4 @@
-/** SPEC SL: what becomes of a ring when no network is left between its nodes, but a serial line or a disk. */
+/** SPEC SL: what happens to a ring when no network is left between its nodes, only a serial line or a disk. */
 import { describe, expect, test } from "vitest"
 import { spareLines } from "../../node-agent/cli/config/spare-lines.ts"
 import { createRandom, draw, type Random } from "../../node-agent/core/step/random.ts"

@@ -1,6 +1,6 @@
 /**
  * The verdict of `quorumbeat status` on whole clusters in virtual time: healthy while all is well, degraded as long as
- * something is in the way, and right about who takes over.
+ * there is a problem, and right about who takes over.
  */
 import { expect, test } from "vitest"
 import { judge, reasonsOf } from "../../node-agent/cli/status/verdict.ts"

@@ -1,4 +1,4 @@
-/** Sums over many seeds, for people. */
+/** Human-readable totals over many seeds. */
 import type { RunResult } from "./faults/run.ts"
 
 export class Totals {

@@ -1,6 +1,6 @@
 /**
  * Nodes that are unable to run a service for a while, among crashes of agents and of control processes (SPEC S23): once
- * nothing is in the way, the service runs again by itself. Nobody starts it or cleans up. `SEEDS=100` runs more.
+ * nothing is in the way, the service runs again automatically. No operator starts it or cleans up. `SEEDS=100` runs more.
  */
 import { expect, test } from "vitest"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"
@@ -28,7 +28,7 @@ function comesBack(world: World): string {
   return world.runUntil(() => world.active("ledger").length === 1, bound) ? "it is back" : pictureOf(world)
 }
 
-test.each(runs)("[S23] [P1] $layout, seed $seed: the service comes back by itself", ({ layout, seed }) => {
+test.each(runs)("[S23] [P1] $layout, seed $seed: the service recovers automatically", ({ layout, seed }) => {
   const random = createRandom(seed)
   const world = new World(calmConfigOf(layout), { seed })
   const drawn = new Faults(world, random, faults)

@@ -1,6 +1,6 @@
 /**
- * Services whose only proof is the watchdog: nothing in them ends by itself, so whatever still runs on a node that lost its
- * rights must be stopped, or the node reset, before anybody else starts it.
+ * Services whose only fencing is the watchdog: nothing in them stops on its own, so whatever still runs on a node that lost its
+ * rights must be stopped, or the node reset, before another node starts it.
  */
 import { describe, expect, test } from "vitest"
 import { nodeId } from "../../protocol/units.ts"

@@ -1,4 +1,4 @@
-/** What an accepted witness object grants, while the one before it had granted the voice to others (SPEC W6, S3). */
+/** What an accepted witness object grants, while the one before it had granted the quorum lease to others (SPEC W6, S3). */
 import { expect, test } from "vitest"
 import { voiceLease } from "../../protocol/witness/lease.ts"
 import { calmConfigOf } from "../support/calm.ts"

@@ -1,10 +1,10 @@
-/** Chromium without windows, on the network of a test's machine, driven by Playwright. */
+/** Headless Chromium, on the network of a test's machine, driven by Playwright. */
 import { readFileSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { join } from "node:path"
 import { type Browser, chromium, type Page } from "playwright-core"
 
-/** A quiet browser: it looks for nothing outside by itself. */
+/** A quiet browser: it makes no background requests. */
 const quiet = [
   ...["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"],
   ...["--disable-component-update", "--disable-sync"],

@@ -1,6 +1,6 @@
 /**
- * Timings for tests whose subject is not the ring. Nothing happens most of the time in a cluster, and with these a test spends
- * little on that time. A long run leaves the timings of the profiles as they are.
+ * Timings for tests whose subject is not the ring. A cluster is idle most of the time, and these timings shorten
+ * the waits. A long run leaves the timings of the profiles as they are.
  */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { Plain } from "./config-builder.ts"

@@ -1,4 +1,4 @@
-/** A private authority for certificates and what it issues, made by openssl. */
+/** A private certificate authority and its certificates, created with openssl. */
 import { execFileSync } from "node:child_process"
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

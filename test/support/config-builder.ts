@@ -1,4 +1,4 @@
-/** Plain configuration objects, as the TOML reader hands them over, for the tests of `protocol/configuration/read.ts`. */
+/** Plain configuration objects, as the TOML reader returns them, for the tests of `protocol/configuration/read.ts`. */
 
 import { createHash } from "node:crypto"
 import { kinds } from "../../node-agent/resources/kinds.ts"

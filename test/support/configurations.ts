@@ -1,4 +1,4 @@
-/** Successive configurations of one world: how a node is asked to change to one, and who has which. */
+/** Successive configurations of one world: how a node is asked to change to one, and which node has which. */
 
 import { nodeId } from "../../protocol/units.ts"
 import { documentOf, readDocument } from "../simulation/faults/documents.ts"

@@ -1,4 +1,4 @@
-/** Measures how the cost of reading grows with the length of what is read. */
+/** Measures how the cost of reading grows with the length of the input. */
 import { loadNative } from "../../node-agent/host/kernel/native.ts"
 
 /** Eight times the input: 8 is in proportion, and 64 with the square. */

@@ -1,5 +1,5 @@
 /**
- * Sends damaged HTTP requests to a server that the test has started. Each is a valid request with one part
+ * Sends malformed HTTP requests to a server that the test has started. Each is a valid request with one part
  * changed, written to the socket as bytes, because an HTTP client would refuse to send most of them.
  */
 import type { Duplex } from "node:stream"

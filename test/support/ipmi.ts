@@ -1,5 +1,5 @@
 /**
- * A machine's management controller: OpenIPMI's `ipmi_sim`, asked over the real protocol. Its power switch is a file with 0 or 1,
+ * A machine's management controller: OpenIPMI's `ipmi_sim`, accessed over the real protocol. Its power switch is a file with 0 or 1,
  * and a program that is run when the power goes.
  */
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"

@@ -1,4 +1,4 @@
-/** Graphs of who reaches whom: all cuts one way, all partial meshes, and what the largest ring of each is (SPEC R5, R6). */
+/** Connectivity graphs: all one-way cuts, all partial meshes, and the largest ring of each (SPEC R5, R6). */
 
 /** Directed ways `a>b` that work, nodes from 1. */
 export type Graph = ReadonlySet<string>

@@ -1,6 +1,6 @@
 /**
  * The order of test files. End-to-end tests mostly wait and most others compute, so they take turns. Then the files that run
- * at the same time use the processors evenly. The longest files begin, so that none of them runs alone at the end.
+ * at the same time use the CPUs evenly. The longest files start first, so that none of them runs alone at the end.
  */
 import { relative, resolve } from "node:path"
 import { BaseSequencer, type TestSpecification } from "vitest/node"

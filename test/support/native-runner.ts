@@ -1,7 +1,7 @@
 /**
- * Runs test files that Node imports by itself, without Vitest's module runner. Vitest would report each import of each
- * module to the process that leads the run, and would import test files under a new name each time, so that Node compiles
- * them again. Both take longer than many a test.
+ * Runs test files that Node imports natively, without Vitest's module runner. Vitest would report each import of each
+ * module to the main process, and would import test files under a new name each time, so that Node compiles
+ * them again. Both take longer than many tests.
  */
 import { flushCompileCache, registerHooks } from "node:module"
 import { fileURLToPath, pathToFileURL } from "node:url"

@@ -1,6 +1,6 @@
 /**
- * Runs the end-to-end test files whose needs this machine fulfils (`needs.ts`). Any other file is not loaded. One test
- * stands for it and names what is missing.
+ * Runs the end-to-end test files whose requirements this machine meets (`needs.ts`). Any other file is not loaded. One test
+ * stands in for it and names what is missing.
  */
 import { basename } from "node:path"
 import { it } from "vitest"

@@ -1,6 +1,6 @@
 /**
- * What end-to-end tests need of the machine beyond `npm ci`. A run installs missing Debian packages first
- * (`install-needs.ts`). Test files that still miss something are skipped, and fail in continuous integration
+ * What end-to-end tests require of the machine beyond `npm ci`. A run installs missing Debian packages first
+ * (`install-needs.ts`). Test files with unmet requirements are skipped, and fail in continuous integration
  * (`needs-runner.ts`).
  */
 import { spawnSync } from "node:child_process"
@@ -151,14 +151,14 @@ export const needs: readonly Need[] = [
   },
 ]
 
-/** What the test file `test/e2e/<name>.test.ts` misses on this machine, in words. */
+/** Describes what the test file `test/e2e/<name>.test.ts` needs and this machine does not have. */
 export function missingFor(name: string): readonly string[] {
   return needs
     .filter(({ tests, isThere }) => tests.includes(name) && !isThere())
     .map(({ what, package: from }) => (from === undefined ? what : `${what} (package ${from})`))
 }
 
-/** A test file that misses something is skipped on a person's machine and fails in continuous integration. */
+/** A test file with a missing requirement is skipped on a developer's machine and fails in CI. */
 export function treatmentOf(missing: readonly string[], isContinuousIntegration: boolean) {
   if (missing.length === 0) return "run"
   return isContinuousIntegration ? "fail" : "skip"

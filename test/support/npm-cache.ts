@@ -1,6 +1,6 @@
 /**
  * npm's cache, from which a test installs the program, because tests have no network. After `npm ci` the cache has the files of
- * all packages, but not the registry's descriptions of them, which npm needs where there is no lock file.
+ * all packages, but not the registry's metadata, which npm needs where there is no lock file.
  */
 import { spawnSync } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"

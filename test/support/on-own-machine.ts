@@ -1,6 +1,6 @@
 /**
  * `node test/support/on-own-machine.ts PROGRAM...`: runs a program of this repository with networks, processes and shared
- * memory of its own, as each end-to-end test runs. Nothing of it is left when it ends, however it ends.
+ * memory of its own, like each end-to-end test. Nothing is left behind, however it exits.
  */
 import { spawnSync } from "node:child_process"
 import { mayCreateNamespaces } from "./needs.ts"

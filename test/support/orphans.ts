@@ -1,4 +1,4 @@
-/** Temporary folders whose names carry the id of the process that made them, and that it may leave when it is killed. */
+/** Temporary directories whose names carry the id of the process that created them, and that it may leave behind when it is killed. */
 import { existsSync, readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 

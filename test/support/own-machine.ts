@@ -1,7 +1,7 @@
 /**
  * The pool for test files that start processes: each file runs as if it had a machine of its own, with its own network,
- * process ids, shared memory and list of network namespaces. So files can run side by side. When the test process ends,
- * however it ends, the kernel ends and removes everything that it has started there.
+ * process ids, shared memory and list of network namespaces. So files can run side by side. When the test process exits,
+ * for any reason, the kernel kills and removes everything that it has started there.
  */
 import { type ChildProcess, fork } from "node:child_process"
 import { once } from "node:events"

@@ -1,5 +1,5 @@
 /**
- * Modules with some rule of the program taken out. Shows that a check can see what the rule is for. A patch that does
+ * Modules with a rule removed, to show that a check catches what the rule prevents. A patch that does
  * not fit the source fails.
  *
  * Only the patched files and all that import them are loaded once more, under URLs with the number of the copy. All

@@ -1,6 +1,6 @@
 /**
  * Prints, below Vitest's own summary, the slowest test files, the tests that were skipped, and as the last line
- * `N passed, N failed[, N skipped]`, for people and for machines. In continuous integration a skipped test counts as a
+ * `N passed, N failed[, N skipped]`, for humans and scripts. In continuous integration a skipped test is treated as a
  * failed one. A file or suite that fails outside its tests counts as one failure, and so does an error outside every file.
  * A run in which no test ran is a failed run.
  */

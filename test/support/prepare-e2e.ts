@@ -1,7 +1,7 @@
 /**
  * Vitest calls this before the first end-to-end test. It installs the Debian packages that `needs.ts` lists and this
- * machine lacks, and builds the program once for all test files. Without root or apt nothing is installed, and the tests
- * that miss something are skipped.
+ * machine is missing, and builds the program once for all test files. Without root or apt nothing is installed, and the tests
+ * with unmet requirements are skipped.
  */
 import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"

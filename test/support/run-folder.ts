@@ -1,7 +1,7 @@
 /**
- * Vitest calls this at the start of each run, once for each project that names it. All temporary files of a run are in one folder, which a shell removes as soon as the
- * run ends, also when the run is interrupted or killed. If a test failed, the folder is kept, because logs and traces are in
- * it. What both processes left, for example after a loss of power, the next run removes.
+ * Vitest calls this at the start of each run, once for each project that names it. All temporary files of a run are in one directory, which a shell removes as soon as the
+ * run ends, even when the run is interrupted or killed. If a test failed, the directory is kept, because logs and traces are in
+ * it. The next run removes any leftovers, for example after a power failure.
  */
 import { spawn } from "node:child_process"
 import { mkdtempSync, writeFileSync } from "node:fs"
@@ -35,7 +35,7 @@ export function setup({ vitest }: TestProject): (() => void) | undefined {
   process.env.TMPDIR = folder
   // Processes start faster with code that an earlier one has compiled.
   process.env.NODE_COMPILE_CACHE ??= join(folder, "compiled")
-  // While a person edits files, they are read anew for each run.
+  // Reread for each run, because a developer may be editing the files.
   if (!vitest.config.watch) stripSources(folder, vitest.state.getPaths().length)
   return () => {
     if (vitest.state.getCountOfFailedTests() > 0) writeFileSync(join(folder, keptMark), "")

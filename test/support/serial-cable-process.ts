@@ -1,4 +1,4 @@
-/** Carries the bytes of a `SerialCable` until its test has gone. */
+/** Carries the bytes of a `SerialCable` until its test exits. */
 import "./keep-compiled.ts"
 import { type ChildProcess, spawn } from "node:child_process"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"

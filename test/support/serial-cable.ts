@@ -1,6 +1,6 @@
 /**
  * A null-modem cable between two pseudo-terminals, which can be disturbed. A process of its own carries the bytes,
- * because a test that is busy would be a line that stands still.
+ * because a busy test would stall the line.
  */
 import { type ChildProcess, fork } from "node:child_process"
 import { once } from "node:events"

@@ -1,5 +1,5 @@
 /**
- * Makes the workers of a pool run one test file after the other, because the start of a worker takes longer than many a file,
+ * Makes the workers of a pool run one test file after the other, because starting a worker takes longer than many files,
  * and because code that has run for a while runs faster. Its files must leave nothing behind.
  */
 import type { PoolOptions, PoolRunnerInitializer, PoolWorker, TestProject, WorkerRequest } from "vitest/node"

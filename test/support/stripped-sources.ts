@@ -1,6 +1,6 @@
 /**
- * The TypeScript sources as JavaScript, made once for a run of many files. Without them, each test process loads the part of
- * Node that strips types, for its own test file at least, and that takes longer than many a test.
+ * The TypeScript sources as JavaScript, generated once for a run of many files. Without them, each test process loads the part of
+ * Node that strips types, for its own test file at least, and that takes longer than many tests.
  */
 import { spawnSync } from "node:child_process"
 import { readFileSync } from "node:fs"
@@ -14,7 +14,7 @@ const filesMin = 10
 /** In the folder of the run. A test may change the folder for temporary files. */
 const folder = join(tmpdir(), "stripped-sources")
 
-/** For the test processes of a run of `files` test files. Each strips types by itself if this fails. */
+/** For the test processes of a run of `files` test files. Each strips types itself if this fails. */
 export function stripSources(runFolder: string, files: number): void {
   if (files < filesMin) return
   const program = join(import.meta.dirname, "strip-sources.ts")

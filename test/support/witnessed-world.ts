@@ -1,6 +1,6 @@
 /**
- * A simulated cluster whose posts reach the real alert router, in the way of the witness's object: each event
- * counts once, and the latest reports are the evidence about incidents.
+ * A simulated cluster whose posts reach the real alert router, as in the witness's object: each event
+ * is processed once, and the latest reports are the evidence about incidents.
  */
 
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"

@@ -1,6 +1,6 @@
 /**
  * Runs in the virtual machine and adjusts the kernel's clock as far as time daemons can. Measures on the raw clock
- * when the kernel ends what it counts on the adjusted one: the timeout of an open gate, and that of softdog.
+ * when the kernel's timers on the adjusted clock expire: the timeout of an open gate, and that of softdog.
  *
  * Prints one line of JSON for each adjustment (`Measurement`).
  */

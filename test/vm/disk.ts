@@ -1,6 +1,6 @@
 /**
  * Two virtual machines with a disk that DRBD replicates, as docs/services.md describes it: the same files and commands. The
- * service is moved, and its primary loses its power and then its cable. A file that was written before has to be there each time.
+ * service is moved, and its primary loses its power and then its cable. A file that was written before must exist each time.
  */
 import { readFileSync } from "node:fs"
 import { join, resolve } from "node:path"

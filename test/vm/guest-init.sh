@@ -1,5 +1,5 @@
 #!/bin/busybox sh
-# First program of the virtual machine: loads one watchdog, starts the agent, breaks something, and tells on the serial
+# Init process of the virtual machine: loads one watchdog, starts the agent, breaks something, and reports on the serial
 # line what happens. `vm.KEY=VALUE` on the kernel's command line says what.
 /bin/busybox mkdir -p /proc /sys /dev /run /tmp /sbin /usr/sbin
 /bin/busybox --install -s /bin

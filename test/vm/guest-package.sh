@@ -1,6 +1,6 @@
 #!/bin/sh
-# Run by systemd in a small Debian: the package's life on the node a1, from its installation to its purge. A second node, a2,
-# runs beside it and takes the service meanwhile. What happens is told on the serial line, or in a file where there is none.
+# Run by systemd in a small Debian: the package's lifecycle on the node a1, from its installation to its purge. A second node, a2,
+# runs beside it and takes the service meanwhile. Progress is reported on the serial line, or in a file where there is none.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive HOME=/root
 [ -c /dev/ttyS0 ] && output=/dev/ttyS0 || output=/var/log/scenario
 exec >>$output 2>&1

@@ -1,5 +1,5 @@
 #!/bin/sh
-# First program of each machine of a pair (pair.ts): prepares the machine, and then runs the lines that come over the serial
+# Init process of each machine of a pair (pair.ts): prepares the machine, and then runs the lines that come over the serial
 # port. `pair.NUMBER` on the kernel's command line says which machine this is.
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
 mkdir -p /proc /sys /dev /run /tmp /srv/data

@@ -1,5 +1,5 @@
 #!/bin/busybox sh
-# Run by systemd, which is the first program here: the agent with two services that are units. What happens is told on the
+# Run by systemd, which is the init process here: the agent with two services that are units. Progress is reported on the
 # serial line.
 export PATH=/bin:/usr/bin
 exec >/dev/ttyS0 2>&1

@@ -95,7 +95,7 @@ function payloadOf(image: Buffer): Buffer {
   return image.subarray(begin, begin + image.readUInt32LE(0x24c) - 4)
 }
 
-/** Preloaded into the agent: at this signal its loop stands still for good, as after a bug. */
+/** Preloaded into the agent: at this signal its loop hangs forever, as after a bug. */
 const blocker = `process.on("SIGUSR2", () => { for (;;); })\n`
 
 const unpacked = join(cache, "kernel")

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A service in the virtual machine that tells on which node it runs.
+# A service in the virtual machine that reports which node it runs on.
 file=/run/job.$QUORUMBEAT_NODE
 case $1 in
   start) echo "start on $QUORUMBEAT_NODE" >>/run/job.log && touch "$file" ;;

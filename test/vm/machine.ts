@@ -1,6 +1,6 @@
 /**
- * One run of the virtual machine: QEMU without disk, network or hardware help, its serial line and its own event
- * stream. Whether the watchdog fired is QEMU's word, not the guest's.
+ * One run of the virtual machine: QEMU without disk, network or hardware acceleration, its serial line and its own event
+ * stream. QEMU, not the guest, reports whether the watchdog fired.
  */
 import { spawn } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"

@@ -1,6 +1,6 @@
 /**
  * `npm run test:vm [-- NAME ...] [--verbose]`: a virtual machine with a watchdog and the real agent in it, broken in
- * every way; half a minute a scenario. Exit status 0 only if each came out as expected.
+ * every way; half a minute per scenario. Exit status 0 only if each came out as expected.
  */
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
 import { missingFor } from "../support/needs.ts"

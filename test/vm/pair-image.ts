@@ -1,6 +1,6 @@
 /**
  * What a pair of virtual machines boots: a small Debian with the agent, DRBD and a file system, in one archive that stays in
- * memory. The first program runs what comes over the serial port (guest-pair.sh).
+ * memory. The init process runs what comes over the serial port (guest-pair.sh).
  */
 import { execFileSync } from "node:child_process"
 import { chmodSync, copyFileSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs"

@@ -1,6 +1,6 @@
 /**
  * One of two virtual machines with a cable between them, each with two disks that outlive a power failure. Commands go over the
- * serial port, where the first program of the machine runs them (guest-pair.sh).
+ * serial port, where the init process of the machine runs them (guest-pair.sh).
  */
 import { once } from "node:events"
 import { existsSync, truncateSync, writeFileSync } from "node:fs"

@@ -1,4 +1,4 @@
-/** What is broken in the virtual machine, and what must come of it. */
+/** The faults injected into the virtual machine, and their expected outcomes. */
 export interface Scenario {
   readonly watchdog: "i6300esb" | "softdog"
   readonly fault:

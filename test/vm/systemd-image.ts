@@ -1,4 +1,4 @@
-/** What the virtual machine needs to have systemd, of this machine's Debian package, as its first program. */
+/** What the virtual machine needs to run systemd, from this machine's Debian package, as its init process. */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 

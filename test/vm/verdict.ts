@@ -1,4 +1,4 @@
-/** Whether a run came out as its scenario says; the reasons why not. */
+/** Checks a run against its scenario, and lists any mismatches. */
 import { judgeClocks } from "./clock-figures.ts"
 import type { Outcome } from "./machine.ts"
 import { type Scenario, timeoutSeconds } from "./scenarios.ts"

@@ -1,4 +1,4 @@
-/** The API for other programs: pages of lists, and what HTTP asks of an answer. */
+/** The API for other programs: pagination, and conformance to HTTP. */
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { wallTime } from "../../protocol/units.ts"
 import type { Environment } from "../../worker/common/environment.ts"

@@ -1,4 +1,4 @@
-/** Bad requests of strangers, broken nodes and operators get a status and a reason, and nothing is stored. */
+/** Bad requests from unknown clients, broken nodes and operators get a status and a reason, and nothing is stored. */
 
 import { listDurableObjectIds } from "cloudflare:test"
 import { beforeAll, describe, expect, it } from "vitest"

@@ -1,4 +1,4 @@
-/** The vote of a Corosync cluster in the real runtime: the decisions of two nodes, and what people hear. */
+/** The vote of a Corosync cluster in the real runtime: the decisions of two nodes, and the resulting alerts. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest"
 import type { Partition } from "../../node-agent/qnetd/vote/partition.ts"
 import { registeredSettings } from "../../node-agent/qnetd/vote/state.ts"

@@ -1,7 +1,7 @@
 /**
  * From an event to the receivers in the real runtime, with alarms and restarts. Requests to receivers are
- * caught at `fetch`; `test/e2e/delivery.test.ts` has real servers. The wall clock is fake and far ahead, so
- * that no alarm fires by itself.
+ * intercepted at `fetch`; `test/e2e/delivery.test.ts` has real servers. The wall clock is fake and far ahead, so
+ * that no alarm fires on its own.
  */
 import { evictDurableObject, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test"
 import { env } from "cloudflare:workers"

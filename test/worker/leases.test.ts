@@ -71,7 +71,7 @@ describe("a cluster", () => {
     expect(again).toEqual({ ...granted, kind: "repeated" })
   })
 
-  it("[W10] [VL4] half of the former membership gets the quorum lease with the memo; an outdated base writes nothing", async () => {
+  it("[W10] [VL4] half of the old membership gets the quorum lease with the memo; an outdated base writes nothing", async () => {
     const cluster = await TestCluster.create()
     await cluster.node(1).claim(voice([1, 2], 5, { memo: { base: 0, text: "pledged to b" } }))
     const rebound = await cluster.node(2).claim(voice([2], 6, { memo: { base: 0, text: "lost" } }))

@@ -1,4 +1,4 @@
-/** Where the objects of clusters are: created, kept, and moved without a second witness. */
+/** The location of cluster objects: how they are created, kept, and moved without a second witness. */
 import {
   createExecutionContext,
   evictDurableObject,
@@ -167,7 +167,7 @@ describe("[W18] a cluster that moves to another object", () => {
       .filter((name) => !own.includes(name) && !name.startsWith("_cf_"))
   }
 
-  it("can be moved again, and is served by isolates that knew its former object", async () => {
+  it("can be moved again, and is served by isolates that knew its old object", async () => {
     const cluster = await TestCluster.create()
     await cluster.node(1).claim(mandate("a", 7))
     await cluster.ask("POST", "/move")

@@ -111,7 +111,7 @@ describe("a witness that was restored or created again", () => {
     expect(events.filter(({ kind }) => kind === "witness-rolled-back")).toHaveLength(1)
   })
 
-  it("[W6] a new witness has another incarnation, and claims for the former one are refused", async () => {
+  it("[W6] a new witness has another incarnation, and claims for the old one are refused", async () => {
     const [one, two] = [await TestCluster.create(), await TestCluster.create()]
     expect(one.witness).not.toBe(two.witness)
     const answer = await two.node(1).claim(mandate("a", 4), { challenge: one.witness })

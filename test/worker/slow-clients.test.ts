@@ -1,4 +1,4 @@
-/** Clients that neither end their request nor read their answer hold nothing for long. */
+/** Clients that neither finish their request nor read the response hold nothing for long. */
 import { afterEach, describe, expect, it, vi } from "vitest"
 import { json } from "../../worker/http/answers.ts"
 import { send } from "./witness-client.ts"

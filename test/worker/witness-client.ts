@@ -70,7 +70,7 @@ export function sendAsOperator(path: string, init: RequestInit = {}): Promise<Re
 
 const clusters: TestCluster[] = []
 
-/** The witness forgets all clusters, and their objects do nothing more by themselves. */
+/** The witness forgets all clusters, and their objects stop all background work. */
 export async function endClusters(): Promise<void> {
   for (const cluster of clusters.splice(0)) {
     await environment.CLUSTER.getByName(registryName).unregisterCluster(cluster.name)

@@ -69,7 +69,7 @@ async function keyUse(cluster: TestCluster, secrets = changing): Promise<Use | u
   return clusters.find(({ cluster: name }) => name === cluster.name)
 }
 
-it("signs each reply with the key that the sender knows, and with the former one for older agents", async () => {
+it("signs each reply with the key that the sender knows, and with the old one for older agents", async () => {
   const cluster = await TestCluster.create()
   expect(await opens(await post(cluster, 1, next.publicKey), next.publicKey)).toBe(true)
   for (const known of [former, undefined, "unknown"])
@@ -87,7 +87,7 @@ it("signs the list of its keys with each of them, so that a cluster can take the
   }
 })
 
-it("goes on with the present key if the next one cannot be used, or is the same one", async () => {
+it("continues with the current key if the next one cannot be used, or is the same one", async () => {
   const cluster = await TestCluster.create()
   for (const WITNESS_KEY_NEXT of ["no key", environment.WITNESS_KEY ?? ""]) {
     const secrets = { ...environment, WITNESS_KEY_NEXT }
@@ -97,7 +97,7 @@ it("goes on with the present key if the next one cannot be used, or is the same 
   }
 })
 
-it("knows which nodes still need the former key", async () => {
+it("knows which nodes still need the old key", async () => {
   const cluster = await TestCluster.create()
   await post(cluster, 1, former)
   expect((await keyUse(cluster))?.nodes).toEqual(["1", "2", "11", "12"])
@@ -111,7 +111,7 @@ it("knows which nodes still need the former key", async () => {
   expect((await send("/v1/witness/clusters", {}, changing)).status).toBe(401)
 })
 
-it("knows whose receivers' secrets would be lost with the former key, until there is a RECEIVER_KEY", async () => {
+it("knows whose receivers' secrets would be lost with the old key, until there is a RECEIVER_KEY", async () => {
   const cluster = await TestCluster.create()
   await cluster.rules(`[[receiver]]
 name = "pager"

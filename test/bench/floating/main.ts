@@ -1,7 +1,7 @@
 /**
- * `npm run bench:failover`: how long a client is without a floating address when its owner fails, and whether two nodes
+ * `npm run bench:failover`: how long a client is without a virtual IP when its owner fails, and whether two nodes
  * ever answer: Quorumbeat, keepalived, and Pacemaker with Corosync, one after the other in the same kind of network
- * namespaces, three nodes each, asked every 5 ms. The others are taken from Debian's packages, which have to be there.
+ * namespaces, three nodes each, probed every 5 ms. The others come from Debian's packages, which must be installed.
  */
 import { spawnSync } from "node:child_process"
 import { join } from "node:path"
@@ -21,17 +21,17 @@ const usage = `Usage: npm run bench:failover -- [options] [system ...]
 
 Needs root, nftables, and for the others: apt-get install keepalived corosync pacemaker pacemaker-cli-utils resource-agents
 
-Systems (all of them):
+Systems (default: all):
   industrial, energy                                  Quorumbeat
   keepalived-1s, keepalived-0.1s, keepalived-0.01s    keepalived, by its advertisement interval
   pacemaker, pacemaker-tuned                          Pacemaker and Corosync with IPaddr2
 
   --repeats=N     faults of each kind (20)
-  --faults=LIST   of kill, link-down, stop (all)`
+  --faults=LIST   any of kill, link-down, stop (all)`
 
 const nodes = ["a1", "a2", "a3"]
 const startLimit = 180_000
-/** No system here takes longer; one that does is shown with this. */
+/** No system here should take longer; one that does is shown with this value. */
 const takeoverLimit = 30_000
 const watchedAfter = 1_000
 /** Fractions of the golden ratio fall evenly into every interval. */
@@ -85,7 +85,7 @@ async function main(): Promise<number> {
 }
 
 function allSystems(program: string): readonly System[] {
-  /** The fastest that was stable for minutes under full load on two processors: no view lost, none made anew. */
+  /** The fastest timings that were stable for minutes under full load on two CPUs: no membership lost or re-formed. */
   const tuned = {
     totem:
       "  token: 60\n  token_coefficient: 0\n  token_retransmit: 30\n  token_retransmits_before_loss_const: 1\n  hold: 30\n",
@@ -146,7 +146,7 @@ async function breakOnce(system: System, stage: Stage, fault: Fault): Promise<Tr
   return { outage, hasMoved, together }
 }
 
-/** From the first answer of another node to the last of the former owner; 0: it was silent by then. */
+/** From the first answer of another node to the last of the old owner; 0: it was silent by then. */
 function timeTogether(stage: Stage, owner: string, at: number): number {
   const later = stage.answers.all().filter((each) => each.family === "ipv4" && each.at > at)
   const first = later.find(({ node }) => node !== owner)?.at
@@ -170,7 +170,7 @@ function report(fault: Fault, trials: readonly Trial[]): void {
   const stayed = trials.filter(({ hasMoved }) => !hasMoved).length
   const both = trials.filter(({ together }) => together > 0)
   say(`  ${fault} (${faultTitles[fault]})`)
-  say(`    client without an answer  ${formatStatistics(statisticsOf(trials.map(({ outage }) => outage)))}`)
+  say(`    outage seen by the client ${formatStatistics(statisticsOf(trials.map(({ outage }) => outage)))}`)
   if (stayed > 0) say(`    not taken over within ${takeoverLimit} ms: ${stayed} of ${trials.length}`)
   const longest = Math.max(0, ...both.map(({ together }) => together))
   say(

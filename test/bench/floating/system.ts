@@ -1,4 +1,4 @@
-/** What moves a floating address between the nodes of a stage, and how it is broken and mended: the same for all. */
+/** Common interface of the products that move a virtual IP between nodes, with the faults to inject and repair. */
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import type { Stage } from "../../support/floating/stage.ts"
 import type { Equipment, Machine } from "../../support/machines/machine.ts"

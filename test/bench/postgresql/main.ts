@@ -17,7 +17,7 @@ const usage = `Usage: npm run bench:postgresql -- [options] [part or system ...]
 
 Needs root, nftables, and: apt-get install postgresql-15 socat patroni etcd-server pg-auto-failover-cli postgresql-15-auto-failover
 
-Parts and their systems (all of them):
+Parts and their systems (default: all):
   one-site                                     ${faultsOfOneSite.join(", ")}
     industrial, energy                         Quorumbeat
     patroni, patroni-fast                      Patroni with etcd
@@ -27,9 +27,9 @@ Parts and their systems (all of them):
     patroni-sites                              Patroni with etcd at three locations
 
   --repeats=N     faults of each kind (5, and 3 for patroni-sites)
-  --faults=LIST   only these, with commas between them
-  --together      all systems of a part at the same time, each on machines of its own. Faster, and they disturb each other.
-  --keep          keep the logs, also if nothing has failed`
+  --faults=LIST   only these faults, comma-separated
+  --together      run all systems of a part in parallel, each on its own machines; faster, but they affect each other
+  --keep          keep the logs, even if nothing has failed`
 
 const options = {
   repeats: { type: "string" },
@@ -87,7 +87,7 @@ function problemOf(choice: Choice): string | undefined {
     ...entries.map(({ system }) => system.name),
   ])
   const unknown = names.filter((name) => !known.includes(name))
-  if (unknown.length > 0) return `no part or system ${unknown.join(", ")}`
+  if (unknown.length > 0) return `unknown part or system ${unknown.join(", ")}`
   const possible: readonly string[] = chosenParts("", choice).flatMap((part) => part.faults)
   const impossible = faults.filter((fault) => !possible.includes(fault))
   return impossible.length > 0 ? `no fault ${impossible.join(", ")} for these systems` : undefined

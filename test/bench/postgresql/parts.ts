@@ -1,4 +1,4 @@
-/** The two comparisons: which systems take part with which settings, and which faults they meet. */
+/** The two comparisons: which systems take part with which settings, and which faults they undergo. */
 import { patroni } from "./patroni.ts"
 import { pgAutoFailover } from "./pg-auto-failover.ts"
 import { quorumbeat } from "./quorumbeat.ts"

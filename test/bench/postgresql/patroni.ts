@@ -1,5 +1,5 @@
 /**
- * Patroni with three members of etcd. Its documentation names the keys, their defaults and their least values: "Dynamic
+ * Patroni with a three-member etcd. Its documentation names the keys, their defaults and their minimum values: "Dynamic
  * Configuration Settings" and "Replication modes", on patroni.readthedocs.io.
  *
  * At one site, etcd has machines of its own. With two sites, each has a member, and the third location has the leader. That

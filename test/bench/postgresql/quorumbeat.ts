@@ -1,5 +1,5 @@
 /**
- * Quorumbeat with one of its profiles. At one site, applications connect to the floating address. Two sites have a witness,
+ * Quorumbeat with one of its profiles. At one site, applications connect to the virtual IP. Two sites have a witness,
  * the timings of a new cluster and synchronous replicas at both, and applications have a list of hosts.
  */
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"

@@ -1,4 +1,4 @@
-/** What keeps a database available, with one set of its settings: the same for all that are compared. */
+/** Common interface of the PostgreSQL high-availability systems under comparison, each with one set of settings. */
 import { asOwner, ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import type { Child } from "../../support/cluster/child.ts"
 import type { SitePlan } from "../../support/cluster/layout.ts"

@@ -1,7 +1,7 @@
 /**
- * Corosync as Debian packages it, knet with encryption as in its own key file, in the same kind of namespaces. Its view
- * changes are read in its log with high resolution times, which are 4 ms coarse, and a few ms earlier than what a program
- * that asks the library is told.
+ * Corosync as Debian packages it, knet with encryption from its own key file, in the same kind of namespaces. Its membership
+ * changes are read from its log with high-resolution timestamps, which have a granularity of 4 ms and are a few ms earlier
+ * than the notification that a library client receives.
  */
 import { randomBytes } from "node:crypto"
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs"
@@ -21,7 +21,7 @@ export interface CorosyncPlan {
 export const defaults: CorosyncPlan = { title: "Corosync, defaults", totem: "", link: "" }
 export const oneSecond: CorosyncPlan = { title: "Corosync, token 1000", totem: "  token: 1000\n", link: "" }
 
-/** The fastest that were stable for minutes under full load on two processors: no view lost, none made anew. */
+/** The fastest timings that were stable for minutes under full load on two CPUs: no membership lost or re-formed. */
 export function tuned(count: number): CorosyncPlan {
   const totem =
     count <= 3

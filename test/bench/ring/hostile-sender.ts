@@ -1,11 +1,11 @@
 /**
- * `node hostile-sender.ts record SOURCE TARGET COUNT FILE`: keeps genuine sealed frames that this machine sends from SOURCE
+ * `node hostile-sender.ts record SOURCE TARGET COUNT FILE`: saves genuine sealed frames that this machine sends from SOURCE
  * (address) to TARGET (address:port), one hexadecimal line each.
  *
  * `node hostile-sender.ts send SOURCE TARGET RATE SECONDS FILE`: sends the datagrams of the file (hexadecimal lines), as many as have
- * its commonest length, from SOURCE (address:port) to TARGET, over and over, RATE a second as far as the machine lets it. One system
- * call hands over up to 64, which the kernel cuts apart at the receiver's socket (UDP_SEGMENT): the sender hardly costs anything, so
- * that what is measured is the receiver. Prints how many and in how many milliseconds.
+ * its most common length, from SOURCE (address:port) to TARGET, over and over, at up to RATE per second. One system
+ * call hands over up to 64, which the kernel splits at the receiver's socket (UDP_SEGMENT): the sender costs almost nothing, so
+ * that only the receiver is measured. Prints the count and the duration in milliseconds.
  */
 import { readFileSync, writeFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"

@@ -1,7 +1,7 @@
 /**
- * `hostile`: four nodes; then one dies, and who took its machine over, address and port included, but has no key, floods the
- * representative with datagrams of one kind after the other, made of genuine frames that the dead node had sent to it. In the
- * end it sends as if from a node that lives, the representative's predecessor on the ring, whose frames it has seen.
+ * `hostile`: four nodes; then one dies, and an attacker with its machine, address and port but no key floods the
+ * representative with datagrams of one kind after the other, built from genuine frames that the dead node had sent to it. In the
+ * end it sends as if from a live node, the representative's predecessor on the ring, whose frames it has seen.
  */
 import { execFileSync } from "node:child_process"
 import { randomBytes } from "node:crypto"

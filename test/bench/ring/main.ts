@@ -1,6 +1,6 @@
 /**
- * `npm run bench:ring`: the ring as it grows, beside Corosync, under full load and under attack. Real processes in network
- * namespaces of one machine; prints tables, decides nothing. Ends with status 1 if something could not be measured.
+ * `npm run bench:ring`: the ring as it grows, compared with Corosync, under full load and under attack. Real processes in network
+ * namespaces of one machine; prints tables, with no pass or fail. Exits with status 1 if something could not be measured.
  */
 import { parseArgs } from "node:util"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
@@ -15,22 +15,22 @@ const usage = `Usage: npm run bench:ring -- [options] [part ...]
 
 Needs root and iproute2, and for some parts: apt-get install corosync stress-ng
 
-Parts (all but stress):
-  sizes      kill -9 of the service's owner until all others have a new view, and until it runs elsewhere; processor, memory,
-             packets and bytes of a node; for each size and profile
+Parts (default: all but stress):
+  sizes      time from kill -9 of the owner until all others have a new membership, and until the service runs; CPU, memory,
+             packets and bytes per node; for each size and profile
   corosync   the same for Corosync from Debian's packages: defaults, token 1000, and tuned
   virtual    the protocol alone, in virtual time
   sites      thirty agents as three sites of ten: owners die, then a whole site
-  stress     so many minutes of stress-ng --cpu 4: views that changed, leases that lapsed, the largest lateness
-  hostile    100,000 datagrams a second of each hostile kind: what they cost, and whether the ring keeps its lease
+  stress     under stress-ng --cpu 4: membership changes, expired leases, the largest lateness
+  hostile    100,000 datagrams per second of each hostile kind: what they cost, and whether the ring keeps its lease
 
   --sizes=LIST       nodes (3,8,16,30)
-  --profiles=LIST    of industrial, energy, relaxed (industrial,energy)
+  --profiles=LIST    any of industrial, energy, relaxed (industrial,energy)
   --repeats=N        kills (10)
-  --minutes=N        of stress for each size and profile (10)
-  --seconds=N        of each hostile kind (10)
-  --rate=N           hostile datagrams a second (100000)
-  --keep             keep the folder with logs`
+  --minutes=N        duration of stress for each size and profile (10)
+  --seconds=N        duration of each hostile kind (10)
+  --rate=N           hostile datagrams per second (100000)
+  --keep             keep the directory with logs`
 
 const parts = {
   ...{ sizes: quorumbeatSizes, corosync: corosyncSizes, virtual: virtualSizes },

@@ -1,4 +1,4 @@
-/** What is measured of a ring: what it costs while nothing happens, and how long it is until all others know that a node died. */
+/** Ring measurements: the cost when idle, and the time until all other nodes know that a node has died. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { type Statistics, statisticsOf } from "../statistics.ts"

@@ -1,4 +1,4 @@
-/** A system on a network of its own for as long as the work lasts. What fails is said, and the next one goes on. */
+/** Runs a system on its own network for the duration of a measurement. A failure is reported, and the next one runs. */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { RingNetwork } from "./ring-network.ts"
 import type { RingSystem } from "./ring-system.ts"

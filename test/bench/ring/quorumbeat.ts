@@ -1,5 +1,5 @@
 /**
- * Quorumbeat's ring: agents with one service that is hardly anything. What a node does is read in its log, whose
+ * Quorumbeat's ring: agents with one trivial service. A node's actions are read from its log, whose
  * times are taken in the step itself, to the millisecond.
  */
 

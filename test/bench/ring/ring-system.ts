@@ -1,4 +1,4 @@
-/** A membership system on the machines of a ring, each in a network namespace at one switch: the same questions to all. */
+/** A membership system on the machines of a ring, each in a network namespace at one switch: one interface for all. */
 import { readdirSync, readFileSync } from "node:fs"
 
 export interface RingSystem {
@@ -18,7 +18,7 @@ export interface RingSystem {
   views(node: string): readonly ViewSeen[]
   /** The node that runs the service; `undefined`: nobody yet, or there is no service. */
   owner?(): string | undefined
-  /** When `heir`, none of `former`, had the service at or after `from`. */
+  /** When a successor that is not one of the previous owners had the service, at or after `from`. */
   successions?(from: number, former: string): Succession | undefined
   close(): Promise<void>
 }

@@ -1,4 +1,4 @@
-/** `sizes`, `corosync` and `virtual`: how a ring fares as it grows. One line a size. */
+/** `sizes`, `corosync` and `virtual`: how a ring scales. One line per size. */
 
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
 import { profiles } from "../../../protocol/configuration/profiles.ts"

@@ -1,6 +1,6 @@
 /**
- * `stress`: a ring beside `stress-ng --cpu 4`. Nothing is broken, so every view that changes, and every ring lease that runs
- * out before the token is back, was made by lateness alone.
+ * `stress`: a ring under `stress-ng --cpu 4`. Nothing is broken, so every membership change, and every ring lease that expires
+ * before the token is back, is caused by scheduling delay alone.
  */
 
 import { join } from "node:path"

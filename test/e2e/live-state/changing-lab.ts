@@ -27,7 +27,7 @@ export class ChangingLab {
   #generated = ""
   #version = 1
 
-  /** Registers the hooks of the present file. `label` is part of the name of the cluster. */
+  /** Registers the hooks of the current file. `label` is part of the name of the cluster. */
   constructor(label: string, first: Plan, environment?: LabPlan["environment"]) {
     this.#plan = first
     this.lab = useLab({

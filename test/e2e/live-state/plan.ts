@@ -1,4 +1,4 @@
-/** What differs between the versions of the configuration in the tests of live changes, and its text. */
+/** The configuration variants for the tests of live changes, and their text. */
 import { dirname, join } from "node:path"
 import type { ClusterLayout } from "../../support/cluster/layout.ts"
 
@@ -44,7 +44,7 @@ export function servicesOf({ services }: Plan): readonly (readonly [string, Plan
 /** Each check of a resource or of a fence device adds a line to this file. */
 export const checksFile = (nodeDirectory: string): string => join(nodeDirectory, "checks.log")
 
-/** `generated` is the lab's file for a1 and a2. a1 gets a majority by itself. */
+/** `generated` is the lab's file for a1 and a2. a1 has a majority on its own. */
 export function tomlOf(plan: Plan, version: number, generated: string, layout: ClusterLayout): string {
   const { directory, nodes } = layout
   // It is below /dev, as the path of a watchdog has to be. There is no such file, so nothing can be reset.

@@ -1,4 +1,4 @@
-/** What an agent has made of its configuration on its machine, seen from outside as far as possible. */
+/** The effects of an agent's configuration on its machine, observed from outside as far as possible. */
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs"
 import { join } from "node:path"
 import type { Agent } from "../../support/cluster/agent.ts"

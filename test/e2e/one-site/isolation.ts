@@ -1,4 +1,4 @@
-/** A node that no other node hears: its flight recorder, and its end. */
+/** A node that no other node receives from: its flight recorder, and its shutdown. */
 import { existsSync, readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"

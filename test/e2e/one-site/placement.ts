@@ -1,4 +1,4 @@
-/** Where services go: apart from each other, off a node in standby, nowhere in maintenance. */
+/** Service placement: apart from each other, off a node in standby, nowhere in maintenance. */
 import { existsSync, rmSync, writeFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"

@@ -9,7 +9,7 @@ export interface Outcome {
 }
 
 /**
- * The former holder's lease, the longest time between two looks at it, and the answer. A service may have to connect
+ * The old holder's lease, the longest time between two polls of it, and the answer. A service may have to connect
  * first.
  */
 const recoveredWithin = 45_000 * 1.002 + 15_000 + 10_000

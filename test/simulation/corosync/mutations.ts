@@ -1,4 +1,4 @@
-/** Rules about the vote of Corosync's quorum device, each taken out of the source. Random faults must show each. */
+/** Mutations that each remove one rule of the Corosync quorum device. Random faults must catch each. */
 import type { Patch } from "../../../node-agent/build.ts"
 import { patch } from "../../support/taken-out.ts"
 import type { ClusterOptions } from "./world.ts"

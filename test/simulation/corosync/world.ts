@@ -1,7 +1,7 @@
 /**
  * A Corosync cluster in virtual time whose quorum device is the witness: the real decision of each node, the real
  * codec and the real arbiter. Corosync, corosync-qdevice, clocks, HTTP and processes are simulated. The checker
- * looks at the votes that corosync counts in true time, and knows neither leases nor waits.
+ * checks the votes that corosync counts in true time, and knows neither leases nor waits.
  */
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
@@ -407,7 +407,7 @@ export class CorosyncWorld {
     return { quorum: Math.floor((nodes + vote + 2) / 2), vote }
   }
 
-  /** A member has left the ring. The others notice it by themselves, as Corosync does without a quorum device. */
+  /** A member has left the ring. The others notice it on their own, as Corosync does without a quorum device. */
   #isBroken({ ring, members }: Machine): boolean {
     return members.some((id) => !isSameRing(this.machine(id).ring, ring))
   }

@@ -1,6 +1,6 @@
 /**
- * Live changes of the configuration (SPEC LC), drawn: an operator adds or removes a node, or changes votes, a policy or
- * timings, at some node, at any instant. Chance of its own, so that faults stay those of the seed. Ids are never used again.
+ * Random live changes of the configuration (SPEC LC): an operator adds or removes a node, or changes votes, a policy or
+ * timings, at some node, at any instant. Uses its own random source, so a seed keeps its faults. Ids are never reused.
  */
 
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
@@ -229,7 +229,7 @@ export class Changes {
     return { ...tables, version, timings: scaled(world.config, lease, ttl) }
   }
 
-  /** A node like those of its site; one that was offered in vain before is offered again. */
+  /** A node like the others at its site; a node whose addition failed earlier is offered again. */
   #added(world: World, nodes: readonly NodeTable[], site: string): NodeTable | undefined {
     const spare = [...world.hosts.values()].find((host) => isSpare(host) && host.site === site)
     const listed = spare !== undefined && nodes.some(({ id }) => id === spare.id)

@@ -1,6 +1,6 @@
 /**
  * One seeded run of a world under faults: they are drawn for a while, then they stop, and the service must become
- * active. The world's oracle checks all along what no fault may break.
+ * active. The world's oracle checks the invariants throughout.
  */
 
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
@@ -39,7 +39,7 @@ export interface ChaosResult {
 const ledger = "ledger"
 const service = serviceName(ledger)
 
-/** P1: the slowest recovery is a mandate to be waited out, after a hold-off, with a service that an operator stopped. */
+/** P1: the slowest recovery is a ticket to be waited out, after a hold-off, with a service that an operator stopped. */
 export const recoveryBound = 45_000
 
 export function runChaos(options: ChaosOptions): ChaosResult {

@@ -1,6 +1,6 @@
 /**
  * An operator who edits the files by hand: one node after another, in any order, and often only some of them. Every setting
- * that a safety rule uses may change. The file counts from the next start of the agent. What a live change has made active
+ * that a safety rule uses may change. The file takes effect at the next start of the agent. What a live change has made active
  * is not edited, because the record decides then (SPEC LC7).
  */
 
@@ -156,7 +156,7 @@ export class Edits {
   }
 
   /**
-   * A site that gave a node away may never again have a majority by its former file. The operator then starts all agents with
+   * A site that gave a node away may never again have a majority by its old file. The operator then starts all agents with
    * `--take-file` (SPEC V13).
    */
   #hasMovedNodes({ config }: World): boolean {

@@ -1,4 +1,4 @@
-/** Faults in a world: each drawn by weight from a table and done, and how all of them are mended again. */
+/** Faults in a world: each drawn by weight from a table and injected, and how all of them are repaired. */
 
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { Host } from "../../../node-agent/simulation/machine.ts"

@@ -1,5 +1,5 @@
 /**
- * The way to the witness is cut back and forth while the rings on both sides stay whole: two parts of a site, or two sites,
+ * The path to the witness is cut back and forth while the rings on both sides stay intact: two parts of a site, or two sites,
  * take its vote from each other again and again (SPEC VL8).
  */
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
@@ -7,7 +7,7 @@ import type { World } from "../world/world.ts"
 
 /** Which of the two has it changes this many times. */
 const turns = 6
-/** A part of the voice TTL: the first too short for the other one to wait it out. */
+/** A part of the quorum lease TTL: the first too short for the other one to wait it out. */
 const shares = [0.4, 1.3, 1.3, 2] as const
 
 export function flapWitness(world: World, random: Random, isOver: () => boolean): void {

@@ -1,7 +1,7 @@
 /**
- * A healthy ring of three under the losses of an ordinary network, for days: how often it changes its view, against what
- * chance predicts. A hop fails when `misses` sendings in a row bring no acknowledgement, each for the loss of the
- * token or of its acknowledgement on every link: an upper bound, since a token that came through goes on although nothing
+ * A healthy ring of three with the packet loss of an ordinary network, for days: how often its membership changes, compared with what
+ * probability predicts. A hop fails when `misses` transmissions in a row bring no acknowledgement, each for the loss of the
+ * token or of its acknowledgement on every link: an upper bound, since a token that arrived travels on although nothing
  * acknowledges it, and its next visit ends the waiting.
  */
 

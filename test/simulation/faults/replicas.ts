@@ -1,4 +1,4 @@
-/** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who gives writes up. */
+/** Faults that matter to the service with replicas: of whole sites, of its instances, and an operator who accepts a loss of writes. */
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { type Host, localTime } from "../../../node-agent/simulation/machine.ts"
 import { serviceName, siteId } from "../../../protocol/units.ts"

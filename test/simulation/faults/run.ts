@@ -1,6 +1,6 @@
 /**
- * One seed, one run: it draws a cluster and what goes wrong in it for a while; then all faults stop, and every service
- * that needs nobody's word must become active within a bound computed from the timings (SPEC P1).
+ * One seed, one run: it draws a cluster and its faults for a while; then all faults stop, and every service
+ * that needs no operator confirmation must become active within a bound computed from the timings (SPEC P1).
  */
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
@@ -179,7 +179,7 @@ const commandEvery = 3000
 
 /**
  * P1: by then the slowest of everything has happened once after another: a held-off node is let in again, amnesia and a
- * stranger's leases are over, voice and mandate are waited out, claimants have stood back for each other, a margin has passed.
+ * stranger's leases have expired, quorum lease and ticket are waited out, claimants have backed off, a margin has passed.
  */
 export function recoveryBound({ timings, sites, services, witness }: ClusterConfig): number {
   const { lease, gatherWait, voiceTtl, mandateTtl, renewal, claimStagger, rho } = timings

@@ -1,4 +1,4 @@
-/** What may go wrong in a world, and how often beside the rest: tables of weights, each with all of the one before it. */
+/** The faults of a world and their relative frequency: tables of weights, each a superset of the one before it. */
 
 /** Processes, cuts, an unreliable network, the witness there or not, commands, services. */
 export const basicFaults = [

@@ -1,6 +1,6 @@
 /**
- * A cluster drawn by chance: one to three sites of one to seven nodes, with and without witness, both policies,
- * tie-breakers, tickets, links, services and profiles. What the configuration's own checks refuse is drawn again.
+ * A random cluster: one to three sites of one to seven nodes, with and without witness, both policies,
+ * tie-breakers, tickets, links, services and profiles. An invalid configuration is drawn again.
  */
 
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"

@@ -1,4 +1,4 @@
-/** Looks for the run in which a rule of services with replicas is missed. */
+/** Searches for a run that catches a removed replica rule. */
 import { configOf } from "../../support/layouts.ts"
 import { importPatched } from "../../support/patched.ts"
 import type { Schedule } from "../schedules.ts"
@@ -9,7 +9,7 @@ import type * as schedulesModule from "./schedules.ts"
 const seedsMax = 40
 
 /** What broke first; undefined if nothing did. */
-export async function missed({ patches, shown }: ReplicaMutation): Promise<string | undefined> {
+export async function caught({ patches, shown }: ReplicaMutation): Promise<string | undefined> {
   const engine = (await importPatched(
     "test/simulation/replicas/schedules.ts",
     patches,

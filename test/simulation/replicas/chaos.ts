@@ -1,4 +1,4 @@
-/** Faults of services with replicas, drawn beside all others: of the instances, and of the network between them. */
+/** Faults of services with replicas, drawn along with all others: of the instances, and of the network between them. */
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"

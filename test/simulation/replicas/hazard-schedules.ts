@@ -1,5 +1,5 @@
 /**
- * One course of events for each way in which sites could lose acknowledged writes (SPEC RS19, RS20, RS23 to RS25). Each begins
+ * One schedule for each way in which sites could lose acknowledged writes (SPEC RS19, RS20, RS23 to RS25). Each starts
  * with all nodes in sync and the primary on node 1.
  */
 import { awaitedIn } from "../../../node-agent/core/replicated/in-sync.ts"
@@ -86,7 +86,7 @@ function assignedUnheard(config: ClusterConfig): string | undefined {
   return endWithoutNorth(world)
 }
 
-/** [RS24.1] South knows that its node leaves. North does not hear so, and a majority may still take the data for good. */
+/** [RS24.1] South knows that its node leaves. North does not learn of it, and a majority may still consider the data valid. */
 function leavingKeepsData(config: ClusterConfig): string | undefined {
   const world = allInSync(config)
   let mayReplace = false

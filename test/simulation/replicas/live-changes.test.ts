@@ -117,7 +117,7 @@ test.each([
   expect(change(world, 1, next)).toContain("version 2 is active")
 })
 
-test("[RS26] former voters come back only when no site has an outdated set that names them", () => {
+test("[RS26] old voters come back only when no site has an outdated set that names them", () => {
   const all = ["n1", "n2", "n3", "n4"]
   const world = new World(accepted(parse(pairs(1, all, "north", "south"))), {
     seed: 1,
@@ -167,7 +167,7 @@ test("[RS26] a site claims above the epoch of each set that it knows", () => {
   expect(highest).toContain(7)
 })
 
-test("[RS24] [RS27] a node of another site that is taken out of the service leaves the set", () => {
+test("[RS24] [RS27] a node of another site that is removed from the service leaves the set", () => {
   const keys = { other_sites: "in-sync" }
   const world = changeableWorld(withKeys(2, 1, keys), 1)
   world.start()

@@ -1,6 +1,6 @@
 /**
  * Services with replicas amid faults: no acknowledged write is lost and two primaries never acknowledge writes, in true time
- * (SPEC RS). `SEEDS=200 FIRST=1000` runs more and others.
+ * (SPEC RS). `SEEDS=200 FIRST=1000` runs more or different seeds.
  */
 import { describe, expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/core/status.ts"
@@ -12,7 +12,7 @@ import { accepted, parse, service, sitesOf, witness } from "../../support/config
 import { configOf } from "../../support/layouts.ts"
 import type { Schedule } from "../schedules.ts"
 import { World } from "../world/world.ts"
-import { missed } from "./catch.ts"
+import { caught } from "./catch.ts"
 import { everywhere, replicated, waiting } from "./chaos.ts"
 import { replicaMutations } from "./mutations.ts"
 import { inSyncWorld, replicaSchedules, runReplicaChaos, setIn } from "./schedules.ts"
@@ -64,7 +64,7 @@ test.each<[string, Schedule]>(Object.entries(replicaSchedules))(
 )
 
 test.each(replicaMutations)("without `$rule` something breaks", async (mutation) => {
-  expect(await missed(mutation), `${mutation.name} survived`).toBeDefined()
+  expect(await caught(mutation), `${mutation.name} survived`).toBeDefined()
 })
 
 const written = (world: World): number => world.books.count(ledger)
@@ -187,7 +187,7 @@ test.each([
   expect(world.violations).toEqual([])
 })
 
-test("[RS10] an agent that leaves in order takes its replica out of the set at once", () => {
+test("[RS10] an agent that shuts down cleanly removes its replica from the set immediately", () => {
   const world = inSyncWorld(configOf("1x3"))
   world.event(nodeId(3), { kind: "stop-requested" })
   expect(world.runUntil(() => !setIn(world).includes(3), 100)).toBe(true)
@@ -234,7 +234,7 @@ test("[RS14] a move sends everything to its target first, and goes to an in-sync
   expect(world.active(ledger)).toEqual([1])
   move(2)
   expect(world.runUntil(() => world.active(ledger)[0] === 2, 5_000)).toBe(true)
-  // Nothing has diverged, so the former primary follows and is in sync without having its data replaced.
+  // Nothing has diverged, so the old primary follows and is in sync without having its data replaced.
   expect(world.runUntil(() => setIn(world).includes(1), 10_000)).toBe(true)
   expect(world.violations).toEqual([])
 })

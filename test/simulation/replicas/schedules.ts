@@ -1,6 +1,6 @@
 /**
- * Courses of events for services with replicas, each made for a rule. They return what broke; with all rules in force
- * nothing does. Bundled with the engine, so that a rule can be taken out of both.
+ * Schedules for services with replicas, each written for one rule. They return what broke; with all rules in force
+ * nothing does. Bundled with the engine, so that a rule can be removed from both.
  */
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -127,8 +127,8 @@ function lyingDisk(config: ClusterConfig): string | undefined {
 }
 
 /**
- * [RS3] The former primary cannot be stopped while another node takes over. Then the agent of that node is restarted and
- * forgets its assignment, so the members continue that of the former primary.
+ * [RS3] The old primary cannot be stopped while another node takes over. Then the agent of that node is restarted and
+ * forgets its assignment, so the members continue that of the old primary.
  */
 function overtaken(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
@@ -152,7 +152,7 @@ function overtaken(config: ClusterConfig): string | undefined {
   )
 }
 
-/** [RS3] The same with a former primary that knows of no lost right, because its whole machine stood still. */
+/** [RS3] The same with an old primary that is unaware that it lost its rights, because its whole machine was frozen. */
 function stoodStill(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
   world.suspend(1)

@@ -228,7 +228,7 @@ test("`quorumbeat simulate` shows a takeover by the other site only with the key
   expect([after(inSync), after({})]).toEqual([[2], []])
 })
 
-test("a new primary ends the alert of the former one, although it has never raised it", () => {
+test("a new primary ends the alert of the old one, although it has never raised it", () => {
   const world = started("2x2")
   const reports = () => world.log.filter(({ event }) => /^service-(exposed|covered)$/.test(event)).length
   const before = reports()

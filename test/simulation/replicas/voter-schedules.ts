@@ -1,4 +1,4 @@
-/** Courses of events in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
+/** Schedules in which voters of a ticket lose their state or run an older release (SPEC RS26, RS29). */
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -185,7 +185,7 @@ function allForget(config: ClusterConfig): string | undefined {
   return outcome(world, writesAt(world, "north"), "the service did not start again")
 }
 
-/** Both sites begin anew at a low epoch. The witness, which they accept later, says that only south has all writes. */
+/** Both sites start over at a low epoch. The witness, which they accept later, reports that only south has all writes. */
 function earlierLineage(config: ClusterConfig): string | undefined {
   const world = southAlone(config)
   world.start(1)
@@ -201,7 +201,7 @@ function earlierLineage(config: ClusterConfig): string | undefined {
   world.run(30_000)
   const isKept = world.active(ledger)[0] === 1 && setAt(world, 1).length === 2
   if (!isKept) return outcome(world, false, "north did not stay the primary, with south in sync")
-  // At a higher epoch, the witness votes again and gets the present set.
+  // At a higher epoch, the witness votes again and gets the current set.
   move(world, "north", "south")
   untilAllInSync(world, 2)
   world.cut(1, 2)

@@ -1,7 +1,7 @@
-/** Voters that lose their state or change (SPEC RS26, RS29): each rule is taken out, and a schedule then fails. */
+/** Voters that lose their state or change (SPEC RS26, RS29): each rule is removed, and a schedule then fails. */
 import { expect, test } from "vitest"
 import { patch } from "../../support/taken-out.ts"
-import { missed } from "./catch.ts"
+import { caught } from "./catch.ts"
 import type { voterSchedules } from "./voter-schedules.ts"
 
 const ticket = "node-agent/core/ticket"
@@ -105,6 +105,6 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
 ]
 
 test.each(mutations)("without `%s`, %s fails", async (rule, schedule, patches) => {
-  const what = await missed({ name: rule, rule, patches, shown: { by: "schedule", schedule } })
+  const what = await caught({ name: rule, rule, patches, shown: { by: "schedule", schedule } })
   expect(what).toBeDefined()
 })

@@ -1,6 +1,6 @@
 /**
  * Copies of machines (SPEC CP): a second agent starts from the disk of a node, in a network where it reaches
- * the witness and no peer. A copy must never act, and one that is held must not even speak.
+ * the witness and no peer. A copy must never act, and one that is held must not even send.
  */
 import { nextDeadline, step } from "../../../node-agent/core/node.ts"
 import { hasVoice } from "../../../node-agent/core/quorum/rights.ts"
@@ -16,7 +16,7 @@ import type { WorldWitness } from "../../../node-agent/simulation/witness.ts"
 export type Likeness = StartHold["kind"] | "identical"
 
 export interface CopyOptions {
-  /** The disk of an earlier time. Default: the present one. */
+  /** The disk of an earlier time. Default: the current one. */
   readonly disk?: Host["disk"]
   /** A post is lost unless this holds. Default: none is lost. */
   readonly reaches?: () => boolean

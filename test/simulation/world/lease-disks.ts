@@ -1,5 +1,5 @@
 /**
- * Disks that take no lease file for a while, and how the agents notice it (SPEC H20): when a service has lost
+ * Disks that refuse writes of lease files for a while, and how the agents notice it (SPEC H20): when a service has lost
  * the right in its file, or at the next write that tries the file of a stopped service.
  */
 

@@ -1,8 +1,8 @@
 /**
  * The ring keys on the machines of the world, and how their agents change them (SPEC KR).
  *
- * After each change an independent check asks what the rules are for: whatever a node seals, each other node
- * can open. It looks at the files too, because an agent that starts now goes by them.
+ * After each change an independent check verifies the purpose of the rules: whatever a node seals, each other node
+ * can open. It checks the files too, because an agent that starts now uses them.
  */
 
 import type { NodeState } from "../../../node-agent/core/state.ts"
@@ -90,7 +90,7 @@ export class WorldRingKeys {
     switch (change.kind) {
       case "create": {
         this.#made += 1
-        // Of two keys for one former key, the later one is the higher one in half of all cases.
+        // When two keys replace the same old key, the later one is the higher one in half of all cases.
         const mark = (this.#made * 7919) % 10_007
         return { kind: "accepting", key: `${(ringKeyId(former) % 255) + 1}.${mark}`, former }
       }

@@ -1,7 +1,7 @@
 /**
  * The time daemons of the world's machines. They change the rate of the adjusted clock again and again
  * (SPEC Q6). Mostly they slow it, because a service with a slow clock may act beyond its right. They
- * draw from random numbers of their own, so that a world without them stays as it is.
+ * use their own random source, so that a world without them stays as it is.
  */
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
 import type { Environment } from "../../../node-agent/simulation/environment.ts"

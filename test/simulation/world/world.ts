@@ -1,6 +1,6 @@
 /**
  * The simulator as tests use it. It adds the faults and commands that `quorumbeat simulate` has no use for, and
- * an oracle (`oracle/`) that checks after each step, in true time, what no fault may break. The oracle cannot be
+ * an oracle (`oracle/`) that checks after each step, in true time, the invariants. The oracle cannot be
  * switched off, and the tidy test lets no other test file use the bare simulator.
  */
 import type { NodeState } from "../../../node-agent/core/state.ts"
@@ -211,7 +211,7 @@ export class World extends Simulator {
     this.event(host.id, { kind: "gate-changed", missing: gate === "ready" ? undefined : "told to be lost" })
   }
 
-  /** The service ends by itself. Its monitor finds out. */
+  /** The service exits on its own. Its monitor detects it. */
   die(id: number, service: string): void {
     this.services.die(this.host(id), serviceName(service))
   }

@@ -1,4 +1,4 @@
-/** What happens to a database during the soak. Each fault ends by itself: afterwards every machine is on and connected. */
+/** Faults injected into a database during the soak. Each fault ends on its own: afterwards every machine is on and connected. */
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { draw, type Random } from "../../../node-agent/core/step/random.ts"
@@ -44,7 +44,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     // Another fault may have ended it.
     if (serverProcesses(machine).length === 0) return `${machine.name}, where none ran`
     const server = postmasterOf(machine)
-    // Without one of its children it recovers from a crash by itself.
+    // When a child process dies, it recovers from a crash automatically.
     const pid = pick(scene, [server, serverProcesses(machine).find((each) => each !== server) ?? server])
     signalAll([pid], "SIGKILL")
     return `${machine.name}, ${pid === server ? "its first process" : "one of the others"}`

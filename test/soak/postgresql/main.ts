@@ -1,6 +1,6 @@
 /**
- * `npm run soak:postgresql`: a database at one site or at two with real agents, to which one random fault after the other
- * happens while clients write. After each fault all machines have to be in sync again, with every write that was
+ * `npm run soak:postgresql`: a database at one site or at two with real agents, which suffers one random fault after
+ * another while clients write. After each fault all machines must be in sync again, with every write that was
  * acknowledged, and no two of them may have accepted writes at once.
  */
 import { setTimeout as sleep } from "node:timers/promises"
@@ -16,15 +16,15 @@ import { type Layout, type Recovery, Soak } from "./soak.ts"
 
 const usage = `Usage: npm run soak:postgresql -- [options]
 
-Needs root, nftables, socat and PostgreSQL 15 (apt-get install nftables socat postgresql-15). Reaches no network but its own.
+Needs root, nftables, socat and PostgreSQL 15 (apt-get install nftables socat postgresql-15). Uses only its own networks.
 
-  --minutes=N     how long faults happen (10)
-  --seed=S        chooses the faults (another one each time)
+  --minutes=N     how long to inject faults (10)
+  --seed=S        seed for the faults (a new one each time)
   --layout=NAME   1x3: three machines at one site (the default)
                   1x2: two machines and a witness; --pair means the same
                   2x1, 2x2: two sites with one or two machines each, a witness, and other_sites = "in-sync"
   --round-trip=N  milliseconds from one site to the other and back (10)
-  --faults=LIST   of ${Object.keys(faults).join(", ")};
+  --faults=LIST   any of ${Object.keys(faults).join(", ")};
                   with a witness also ${Object.keys(pairFaults).join(", ")};
                   with two sites also ${Object.keys(siteFaults).join(", ")} (all)
   --profile=NAME  timings of the cluster: industrial, energy or relaxed (industrial)`
@@ -121,7 +121,7 @@ async function run(
     const { pause, duration, lost, doubled } = recovery
     say(`  ${pause.toFixed(0)} ms without writes, all in sync after ${(duration / 1_000).toFixed(1)} s`)
     if (lost.length > 0) say(`  LOST: ${lost.slice(0, 10).join(", ")}`)
-    for (const line of doubled) say(`  TWO AT ONCE: ${line}`)
+    for (const line of doubled) say(`  SPLIT BRAIN: ${line}`)
     if (!isHarmless(recovery)) return
   }
 }
@@ -131,7 +131,7 @@ const stepLimit = 600_000
 
 async function inTime<T>(step: T | Promise<T>): Promise<T> {
   const late = sleep(stepLimit, undefined, { ref: false }).then(() => {
-    throw new Error(`this step has not ended within ${stepLimit / 1_000} s`)
+    throw new Error(`this step did not finish within ${stepLimit / 1_000} s`)
   })
   return await Promise.race([step, late])
 }

@@ -1,5 +1,5 @@
 /**
- * What else happens to a database at two sites with a witness. Where the cluster promises that writes continue, the fault
+ * Additional faults for a database at two sites with a witness. Where the cluster promises that writes continue, the fault
  * lasts until they do, and throws if they do not.
  */
 import { readFileSync } from "node:fs"

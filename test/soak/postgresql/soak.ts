@@ -142,7 +142,7 @@ export class Soak {
         return (numbers !== undefined && missing(writes, numbers).length === 0) || undefined
       })
     const duration = now() - from
-    // A person who has looked at what a former primary kept deletes it. Otherwise the disk is full some day.
+    // Deletes an old primary's saved data, as an operator would after review. Otherwise the disk fills up.
     for (const machine of machines.all)
       rmSync(join(machine.folder("data"), "15/main.diverged"), { recursive: true, force: true })
     const pause = this.#client.pauseSince(from)
@@ -158,7 +158,7 @@ export class Soak {
   }
 
   /**
-   * Numbers that the primary does not have. The status may still name the former one, which gets the last writes
+   * Numbers that the primary does not have. The status may still name the old one, which gets the last writes
    * as a replica a moment later. What is lost never comes.
    */
   async #lostOf(writes: readonly Write[]): Promise<readonly number[]> {

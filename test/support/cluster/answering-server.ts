@@ -1,4 +1,4 @@
-/** A receiver for tests: an HTTP server that answers each path as it is told to, and remembers who asked for what and when. */
+/** A receiver for tests: an HTTP server that answers each path as configured, and records every request with its time. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http"
 import type { AddressInfo } from "node:net"
 import { now } from "./waiting.ts"

@@ -1,6 +1,6 @@
 /**
- * Processes that a demo, bench or end-to-end test starts. Each is the leader of its own process group, so that Ctrl-C
- * in a terminal reaches only the one who started them all, and ending one ends what it has started in turn.
+ * Processes that a demo, benchmark or end-to-end test starts. Each is the leader of its own process group, so that Ctrl-C
+ * in a terminal reaches only their parent, and killing one also kills its descendants.
  */
 import { type ChildProcess, spawn } from "node:child_process"
 import { closeSync, openSync, readFileSync } from "node:fs"
@@ -81,7 +81,7 @@ export class Child {
     await this.ended
   }
 
-  /** Asks it to end, and ends it after `patience` milliseconds. */
+  /** Asks the process to exit, and kills it after the timeout (in milliseconds). */
   async stop(patience: number): Promise<void> {
     this.signal("SIGTERM")
     await Promise.race([this.ended, sleep(patience, undefined, { ref: false })])

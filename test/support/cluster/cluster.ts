@@ -1,6 +1,6 @@
 /**
- * A whole cluster of real processes on this machine, made the way an operator makes one: keys, `cluster.toml`, `init`,
- * witness, registration and agents. What `quorumbeat keygen` and `quorumbeat init` do is done here, by the same functions,
+ * A whole cluster of real processes on this machine, set up as an operator would: keys, `cluster.toml`, `init`,
+ * witness, registration and agents. The functions behind `quorumbeat keygen` and `quorumbeat init` are called directly,
  * because a process for each would take longer. The agents run beside the test, or each on a `Machine`.
  */
 import {
@@ -236,7 +236,7 @@ export class Cluster {
     return waitFor({ what: "the service active", limit }, () => this.ledger.last())
   }
 
-  /** The first write at or after `from` by none of `former`. */
+  /** The first write at or after `from` by a node that is not one of the previous owners. */
   succession(former: readonly string[], from: number, limit: number): Promise<Write> {
     return waitFor(
       { what: `the service active elsewhere than on ${former.join(", ")}`, limit, interval: 10 },

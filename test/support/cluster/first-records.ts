@@ -1,4 +1,4 @@
-/** What `quorumbeat init` does for the nodes of a new cluster, without a process for each of them. */
+/** Does the work of `quorumbeat init` for the nodes of a new cluster, without a process for each of them. */
 import { mkdirSync } from "node:fs"
 import { freshState, replaceState } from "../../../node-agent/host/files/state.ts"
 import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"

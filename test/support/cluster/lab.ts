@@ -1,5 +1,5 @@
 /**
- * A cluster of real processes with the checks that every test wants: `open`, then `restore` before each case and `examine`
+ * A cluster of real processes with the checks that every test needs: `open`, then `restore` before each case and `examine`
  * after it, then `close`. It needs no test runner, so a plain program can use it. `useLab` registers it with vitest.
  */
 import assert from "node:assert/strict"
@@ -43,7 +43,7 @@ export interface LabPlan
   readonly environment?: AgentSettings["environment"]
   /** Another build, which runs the cluster until the test installs something else. */
   readonly program?: string
-  /** `false`: the test starts the agents it wants by itself. */
+  /** `false`: the test starts the agents it needs itself. */
   readonly starts?: boolean
 }
 
@@ -75,7 +75,7 @@ export class Lab {
   #guardian: ChildProcessByStdio<Writable, null, null> | undefined
   #failed = false
   #traces = new GrowingTraces([])
-  /** Violations that a former test was told of already. */
+  /** Violations already reported to an earlier test. */
   readonly #told = new Set<string>()
 
   constructor(plan: LabPlan) {
@@ -301,7 +301,7 @@ export class Lab {
     const isHeir = ({ node }: Write) => among?.includes(node) ?? node !== before.node
     const what = `the service active on ${among?.join(" or ") ?? `another node than ${before.node}`}`
     const first = await waitFor({ what, limit: patience }, () => this.ledger.first(from, isHeir))
-    // Long enough for a late write of the former owner to show.
+    // Long enough for a late write of the old owner to show.
     await sleep(1_000)
     const last = this.ledger.read().findLast(({ epoch }) => epoch === before.epoch)
     assert(
@@ -315,7 +315,7 @@ export class Lab {
     return first
   }
 
-  /** In `duration` milliseconds nobody else acts, no activation begins anew, and the owner goes on after them. */
+  /** For `duration` milliseconds no other node acts and no new activation starts; the owner then continues. */
   async undisturbed(before: Write, duration: number): Promise<void> {
     await sleep(duration)
     const from = now()

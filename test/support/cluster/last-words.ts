@@ -1,4 +1,4 @@
-/** What a failed test says of its agents: of a run on another machine its printout is all that there is. */
+/** Prints the agents' state when a test fails. For a run on another machine, this output is the only evidence. */
 import { existsSync, readFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Child } from "./child.ts"

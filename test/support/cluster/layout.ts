@@ -1,10 +1,10 @@
 /**
- * Where everything of a cluster on one machine is: names, addresses, ports and folders. Nodes have loopback addresses
+ * The layout of a cluster on one machine: names, addresses, ports and directories. Nodes have loopback addresses
  * of their own (127.0.SITE.NODE); the WAN relay stands between the sites with one address for each node
  * (127.1.SITE.NODE), and each site reaches the witness through a forwarder of its own. Nodes on
- * machines have the addresses of those instead, and need no relay.
+ * machines use those machines' addresses instead, and need no relay.
  *
- * Ports are a block of `portsPerCluster`. The first is listened on as long as the cluster is there: that reserves the block
+ * Ports are a block of `portsPerCluster`. The first stays bound while the cluster exists, which reserves the block
  * among clusters that run side by side.
  */
 import { createServer, type Server } from "node:net"

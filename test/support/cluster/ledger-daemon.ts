@@ -1,10 +1,10 @@
 /**
- * The service of demo, bench and end-to-end tests: `node ledger-daemon.ts [NODE HOME LEASE-FILE LEDGER]...`. On every node a
+ * The service of the demo, benchmarks and end-to-end tests: `node ledger-daemon.ts [NODE HOME LEASE-FILE LEDGER]...`. On every node a
  * daemon is up as a hot standby, like a database; the daemons of several nodes may share a process. The primary appends a
  * line to the ledger, one file for all nodes, every 10 ms: `<CLOCK_MONOTONIC in ns> <node> <epoch>`. The ledger is the
  * evidence of who acted when.
  *
- * A daemon ends its own work by its lease (proof `self-lease`). It reads the lease file right before each line, and
+ * A daemon stops working when its lease expires (proof `self-lease`). It reads the lease file right before each line, and
  * writes the line only if the lease is for its own epoch and has not expired. After `retireAfter` without such a lease it
  * stops being primary. It does not rely on the agent or on the operator's programs being alive.
  *

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: ledger.sh start|stop|monitor CLUSTER-DIRECTORY
-# The service of demo and bench. Its daemon (ledger-daemon.ts) is up on every node as a hot standby; to start it here is
-# to name it primary under the epoch of this activation, and to wait until it says that it is.
+# The service of the demo and the benchmarks. Its daemon (ledger-daemon.ts) is up on every node as a hot standby; starting it here means
+# naming it primary under the epoch of this activation, and waiting until it confirms.
 set -u
 home=$2/$QUORUMBEAT_NODE/ledger
 

@@ -1,4 +1,4 @@
-/** Reads the ledger that the service's daemons write: who acted when, without a gap or with one, and never two at once. */
+/** Reads the ledger that the service's daemons write: who acted when, any gaps, and any split brain. */
 import { NewLines } from "../new-lines.ts"
 
 export interface Write {

@@ -1,7 +1,7 @@
 /**
  * The network between the sites as a process of its own: a relay for the datagrams of the WAN and a forwarder in front of
  * the witness for each site, each of which can be cut and slowed down. Started by `network.ts`, which sends the setup as its
- * first argument and orders over the channel between the two; an order is answered once it holds.
+ * first argument and commands over the IPC channel; a command is acknowledged once it is in effect.
  */
 import "../keep-compiled.ts"
 import { createSocket, type Socket as UdpSocket } from "node:dgram"

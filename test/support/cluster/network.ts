@@ -1,4 +1,4 @@
-/** The network between the sites, as demo and tests handle it: cut, slow down, heal. */
+/** The network between the sites, as the demo and tests control it: cut, slow down, heal. */
 import { join } from "node:path"
 import { Child } from "./child.ts"
 import type { ClusterLayout } from "./layout.ts"

@@ -1,7 +1,7 @@
 /**
- * Paging services for tests, as far as telling one incident from another goes: what each does with a key that it knows, with a
- * resolve of something that is not open, with what comes twice. One server; the first part of a path says which service.
- * Sources: the services' own documentation; Alertmanager's is seen for itself in `test/e2e/alertmanager.test.ts`.
+ * Fake paging services that model deduplication of incidents: how each handles a known key, a
+ * resolve of something that is not open, and a duplicate. One server; the first part of a path selects the service.
+ * Sources: the services' own documentation; the real Alertmanager is tested in `test/e2e/alertmanager.test.ts`.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http"
 import type { AddressInfo } from "node:net"
@@ -11,7 +11,7 @@ export interface ServiceIncident {
   state: "open" | "acknowledged" | "resolved"
   /** How often it was triggered. */
   triggers: number
-  /** Alertmanager: when it ends by itself. */
+  /** Alertmanager: when it resolves automatically. */
   endsAt: number
 }
 
@@ -117,7 +117,7 @@ export class PagingServices {
     else if (open !== undefined) open.state = word === "resolve" ? "resolved" : "acknowledged"
   }
 
-  /** An alert is its labels, and ends by its `endsAt`; one that has ended begins anew when it is sent again. */
+  /** An alert is identified by its labels and resolves at `endsAt`; a resolved alert fires again when resent. */
   #takeAlerts(alerts: readonly AlertmanagerAlert[]): Answer {
     for (const { labels, endsAt } of alerts) {
       const key = JSON.stringify(Object.entries(labels).toSorted())

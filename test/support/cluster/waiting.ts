@@ -1,4 +1,4 @@
-/** Waiting for something to come true, with a limit. For tests with real processes only: real time passes. */
+/** Waits for a condition, with a timeout. Only for tests with real processes, because it uses real time. */
 import { setTimeout as sleep } from "node:timers/promises"
 
 /** What did not come true in time, in words. */

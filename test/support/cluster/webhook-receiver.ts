@@ -1,4 +1,4 @@
-/** Where the witness's alerts go in demo and tests: an HTTP server that checks each request as Standard Webhooks demands. */
+/** Receives the witness's alerts in the demo and tests: an HTTP server that checks each request as Standard Webhooks requires. */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto"
 import type { IncomingMessage, Server } from "node:http"
 import type { AddressInfo } from "node:net"

@@ -1,7 +1,7 @@
 /**
- * The way from nodes on machines to the witness, which listens on the loopback interface of the test. Agents speak plain
+ * The path from nodes on machines to the witness, which listens on the loopback interface of the test. Agents speak plain
  * HTTP to their own machine only, so each node has a relay. A socket in the file system joins both sides, because it belongs
- * to no network. With a WAN, the way leads over it to the third location. Without one, it does not use the node's cable.
+ * to no network. With a WAN, the path leads over it to the third location. Without one, it does not use the node's cable.
  */
 import { join } from "node:path"
 import type { Machines } from "../machines/machines.ts"

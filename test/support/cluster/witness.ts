@@ -1,4 +1,4 @@
-/** The embedded witness as a process: `quorumbeat witness`, with workerd below it. */
+/** The embedded witness as a process: `quorumbeat witness`, with workerd as its child. */
 import { join } from "node:path"
 import { Child } from "./child.ts"
 import type { ClusterLayout } from "./layout.ts"

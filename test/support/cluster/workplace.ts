@@ -1,4 +1,4 @@
-/** The temporary folder of a run, with the programs built into it, and the promise that nothing is left running. */
+/** The temporary directory of a run, with the built programs. Guarantees that no process is left running. */
 import { cpSync, mkdtempSync, rmSync, symlinkSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join, resolve } from "node:path"

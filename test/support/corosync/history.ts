@@ -1,4 +1,4 @@
-/** When a node was quorate and with whom, from corosync's log, whose times are 4 ms coarse. */
+/** When a node was quorate and with whom, from corosync's log, whose timestamps have a granularity of 4 ms. */
 
 export interface QuorumState {
   /** Milliseconds since the epoch. */

@@ -16,7 +16,7 @@ export interface CorosyncPlan {
   readonly algorithm: "ffsplit" | "lms" | "2nodelms"
   /** Where corosync-qdevice finds its server. */
   readonly host: string
-  /** A program whose success speaks for its node. */
+  /** A command whose success is the health check of its node. */
   readonly heuristic?: string
   /** corosync-qdevice and its server use TLS. */
   readonly isSecure?: boolean

@@ -1,6 +1,6 @@
 /**
- * What happens to a Corosync cluster of two nodes when something fails, in numbers. Node n1 has the tie-breaker, so it
- * goes on wherever both could.
+ * Measures how a two-node Corosync cluster reacts to failures. Node n1 has the tie-breaker, so it
+ * survives whenever either node could.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { waitFor } from "../cluster/waiting.ts"

@@ -1,5 +1,5 @@
 /**
- * A control process without a cluster, for `driver-contract.test.ts`. It calls one verb of a driver for each message. A
+ * A control process without a cluster, for `driver-contract.test.ts`. It calls one action of a driver for each message. A
  * resource with replicas goes through its keeper, so "running" means that it is the primary.
  */
 import "../keep-compiled.ts"

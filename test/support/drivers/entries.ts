@@ -1,4 +1,4 @@
-/** The resources on which `driver-contract.test.ts` runs. The compiler demands an entry for each kind. */
+/** The resources on which `driver-contract.test.ts` runs. The compiler requires an entry for each kind. */
 import { randomUUID } from "node:crypto"
 import type { KindName } from "../../../node-agent/resources/kinds.ts"
 import { waitFor } from "../cluster/waiting.ts"

@@ -1,4 +1,4 @@
-/** Quorumbeat on a stage: one site, one service, the floating addresses and nothing else. */
+/** Quorumbeat on a stage: one site, one service, the virtual IPs and nothing else. */
 import { Cluster, type ClusterPlan } from "../cluster/cluster.ts"
 import type { Stage } from "./stage.ts"
 

@@ -1,4 +1,4 @@
-/** What the client heard: when, from which node, at which address. */
+/** The replies that the client received: when, from which node, at which address. */
 import { NewLines } from "../new-lines.ts"
 
 export type Family = "ipv4" | "ipv6"

@@ -1,4 +1,4 @@
-/** An `IpResource` in a namespace, driven line by line (`address-driver.ts`). Ends with the test that made it. */
+/** An `IpResource` in a namespace, driven line by line (`address-driver.ts`). Exits with the test that created it. */
 import { join } from "node:path"
 import { createInterface } from "node:readline"
 import { onTestFinished } from "vitest"

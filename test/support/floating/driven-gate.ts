@@ -1,4 +1,4 @@
-/** A gate in a namespace, driven line by line (`gate-driver.ts`). Ends with the test that made it. */
+/** A gate in a namespace, driven line by line (`gate-driver.ts`). Exits with the test that created it. */
 import type { ChildProcess } from "node:child_process"
 import { join } from "node:path"
 import { createInterface } from "node:readline"
@@ -8,7 +8,7 @@ import type { Namespaces } from "../namespaces.ts"
 export interface DrivenGatePlan {
   readonly network: Namespaces
   readonly machine: string
-  /** The floating addresses. */
+  /** The virtual IPs. */
   readonly addresses: readonly string[]
   /** `old-kernel`: the kernel answers as Linux 5.11 does. */
   readonly mode?: "owned" | "unowned" | "old-kernel" | "no-native"

@@ -1,12 +1,12 @@
 /**
- * A gate with nobody behind it, for tests: does what each line of standard input says and answers with one line. Runs in
+ * A gate with no agent behind it, for tests: executes each line of standard input and answers with one line. Runs in
  * a network namespace of its own.
  *
  *   open MS     the address may pass for MS from now          close      it may not
  *   late MS     as `open`, but the process stops itself between computing the request and sending it
- *               (both answer with the end of it in CLOCK_MONOTONIC's milliseconds)
+ *               (both answer with the deadline in CLOCK_MONOTONIC milliseconds)
  *   back MS     as `open`, computed with real time as it was MS later: as if it had been set back meanwhile
- *   check       what an agent does once a second              leave      what it does at its end
+ *   check       what an agent does once a second              leave      what it does on exit
  *   port USE    what the database is: `replica`, `closed` or `primary`
  *   lose        from now on `nft` cannot be run
  *   configure ADDRESS ...   what a live change does

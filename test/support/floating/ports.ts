@@ -1,4 +1,4 @@
-/** Where a node answers at the floating addresses. */
+/** Where a node answers at the virtual IPs. */
 export const probePort = 7_000
 
 /** That of a database, and a node of its cluster. */

@@ -1,13 +1,13 @@
 /**
- * The client: asks the floating addresses again and again, and writes a line for every answer to standard output.
+ * The client: polls the virtual IPs and writes one line per reply to standard output.
  *
  *   TIME FAMILY WAY NODE ASKED
  *
  * `way` is `kernel` (an ordinary datagram, by the neighbour table, as any client's) or `frame`: the same probe sent to the
- * hardware address of every node at once, so that whoever WOULD answer does, whatever the neighbour table says. ASKED is
+ * hardware address of every node at once, so that every node that WOULD answer does, whatever the neighbour table says. ASKED is
  * the node whose hardware address a frame was sent to, or `-`. TIME is CLOCK_MONOTONIC in milliseconds.
  *
- * Started with the milliseconds between two questions, the client's own addresses, the floating ones, and NAME=HARDWARE-ADDRESS for
+ * Started with the milliseconds between two probes, the client's own addresses, the virtual IPs, and NAME=HARDWARE-ADDRESS for
  * each node.
  */
 import "../keep-compiled.ts"

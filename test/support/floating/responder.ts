@@ -1,6 +1,6 @@
 /**
- * A node's answer at the floating addresses: returns each probe with the node's name before it. Bound to the addresses
- * whether they are there or not (ip_nonlocal_bind), so that what is seen is where they are and whether they pass.
+ * A node's responder on the floating addresses: returns each probe with the node's name prepended. Bound to the addresses
+ * whether they are assigned or not (ip_nonlocal_bind), so that replies show where they are and whether they pass.
  */
 import "../keep-compiled.ts"
 import { createSocket } from "node:dgram"

@@ -1,7 +1,7 @@
 /**
- * Where a floating address is watched: a switch, some nodes and a client, each on a machine. Each node answers at
- * the address by its name (`responder.ts`), the client asks all the time (`prober.ts`). What moves the address between the
- * nodes is somebody else's matter.
+ * Where a virtual IP is watched: a switch, some nodes and a client, each on a machine. Each node answers at
+ * the address with its name (`responder.ts`), the client probes continuously (`prober.ts`). Moving the address between the
+ * nodes is up to the caller.
  */
 import { join } from "node:path"
 import { waitFor } from "../cluster/waiting.ts"

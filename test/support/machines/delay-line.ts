@@ -1,8 +1,8 @@
 /**
- * A long cable: every packet that is routed into the TUN device `wan` comes out of it again later, in the same order.
+ * Adds network delay: every packet that is routed into the TUN device `wan` comes out of it again later, in the same order.
  * Many kernels for containers lack `tc netem`.
  *
- * Started in the namespace of the router, with the delay in milliseconds. The device has to be there.
+ * Started in the namespace of the router, with the delay in milliseconds. The device must exist.
  */
 import "../keep-compiled.ts"
 import { openSync, readSync, writeSync } from "node:fs"

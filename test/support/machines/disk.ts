@@ -1,4 +1,4 @@
-/** A folder of a machine that a test can reach from outside, limit in size, and fill. */
+/** A directory of a machine that a test can reach from outside, limit in size, and fill. */
 import { execFileSync } from "node:child_process"
 import { appendFileSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"

@@ -1,6 +1,6 @@
 /**
  * A machine for tests, with its own network, processes, mounts, host name and disks. When its first process is killed,
- * everything on it ends, as in a power failure. What was written to its disks stays. `Machines` builds several of them.
+ * everything on it dies, as in a power failure. What was written to its disks stays. `Machines` builds several of them.
  */
 import { execFileSync } from "node:child_process"
 import { mkdirSync, readdirSync, readlinkSync } from "node:fs"

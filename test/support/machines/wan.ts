@@ -1,5 +1,5 @@
 /**
- * The network between the locations of some machines. Each location has a switch and a subnet of its own, 10.98.N.0/24, and
+ * The network between the locations of a set of machines. Each location has a switch and a subnet of its own, 10.98.N.0/24, and
  * a router joins them. Every packet from one location to another is delayed, so replication is too. A cut is silent: no
  * carrier is lost, and the router sends no ICMP errors.
  */

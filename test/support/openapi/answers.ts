@@ -1,6 +1,6 @@
 /**
- * What each operation of the witness's API answers. The OpenAPI document describes these schemas, and the tests of
- * the Worker compare every answer with them.
+ * The response schemas of the witness's API. The OpenAPI document describes them, and the tests of
+ * the Worker compare every response against them.
  */
 import * as v from "valibot"
 

@@ -1,4 +1,4 @@
-/** Compares answers of the Worker with the OpenAPI document. */
+/** Compares the Worker's responses with the OpenAPI document. */
 import * as v from "valibot"
 import { errorAnswer, requestReasons } from "../../../worker/common/errors.ts"
 import { answers } from "./answers.ts"

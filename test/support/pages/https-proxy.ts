@@ -1,5 +1,5 @@
 /**
- * HTTPS in front of a witness that speaks HTTP, as its operator would put there: `https-proxy.ts CERTIFICATE KEY PORT`.
+ * HTTPS in front of a witness that speaks HTTP, as an operator would set it up: `https-proxy.ts CERTIFICATE KEY PORT`.
  * PORT is the witness's, on 127.0.0.1.
  */
 import "../keep-compiled.ts"

@@ -1,5 +1,5 @@
 /**
- * An operator's computer and some hosts, on which nothing but the program is installed. What needs
+ * An operator's computer and some hosts, on which nothing but Quorumbeat is installed. Everything that needs
  * the internet is replaced: /opt/quorumbeat is this program instead of a clone, and the witness is the one that
  * docs/installation.md runs, behind HTTPS, instead of the one that `npm run deploy` puts on Cloudflare.
  */

@@ -1,4 +1,4 @@
-/** The blocks of README.md and of the pages in `docs/`, for tests that run them as they are written. */
+/** The code blocks of README.md and of the pages in `docs/`, for tests that run them as they are written. */
 import { readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 

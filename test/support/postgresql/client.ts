@@ -6,7 +6,7 @@
  *
  * SENT and ACKNOWLEDGED are CLOCK_MONOTONIC in milliseconds, MACHINE is the host name of the server, and TIMELINE that on
  * which it wrote. The client never waits for a silent connection: it opens others, and counts the write if it is
- * acknowledged later. So the time without writes is that of the database, and not a time limit of the client.
+ * acknowledged later. So the time without writes is that of the database, and not a timeout of the client.
  *
  * Started with the port, the time between two writes in milliseconds, the first number, and the addresses.
  */

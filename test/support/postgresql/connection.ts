@@ -1,7 +1,7 @@
 /**
  * A connection to a PostgreSQL server, with as much of its protocol (version 3.0) as statements with short answers
  * need. A client that measures time opens a new connection as soon as one is silent. `psql`, which the tests use
- * otherwise, takes longer to start than many a takeover lasts.
+ * otherwise, takes longer to start than many failovers take.
  */
 import { connect, type Socket } from "node:net"
 

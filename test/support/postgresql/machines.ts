@@ -1,4 +1,4 @@
-/** What a machine with Debian's PostgreSQL has of its own. */
+/** The private state of a machine with Debian's PostgreSQL. */
 import { commandLine, commandName } from "../cluster/child.ts"
 import type { DiskPlan } from "../machines/disk.ts"
 import type { Machine } from "../machines/machine.ts"

@@ -32,7 +32,7 @@ export interface DatabasePlan {
   readonly timings?: Readonly<Record<string, number>>
   /** More keys of `[[service]]`, for example `{ other_sites: "in-sync" }`. */
   readonly serviceKeys?: Readonly<Record<string, string | number>>
-  /** Size of a file of the journal. Each promotion begins another one. */
+  /** Size of a WAL segment. Each promotion starts a new one. */
   readonly segmentMegabytes?: number
 }
 

@@ -50,7 +50,7 @@ export class Server {
     this.resource = this.#newResource()
   }
 
-  /** A new control process takes over. The former one was killed, so it has no verb under way. */
+  /** A new control process takes over. The previous one was killed, so it has no action in progress. */
   replaceAgent(): void {
     this.resource.close()
     this.resource = this.#newResource()

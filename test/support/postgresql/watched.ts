@@ -1,4 +1,4 @@
-/** A client of databases in the network of some machines, and what it was told. */
+/** A client of databases in the network of a lab, and the acknowledgements it received. */
 import { join } from "node:path"
 import type { Child } from "../cluster/child.ts"
 import { now, waitFor } from "../cluster/waiting.ts"
@@ -11,7 +11,7 @@ export interface WatchedPlan {
   readonly port: number
   /** Where an application of this database connects. */
   readonly addresses: readonly string[]
-  /** Written to as well, because a former primary may still accept writes there. */
+  /** Written to as well, because an old primary may still accept writes there. */
   readonly others: readonly string[]
   /** Time in ms between two writes at each address. */
   readonly interval: number
@@ -59,7 +59,7 @@ export class Watched {
     return longestPause(this.#ofApplication(), from)
   }
 
-  /** Resolves with the last write when an application can write, to another machine than `former`. */
+  /** Resolves with the last write when an application can write, to a machine other than the old primary. */
   async writing(limit: number, former?: string): Promise<Write> {
     return await waitFor({ what: "writes are acknowledged", limit }, () => {
       const last = this.#ofApplication().at(-1)

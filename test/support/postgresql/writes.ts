@@ -1,4 +1,4 @@
-/** What the client of a database was told: which writes were acknowledged, when, and by which machine. */
+/** The results of a database client: which writes were acknowledged, when, and by which machine. */
 import { NewLines } from "../new-lines.ts"
 
 export interface Write {

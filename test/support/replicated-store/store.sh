@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: store.sh CLUSTER-DIRECTORY start|stop|monitor|follow|rejoin|position|wait-for|promote|demote [NODE...]
-# A small store with replicas. store.ts runs on each node and copies what it lacks from the primary's file, so the
-# folders of the nodes stand for their disks and for the network between them.
+# A small store with replicas. store.ts runs on each node and copies missing writes from the primary's file, so the
+# directories of the nodes stand for their disks and for the network between them.
 #
 #   data    one line for each write: the epoch of the primary, and what was written
 #   role    `primary EPOCH`, `ending EPOCH`, or `replica`

@@ -1,4 +1,4 @@
-/** What the bench reads in Corosync's log. */
+/** Parsing of Corosync's log for the benchmark. */
 import { expect, test } from "vitest"
 import { viewsIn } from "../../bench/ring/corosync.ts"
 

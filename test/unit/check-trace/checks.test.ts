@@ -1,4 +1,4 @@
-/** The checks of traces can fail: each doctored trace breaks one invariant, and the sound one it was made from none. */
+/** The trace checks can fail: each doctored trace breaks one invariant, and the valid original breaks none. */
 import { describe, expect, test } from "vitest"
 import { checkTraces } from "../../check-trace/checks.ts"
 import { mergeTraces } from "../../check-trace/trace-file.ts"

@@ -1,4 +1,4 @@
-/** `quorumbeat alerts` against a witness on loopback that only notes what it is asked. */
+/** `quorumbeat alerts` against a witness on loopback that only records requests. */
 import { writeFileSync } from "node:fs"
 import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"

@@ -1,4 +1,4 @@
-/** The operator commands against the agent's real local API, with a core that only notes what it is asked. */
+/** The operator commands against the agent's real local API, with a core that only records requests. */
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { CommandFailure } from "../../../node-agent/cli/command.ts"
 import type { Command } from "../../../node-agent/cli/command-line/parse.ts"

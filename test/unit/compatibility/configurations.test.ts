@@ -1,5 +1,5 @@
 /**
- * Configurations that version 0.1.0 accepted. During an upgrade, nodes of both versions work by one file. So the
+ * Configurations that version 0.1.0 accepted. During an upgrade, nodes of both versions share one file. So the
  * checksum, the majorities and the stretched times of a file must stay the same.
  */
 import { execFileSync } from "node:child_process"

@@ -118,7 +118,7 @@ describe("a flight record of version 0.1.0", () => {
     const words = /^(log\.fields|post-summary\.summary\.events\[\])\.(detail|reason)$/
     const found = differences.filter(({ what }) => !words.test(what))
     expect(found.map(({ what }) => what)).toEqual([
-      // The release greets nodes of its former protocol version as well.
+      // The release greets nodes of its previous protocol version as well.
       "persisted gives send instead of send, send",
       "deadline-reached gives send instead of send, send",
       // A summary says which nodes reach the witness.

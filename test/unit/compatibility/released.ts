@@ -1,4 +1,4 @@
-/** The files that a released version wrote or was given, as `test/fixtures` holds them. */
+/** The files that a released version wrote or was given, from `test/fixtures`. */
 import { join } from "node:path"
 
 export const released = join(import.meta.dirname, "../../fixtures/0.1.0")

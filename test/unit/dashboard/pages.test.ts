@@ -1,4 +1,4 @@
-/** The pages as the server writes them: whatever people and nodes are called, their names stay text. */
+/** The pages as the server renders them: names of users and nodes are always escaped. */
 import { describe, expect, it } from "vitest"
 import { viewDocument } from "../../../worker/dashboard/document.ts"
 import { h } from "../../../worker/dashboard/element.ts"

@@ -1,4 +1,4 @@
-/** The demo can fail only while its patches fit the source: a rule that was rewritten must take its patch along. */
+/** The demo can fail only while its patches fit the source: rewriting a rule means updating its patch. */
 import { readFileSync } from "node:fs"
 import { describe, expect, test } from "vitest"
 import { breaks } from "../../demo/breaks.ts"

@@ -58,7 +58,7 @@ describe("[A15] the rate of the hardware clock", () => {
     expect(machine.pass(61, 0, 200), "corrected since the daemon asked").toBe(0)
   })
 
-  it("is measured anew after a suspend", () => {
+  it("is measured again after a suspend", () => {
     const machine = new Machine(0)
     machine.pass(0)
     machine.suspend(30)

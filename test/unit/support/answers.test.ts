@@ -1,4 +1,4 @@
-/** What the client of a floating address heard, judged: two nodes that answered are found, whatever the clock of the reader says. */
+/** Judging the replies that a virtual IP's client received: two owners are detected regardless of the reader's clock. */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
@@ -39,7 +39,7 @@ describe("two nodes that answer", () => {
     expect(answers.doubles()).toEqual(["ipv4: a and b at 100.0, for 0.0 ms"])
   })
 
-  it("one late answer of the former is enough, however long it was silent", () => {
+  it("one late reply from the old owner is enough, however long it was silent", () => {
     const { answers, hear } = heard()
     hear("ipv6", "5 a", "100 b", "105 b", "110 b", "112 a", "115 b", "120 b")
     expect(answers.doubles()).toEqual(["ipv6: b and a at 112.0, for 0.0 ms"])

@@ -8,7 +8,7 @@ test.each([
   { missing: [], inIntegration: false, treatment: "run" },
   { missing: ["a package"], inIntegration: true, treatment: "fail" },
   { missing: ["a package"], inIntegration: false, treatment: "skip" },
-])("a suite that misses $missing: $treatment", ({ missing, inIntegration, treatment }) => {
+])("a suite without $missing: $treatment", ({ missing, inIntegration, treatment }) => {
   expect(treatmentOf(missing, inIntegration)).toBe(treatment)
 })
 

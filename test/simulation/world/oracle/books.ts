@@ -1,15 +1,15 @@
 /**
- * What clients were told, and whether it is kept, in true time (SPEC I6, I7). Rests on the data of the
+ * What was acknowledged to clients, and whether it survives, in true time (SPEC I6, I7). Relies on the data of the
  * instances alone, and on no rule of the nodes.
  *
- * - I6: the data of whoever acknowledges a write or becomes primary have every write acknowledged before.
- *   What a client can read from a primary counts as acknowledged.
+ * - I6: the data of any instance that acknowledges a write or becomes primary have every write acknowledged before.
+ *   What a client can read from a primary is treated as acknowledged.
  * - I7: after a write of one activation, an earlier activation acknowledges only what the later one has. The
  *   last confirmation of the new primary may still have been on its way.
  * - RS11: with `alone = "wait"`, an acknowledged write is on the disks of enough replicas.
- * - Each node of the newest in-sync set on any disk has every acknowledged write, whoever is alive. So has
- *   each node that some majority of the voters could promote by an older set. An error shows by this long
- *   before two faults make a loss of it.
+ * - Each node of the newest in-sync set on any disk has every acknowledged write, whether alive or not. So does
+ *   each node that some majority of the voters could promote by an older set. This exposes an error long
+ *   before two faults turn it into data loss.
  */
 
 import { compareActivations } from "../../../../node-agent/core/replicated/activation-epoch.ts"
@@ -136,7 +136,7 @@ export class Books {
 
   /**
    * An accepted loss ends with the next set at its site, and then returns true. If that set has only the
-   * accepted node, the writes that only others have are taken out of the books.
+   * accepted node, the writes that only others have are dropped from the records.
    */
   #settle({ service, set, node }: AcceptedLoss): boolean {
     const next = this.#voters.setAt(this.#hosts.get(node)?.site, service)

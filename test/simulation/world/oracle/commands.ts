@@ -5,7 +5,7 @@
  * or together with the witness and its memo. Every later view with quorum then has one of these nodes,
  * or reads the memo.
  * While a command is held, no node that has it may lose it, and no deciding coordinator may be without
- * it. One exception: a coordinator that decided before the acknowledgement may live out its rights,
+ * it. One exception: a coordinator that decided before the acknowledgement may act until its rights expire,
  * because nothing that it orders is delivered any more. A command that is no longer held is not checked
  * again.
  */
@@ -114,7 +114,7 @@ export class AcknowledgedCommands {
     }
   }
 
-  /** A view that lost its quorum lease and got it again starts to decide anew. */
+  /** A view that lost its quorum lease and got it again starts to decide again. */
   #decidesSince(host: Host, { view }: NodeState, decides: boolean, now: number): number {
     if (!decides || view === undefined) return now
     const { ring, voice } = view

@@ -1,6 +1,6 @@
 /**
- * No deadline reaches beyond its proof: a grant of the witness counts from the first sending of its
- * claim (W2), and a site's vote is bound at one of its nodes at least as long as another site counts on
+ * No deadline reaches beyond its proof: a grant of the witness is measured from the first transmission of its
+ * claim (W2), and a site's vote is bound at one of its nodes at least as long as another site relies on
  * it (M3). All instants are true time.
  */
 

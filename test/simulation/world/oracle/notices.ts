@@ -1,4 +1,4 @@
-/** Changes at a node that people must be told of. Only replaced parts of the state are compared. */
+/** Changes at a node that operators must be notified of. Only replaced parts of the state are compared. */
 
 import type { NodeState } from "../../../../node-agent/core/state.ts"
 import type { NodeId } from "../../../../protocol/units.ts"

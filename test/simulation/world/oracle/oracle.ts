@@ -16,9 +16,9 @@
  * - Durable numbers and ring sequences never fall. A ring has one set of members and one configuration
  *   (LC6).
  * - Rights and lease files last no longer than their proof (`grants.ts`, `lease-files.ts`).
- * - A change that people must be told of comes with an event (A1).
+ * - A change that operators must be notified of comes with an event (A1).
  *
- * A guest that stood still without knowing it may act on its remaining rights for a stated time (SPEC,
+ * A guest that was paused without knowing it may act on its remaining rights for a stated time (SPEC,
  * out of scope). Such a machine is not checked until that time has passed.
  */
 

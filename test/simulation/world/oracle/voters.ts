@@ -1,6 +1,6 @@
 /**
  * The in-sync sets that the voters of a ticket have stored, and which nodes a majority of them could promote
- * (SPEC RS19). Rests on the disks and on the witness's state alone.
+ * (SPEC RS19). Relies on the disks and on the witness's state alone.
  */
 
 import { compareSetNumbers, noSet, withSets } from "../../../../node-agent/core/replicated/in-sync.ts"

@@ -1,5 +1,5 @@
 /**
- * `quorumbeat config apply` against a stand-in for an agent's local API: what it shows, and what it orders.
+ * `quorumbeat config apply` against a stand-in for an agent's local API: what it shows, and what it requests.
  */
 import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -155,7 +155,7 @@ describe("config apply", () => {
     expect(printed).toContain("configuration version 2 is active\nnow copy cluster.toml and ring.key")
   })
 
-  it("[LC9] changes the only link in two steps: the new one comes before the former one goes", async () => {
+  it("[LC9] changes the only link in two steps: the new one comes before the old one goes", async () => {
     const { status, printed, ordered } = await apply(text(2, 3).replaceAll("10.0.0.", "10.9.0."), "--yes")
     expect({ status, ordered }).toEqual({ status: 0, ordered: ["configure", "configure"] })
     expect(printed).toContain("the change takes 2 steps")

@@ -23,7 +23,7 @@ const joined = (text: string, name: string, number: number, version: number) =>
 const first = { name: "office", node: nodeNamed("a1", 1), address: "10.0.0.50/24" }
 const witness = { url: "https://witness.example", publicKey: key(1000) }
 
-test("a new cluster has one node, and a floating address if that was asked for", () => {
+test("a new cluster has one node, and a virtual IP if that was asked for", () => {
   const config = read(newClusterText({ ...first, witness }))
   expect(config).toMatchObject({ name: "office", version: 1, witness: { url: witness.url } })
   expect(config.services.map(({ name }) => name)).toEqual(["address"])

@@ -11,7 +11,7 @@ test("the example lacks the public keys of the other two nodes, and nothing else
   expect(errors.map(({ path }) => path.join("."))).toEqual(["node.1.public_key", "node.2.public_key"])
 })
 
-test("the service in the example's comments is a floating address behind the gate", () => {
+test("the service in the example's comments is a virtual IP behind the gate", () => {
   const [head = "", comments = ""] = example.split("# A service runs")
   const service = comments.slice(comments.indexOf("# [[service]]"), comments.indexOf("# For two sites"))
   const text = `${head}\n${service.replace(/^# ?/gm, "")}`

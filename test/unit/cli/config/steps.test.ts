@@ -1,4 +1,4 @@
-/** The steps of `quorumbeat config apply`: what cannot change at once goes first and comes again. */
+/** The steps of `quorumbeat config apply`: anything that cannot change in place is removed first and added again. */
 import { describe, expect, it } from "vitest"
 import { stepsTo } from "../../../../node-agent/cli/config/steps.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"

@@ -1,4 +1,4 @@
-/** Each check against recorded files and answers of programs, once with a fault and once without. */
+/** Each check against recorded files and command output, once with a fault and once without. */
 import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"

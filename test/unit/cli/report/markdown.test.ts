@@ -1,4 +1,4 @@
-/** The report of an incident: what led to it, who was told, and texts that stay text. */
+/** The report of an incident: what led to it, who was notified, and escaping of text. */
 import { expect, it } from "vitest"
 import { reportText } from "../../../../node-agent/cli/report/markdown.ts"
 import { wallTime } from "../../../../protocol/units.ts"

@@ -1,4 +1,4 @@
-/** SPEC LN2: copies of frames and hellos over other links are told from replays. */
+/** SPEC LN2: copies of frames and hellos over other links are distinguished from replays. */
 import { describe, expect, test } from "vitest"
 import { receive } from "../../../../node-agent/core/link/session.ts"
 import { a, b, changed, connect, deliver, hello, outcome, sealed, start } from "./session/pair.ts"

@@ -31,7 +31,7 @@ test("[LN10] those of one origin stay in their order, whatever its clock says", 
   expect(node.unsent.map(({ id }) => id)).toEqual(["2-1-1", "2-1-2", "2-1-3"])
 })
 
-test("[LN10] an event that its origin gave to the former coordinator, and gets back, comes before its newer ones", () => {
+test("[LN10] an event that its origin gave to the old coordinator, and gets back, comes before its newer ones", () => {
   const node = nodeInView(configOf("1x3"), [1, 2])
   keepEvent(node, event("1-1-10", 400, "node-down"))
   onEventDelivered(stepAt(node, 1200), 2, event("1-1-9", 100))

@@ -1,4 +1,4 @@
-/** SPEC VL4-VL6: what the witness keeps between two views that share no member. */
+/** SPEC VL4-VL6: what the witness stores between two memberships that share no member. */
 import { describe, expect, test } from "vitest"
 import { collectMemo, noteStoredMemo } from "../../../../node-agent/core/quorum/memo.ts"
 import { adoptMemo } from "../../../../node-agent/core/recovery/adopt-memo.ts"
@@ -16,7 +16,7 @@ const config = configOf("2x1")
 const ledger = serviceName("ledger")
 const plan = { service: ledger, node: nodeId(1) }
 
-/** A node whose state was changed last at (voice, ring, seq), by wanting the service stopped or not. */
+/** A node whose state was changed last at (quorum epoch, ring, seq), by wanting the service stopped or not. */
 function changed(
   voice: number,
   ring: number,
@@ -180,7 +180,7 @@ describe("pieces", () => {
     expect(found.slice(0, -1)).toEqual(pieces.slice(1).map(() => undefined))
   })
 
-  test("[VL6] pieces of another length start anew", () => {
+  test("[VL6] pieces of another length start over", () => {
     const node = nodeInView(configOf("1x2"), [1])
     const step = stepAt(node, 1200)
     const [first] = pieces

@@ -1,4 +1,4 @@
-/** SPEC W6: which witness object is believed. */
+/** SPEC W6: which witness object is trusted. */
 import { describe, expect, test } from "vitest"
 import { acceptUnknown, adoptPin, isTrusted } from "../../../../node-agent/core/quorum/pin.ts"
 import { noteWatch } from "../../../../node-agent/core/quorum/watch.ts"

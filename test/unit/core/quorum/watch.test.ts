@@ -1,4 +1,4 @@
-/** SPEC W4, W11: whoever may want a lease watches it; what was seen unchanged for TTL' may be claimed. */
+/** SPEC W4, W11: a node that may want a lease watches it; what was seen unchanged for TTL' may be claimed. */
 import { describe, expect, test } from "vitest"
 import { noteWatch, waitedOut, waitedOutAt } from "../../../../node-agent/core/quorum/watch.ts"
 import { epoch, incarnation, millis, nodeId, siteId } from "../../../../protocol/units.ts"
@@ -44,7 +44,7 @@ describe("since when", () => {
     expect(since(watching([1000, lease(1, 1)], [2000, next, witness]))).toBe(expected)
   })
 
-  test("[W4] a tag from a member starts the wait anew, and says nothing about the lease itself", () => {
+  test("[W4] a tag from a member restarts the wait, and says nothing about the lease itself", () => {
     const node = watching([1000, lease(1, 1)])
     noteWatch(stepAt(node, 1500), name, tag(1, 1), here.slice(0, 8))
     expect(since(node)).toBe(1000)
@@ -65,7 +65,7 @@ describe("waited out", () => {
     }
   })
 
-  test("[W11] nothing that was never seen; a restart starts anew", () => {
+  test("[W11] nothing that was never seen; a restart starts over", () => {
     expect(
       waitedOut(startedNode(configOf("1x2")), name, stepAt(startedNode(configOf("1x2")), 90_000).now),
     ).toBeUndefined()

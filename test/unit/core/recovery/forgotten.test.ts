@@ -1,4 +1,4 @@
-/** SPEC V12: who lost its record has no vote, until it has learnt what it forgot. */
+/** SPEC V12: a node that lost its record has no vote, until it has learnt what it forgot. */
 import { describe, expect, test } from "vitest"
 import { layoutsOf, votersAmong } from "../../../../node-agent/core/quorum/rights.ts"
 import type { View } from "../../../../node-agent/core/quorum/state.ts"
@@ -138,7 +138,7 @@ describe("[V12] a whole site asks the witness", () => {
     { what: "all that may bind is over", now: 11_100, until: 9000, unaided: true },
     { what: "its amnesia is not", now: 11_100, until: 12_000, unaided: false },
     { what: "it has not asked for long", now: 10_900, until: 9000, unaided: false },
-  ])("in vain, and $what: goes on unaided $unaided", ({ now, until, unaided }) => {
+  ])("without success, and $what: continues unaided $unaided", ({ now, until, unaided }) => {
     const node = asking(until)
     expect(nextForgotten(node)).toBe(Math.max(until, nextForgotten(asking(0)) ?? 0))
     continueWithoutWitness(stepAt(node, now))
@@ -168,13 +168,16 @@ describe("[V12] a whole site asks the witness", () => {
     { what: "one of the same number", sequence: 7, members: ids(1), gathers: true },
     { what: "one of a lower number", sequence: 6, members: ids(1), gathers: false },
     { what: "a ring of others", sequence: 9, members: ids(2), gathers: false },
-  ])("the voice is held for $what: gathers for one above it $gathers", ({ sequence, members, gathers }) => {
-    const node = asking(9000)
-    const ring = { sequence, representative: members[0] ?? node.self.id, incarnation: incarnation(0) }
-    outnumberForgotten(stepAt(node, 1200), { kind: "view", ring, members })
-    expect(node.membership.kind).toBe(gathers ? "gather" : "operational")
-    if (gathers) expect(node.sequence).toBeGreaterThanOrEqual(sequence)
-  })
+  ])(
+    "the quorum lease is held for $what: gathers for a higher one $gathers",
+    ({ sequence, members, gathers }) => {
+      const node = asking(9000)
+      const ring = { sequence, representative: members[0] ?? node.self.id, incarnation: incarnation(0) }
+      outnumberForgotten(stepAt(node, 1200), { kind: "view", ring, members })
+      expect(node.membership.kind).toBe(gathers ? "gather" : "operational")
+      if (gathers) expect(node.sequence).toBeGreaterThanOrEqual(sequence)
+    },
+  )
 })
 
 test("[V12] [M9] a restart does not bring back what was lost: no vote, amnesia from the start, no witness believed", () => {

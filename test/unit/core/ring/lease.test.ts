@@ -1,4 +1,4 @@
-/** SPEC L1: a lease that ended before the token came back is logged, also if the membership stays. */
+/** SPEC L1: a lease that expired before the token came back is logged, even if the membership stays. */
 import { expect, test } from "vitest"
 import { acceptToken, firstToken } from "../../../../node-agent/core/ring/token.ts"
 import { oneSite } from "../../../support/config-builder.ts"

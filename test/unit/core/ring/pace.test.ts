@@ -82,7 +82,7 @@ describe("[R6] thirty nodes", () => {
     expect(proposed(node)).toEqual(numbers(20))
   })
 
-  test("an accusation is sent at once, together with the present proposal", () => {
+  test("an accusation is sent at once, together with the current proposal", () => {
     const node = nodeOf(count)
     for (const from of numbers(20).slice(1)) hear(node, from, joinOf(count), 2000)
     enterGather(stepAt(node, 2001), "predecessor-silent", nodeId(count))

@@ -22,7 +22,7 @@ interface Options {
   readonly votes?: (members: readonly NodeId[]) => number
   readonly owners?: readonly number[]
   readonly fits?: (a: NodeId, b: NodeId) => boolean
-  /** The incarnation of a node that another node knows, if it is not the present one. */
+  /** The incarnation of a node that another node knows, if it is not the current one. */
   readonly known?: (listener: number, speaker: number) => Incarnation
 }
 
@@ -165,7 +165,7 @@ test("[LC6] of two nodes that may not be together, all others propose the same o
   expect(proposal([1, 2, 3], mesh, 1, { fits })).toEqual([1, 2, 3])
 })
 
-test("[R6] a node that is heard in a former incarnation does not count as heard", () => {
+test("[R6] a node heard in an old incarnation is not treated as heard", () => {
   const full: Graph = (a, b) => a !== b
   const known = (_: number, speaker: number) => incarnation(speaker === 3 ? 9 : 1)
   expect(proposal([1, 2, 3], full, 1, { known })).toEqual([1, 2])

@@ -1,4 +1,4 @@
-/** SPEC S10, S23: what keeps a node from running a service, and how long it is left alone after a failure. */
+/** SPEC S10, S23: what prevents a node from running a service, and how long it is left alone after a failure. */
 import { describe, expect, test } from "vitest"
 import { step } from "../../../../node-agent/core/node.ts"
 import type { Message } from "../../../../node-agent/core/replicated/messages.ts"
@@ -107,7 +107,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     expect(nextObstacleCheck(node)).toBeUndefined()
   })
 
-  test("[S23] is able although another node has the floating address, if that node runs the service", () => {
+  test("[S23] is eligible although another node has the virtual IP, if that node runs the service", () => {
     const inUse: Obstacle = { cause: "address-in-use", detail: "duplicate address" }
     const node = unable()
     tell(node, 2030, lookedAt(inUse))

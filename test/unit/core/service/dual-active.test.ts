@@ -75,7 +75,7 @@ describe("[S22] within a membership", () => {
     expect(kinds(saying(configOf("1x3"), { 1: runs, 2: other }))).toEqual([])
   })
 
-  test("a copy from the former ring of a member counts only after the first L of a membership", () => {
+  test("a copy from the old ring of a member is valid only after the first L of a membership", () => {
     const node = nodeInView(configOf("1x3"), [1, 2, 3], { installedAt: at(1000) })
     if (node.view !== undefined)
       node.view = {

@@ -168,7 +168,7 @@ describe("anti-affinity", () => {
     ["archive", owned(1), "assign 2"],
     // The owner has not reported the stop yet.
     ["ledger", owned(1, { revoked: true }), "assign 2"],
-    // Assigned to a former start of the node.
+    // Assigned to a previous incarnation of the node.
     ["ledger", owned(1, { incarnation: incarnation(9) }), "assign 1"],
     ["ledger", owned(3), "assign 1"],
   ] as const)("[S18] %s while the other one is %j: %s", (of, other, expected) =>

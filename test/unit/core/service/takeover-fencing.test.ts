@@ -100,7 +100,7 @@ describe("fencing", () => {
     expect(placed({ config: guarded, ...situation })).toBe(expected)
   })
 
-  test("[S5] a confirmation counts for the start that it names and earlier ones, at the present ticket epoch", () => {
+  test("[S5] a confirmation is valid for the incarnation that it names and earlier ones, at the current ticket epoch", () => {
     const confirmed =
       (of: number, at = 0) =>
       (node: TestNode) => {

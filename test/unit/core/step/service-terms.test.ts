@@ -1,4 +1,4 @@
-/** SPEC S27: what others count on when they take a service over. */
+/** SPEC S27: what peers rely on when they take a service over. */
 import { expect, test } from "vitest"
 import {
   differing,

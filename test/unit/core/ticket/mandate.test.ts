@@ -1,4 +1,4 @@
-/** SPEC M1, M6, M10: when a site claims, at which epoch, and when it stands back. */
+/** SPEC M1, M6, M10: when a site claims, at which epoch, and when it backs off. */
 import { describe, expect, test } from "vitest"
 import { deliverSafe } from "../../../../node-agent/core/delivery.ts"
 import { mergeTickets } from "../../../../node-agent/core/recovery/install.ts"
@@ -159,7 +159,7 @@ describe("claiming", () => {
     expect(claimed(node, 20_100).epoch).toBe(7)
   })
 
-  test("[M10] a claim in vain is given up after a while, its own vote free for others", () => {
+  test("[M10] a failed claim is abandoned after a while, which frees the site's own vote", () => {
     const node = claimant({ claimingSince: at(1000), epoch: epoch(3), heardEpoch: epoch(3) })
     claimed(node)
     expect(pendingOf(node)).toMatchObject([{ kind: "unpledge", site: "north", stopped: false }])

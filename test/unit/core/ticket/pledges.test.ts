@@ -43,7 +43,7 @@ const request = (site: string, of: number) => ({
   ttl: config.timings.mandateTtl,
 })
 
-/** A coordinator with voice whose site's vote went to `site` at 1000. */
+/** A coordinator with quorum whose site's vote went to `site` at 1000. */
 function bound(site: string, number = 1, of = 1): TestNode {
   const node = nodeInView(config, [1, 2])
   afterPledge(stepAt(node, 1000), nodeId(2), pledge(site, number, of))
@@ -176,7 +176,7 @@ describe("asked for", () => {
     expect(pendingOf(node)).toMatchObject([{ number: 7168 }, { number: 7168, epoch: 3 }])
   })
 
-  test("[M6] what another site claimed in vain and gave up ends no vote that is renewed", () => {
+  test("[M6] another site's failed and abandoned claim does not end a vote that is being renewed", () => {
     const node = bound("south", 4, 2)
     const inVain = {
       kind: "unpledge",
@@ -263,7 +263,7 @@ describe("merging", () => {
       remaining: 10,
       expected: { number: 4, until: 1000 + ttl },
     },
-  ])("[M5] of two pledges $what", ({ number, remaining, expected }) => {
+  ])("[M5] of two votes $what", ({ number, remaining, expected }) => {
     const node = bound("south", 4, 2)
     adoptPledge(stepAt(node, 2000), main, { site: south, number, epoch: epoch(2) }, millis(remaining))
     expect(ticketOf(node).pledge).toMatchObject(expected)

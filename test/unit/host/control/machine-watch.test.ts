@@ -1,4 +1,4 @@
-/** Checks that the agent repeats: people learn of faults that last, and of their end. */
+/** Checks that the agent repeats: operators are alerted when a fault persists, and when it clears. */
 import { afterEach, expect, it, vi } from "vitest"
 import { MachineWatch } from "../../../../node-agent/host/control/machine-watch.ts"
 

@@ -1,4 +1,4 @@
-/** Filters for the kernel, tested on real sockets. */
+/** Kernel socket filters, tested on real sockets. */
 import { createSocket } from "node:dgram"
 import { describe, expect, it, onTestFinished } from "vitest"
 import {

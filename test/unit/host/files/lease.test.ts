@@ -101,7 +101,7 @@ describe.each([
     await eventually(() => readLease(directory, ledger)?.epoch === "2")
   })
 
-  it("are written to a new directory if the former one was removed", async () => {
+  it("are written to a new directory if the old one was removed", async () => {
     const { directory, files, changes } = leases(createDirectory())
     rmSync(directory, { recursive: true })
     files.write(ledger, { epoch: "1", deadline: adjustedInstant(5) })

@@ -45,7 +45,7 @@ describe("[KR7] the key files", () => {
   it("are in order after a step that was interrupted, and the step can be repeated", async () => {
     const { file, files } = made()
     await writeNextKey(file, next)
-    // The former key has its next name already, and the new key does not.
+    // The old key has already been renamed, and the new key has not.
     writeFileSync(`${file}.previous`, readFileSync(file), { mode: 0o400 })
     expect(stateOf(file)).toEqual({ step: "accepting", ids: [1, 2] })
     await useNextKey(file)

@@ -1,4 +1,4 @@
-// Files as people and their editors save them. Each variant must be read as the original, or be refused with its cause.
+// Files as users and their editors save them. Each variant must be read as the original, or be refused with its cause.
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, test } from "vitest"

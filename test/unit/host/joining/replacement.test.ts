@@ -31,7 +31,7 @@ test.each([
   else expect(refusal).toContain(reason)
 })
 
-test("the new machine has the name and the addresses of the former one", () => {
+test("the new machine has the name and the addresses of the old one", () => {
   const node = (name: string, number: number) => {
     return { name, site: "main", links: [`10.0.0.${number}`], wan: undefined, publicKey: key(number) }
   }

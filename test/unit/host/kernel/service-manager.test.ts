@@ -94,7 +94,7 @@ describe("the agent tells systemd", () => {
   })
 })
 
-it("programs that the agent starts do not speak for it", () => {
+it("processes that the agent starts do not notify on its behalf", () => {
   const environment = { NOTIFY_SOCKET: "/run/systemd/notify", PATH: "/bin" }
   new ServiceManager(undefined, start, environment).see(statusIn("operational"), start)
   expect(environment).toEqual({ PATH: "/bin" })

@@ -144,7 +144,7 @@ describe("the watchdog", () => {
     expect(watchdog.report).toMatchObject({ state: "armed", reason: "" })
   })
 
-  it("[LC16] gets another timeout while it is armed, or keeps the former one", () => {
+  it("[LC16] gets another timeout while it is armed, or keeps the previous one", () => {
     const { watchdog, told } = watchdogOf({ grants: (seconds) => Math.min(seconds, 20) })
     watchdog.arm()
     watchdog.setTimeout(millis(10_000), millis(5_000))

@@ -1,4 +1,4 @@
-/** [LC20] [W20] Which keys of a witness a cluster believes that knows one of them. */
+/** [LC20] [W20] Which keys of a witness a cluster trusts when it knows one of them. */
 import { generateKeyPairSync, type KeyObject } from "node:crypto"
 import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"

@@ -1,4 +1,4 @@
-/** SPEC C2, C3, C12, S14: floating addresses as resources, and their fencing. */
+/** SPEC C2, C3, C12, S14: virtual IPs as resources, and their fencing. */
 import { describe, expect, test } from "vitest"
 import {
   accepted,

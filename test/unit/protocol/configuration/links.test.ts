@@ -1,4 +1,4 @@
-/** SPEC C11, C10: the figures beyond which a link is suspect. */
+/** SPEC C11, C10: the thresholds beyond which a link is suspect. */
 import { describe, expect, test } from "vitest"
 import { accepted, errorsOf, oneSite, parse } from "../../../support/config-builder.ts"
 

@@ -333,7 +333,7 @@ describe("tickets", () => {
     [3, false, 3, 2],
     [4, false, 4, 3],
     [5, false, 5, 3],
-  ])("[V9] [V10] %i sites, witness %s: %i voters, a mandate takes %i", (count, witness, voters, needed) => {
+  ])("[V9] [V10] %i sites, witness %s: %i voters, a ticket needs %i", (count, witness, voters, needed) => {
     const votingConfig = voting(count, witness)
     expect(mandateVoters(votingConfig, ticket)).toHaveLength(voters)
     expect(mandateMajority(votingConfig, ticket)).toBe(needed)

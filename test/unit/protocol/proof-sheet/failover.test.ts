@@ -1,4 +1,4 @@
-/** The bounds of the proof sheet: which faults a layout has, who goes on, and how the figures add up. */
+/** The bounds of the proof sheet: which faults a layout has, which nodes continue, and how the figures add up. */
 import { describe, expect, test } from "vitest"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { outlasted } from "../../../../protocol/handover.ts"
@@ -65,7 +65,7 @@ describe("the worst time without a service", () => {
 })
 
 describe("what stops", () => {
-  test("without a proof by itself a takeover waits for an operator", () => {
+  test("without automatic fencing, a takeover waits for an operator", () => {
     const found = bounds("2x2", { service: [service("ledger")] })
     for (const fault of [
       "one node of north dies, running the service",

@@ -1,4 +1,4 @@
-/** What a Corosync cluster keeps of the witness with which it is registered. */
+/** What a Corosync cluster stores about the witness with which it is registered. */
 import { createServer } from "node:http"
 import type { AddressInfo } from "node:net"
 import { join } from "node:path"
@@ -29,7 +29,7 @@ async function witness(answers: { readonly registered: object; readonly keys: ob
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-it("[W20] takes the next key of a witness that is being given another one, if the present one has signed it", async () => {
+it("[W20] takes the next key of a witness that is being given another one, if the current one has signed it", async () => {
   const [former, next] = [newKey(), newKey()]
   const list = JSON.stringify({ public_keys: [former.publicKey, next.publicKey] })
   const signed = (key: typeof former) =>

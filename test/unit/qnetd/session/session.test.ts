@@ -1,4 +1,4 @@
-// One connection of a corosync-qdevice, played with the messages that the original client sent.
+// One connection of a corosync-qdevice, replayed with the messages that the original client sent.
 
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
@@ -62,7 +62,7 @@ describe("a session", () => {
     })
   })
 
-  it("pushes each vote for the present ring, and none for an earlier one", () => {
+  it("pushes each vote for the current ring, and none for an earlier one", () => {
     const played = Played.joined()
     played.receive("node_list_membership_4_nodes")
     const decided = { kind: "decided", ring, vote: "ack" } as const
@@ -91,7 +91,7 @@ describe("a session", () => {
     expect(quorum[1]).toEqual({ kind: "quorum-reported", quorate: false })
   })
 
-  it("closes the connection where an error would end the client for good", () => {
+  it("closes the connection where an error would end the client permanently", () => {
     const played = new Played()
     const unknown = played.receive("preinit", { clusters: new Set(["other"]) })
     expect(unknown).toEqual([{ kind: "close", reason: "unknown-cluster" }])

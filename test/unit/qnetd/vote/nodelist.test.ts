@@ -214,7 +214,7 @@ describe.each([
     expect(cluster.record.leases["voice:main"]).toMatchObject({ epoch: 1, grant: undefined })
   })
 
-  test("[QD12] a service of 0.2.0 gets the vote with the present list only", () => {
+  test("[QD12] a service of 0.2.0 gets the vote with the current list only", () => {
     const cluster = new Cluster(two)
     cluster.outdated.add(2)
     survivor(cluster).reload([1], three).ring([1, 3], three)

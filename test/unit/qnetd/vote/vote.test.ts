@@ -146,7 +146,7 @@ test("[QD3] an answer that names an earlier claim counts from that claim", () =>
   expect(node.state.leaseUntil).toBe(asked + 29_000)
 })
 
-test("[QD3] a grant for a former ring counts for nothing", () => {
+test("[QD3] a grant for an old ring is ignored", () => {
   const node = new OneNode().report(partition([1], 2))
   const former = node.posts.at(-1)
   node.report(partition([1], 2, 12))
@@ -195,7 +195,7 @@ test("[QD7] a service that was started again gets a lease of its own at once", (
   expect(node.grant().pass(2_010).votes).toEqual(["ack"])
 })
 
-test("[QD7] a whole cluster gives back the lease of a former partition", () => {
+test("[QD7] a whole cluster gives back the lease of an old partition", () => {
   const node = new OneNode().report(partition([1, 2], 2, 12))
   const ring = { sequence: 8, representative: nodeId(1), incarnation: incarnation(0) }
   node.reply([], { leases: [lease({ holder: { kind: "view", ring, members: [nodeId(1)] } })] })

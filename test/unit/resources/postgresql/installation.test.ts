@@ -1,4 +1,4 @@
-// Stand-ins for Debian's folders. The end-to-end tests use the real ones.
+// Stand-ins for Debian's directories. The end-to-end tests use the real ones.
 
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"

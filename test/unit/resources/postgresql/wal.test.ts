@@ -12,7 +12,7 @@ import {
 const segment = 16 * 1024 * 1024
 const at = parsePosition
 
-describe("positions in the journal", () => {
+describe("positions in the WAL", () => {
   it.each([
     ["0/0", 0],
     ["0/3000148", 0x3000148],
@@ -60,7 +60,7 @@ describe("lineages", () => {
   })
 })
 
-describe("files of the journal", () => {
+describe("WAL files", () => {
   it("are those of the newest timeline that began in them", () => {
     expect(filesSince(onThree, at("0/3000100"), segment)).toEqual([
       "000000020000000000000003",

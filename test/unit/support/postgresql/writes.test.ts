@@ -1,4 +1,4 @@
-// What the soak and the benchmark of databases judge by: a judge that finds nothing would let everything pass.
+// The checks of the database soak and benchmark: a check that finds nothing would let everything pass.
 import { expect, it } from "vitest"
 import { doubled, longestPause, missing, type Write } from "../../../support/postgresql/writes.ts"
 
@@ -21,7 +21,7 @@ it("finds two servers that accept writes at the same time", () => {
   ])
 })
 
-it("finds a former primary that goes on after the next one has begun", () => {
+it("finds an old primary that continues after the next one has started", () => {
   expect(doubled([write(1, "a1"), write(3, "a2"), write(5, "a1")])).toHaveLength(1)
 })
 

@@ -22,7 +22,7 @@ const heartbeat = (url: string): AlertSecrets => ({
 })
 const [first, second] = [heartbeat("https://one.example.com/"), heartbeat("https://two.example.com/")]
 
-it("reads the new secrets if they are replaced while the former ones are being decrypted", async () => {
+it("reads the new secrets if they are replaced while the old ones are being decrypted", async () => {
   const secrets = new StoredSecrets(dependencies({ RECEIVER_KEY: key("a") }))
   secrets.store(await secrets.seal(first))
   const replacement = await secrets.seal(second)

@@ -1,4 +1,4 @@
-/** The meaning of each answer: the usual one, and the special ones of each service. */
+/** The meaning of each response: the usual one, and the special ones of each service. */
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
 import type { Outcome } from "../../../../worker/alerts/notification.ts"

@@ -57,7 +57,7 @@ describe("[A6] incidents", () => {
     expect(router.wait(1_500)).toEqual(["pager resolve: node a2 is down (6 times)"])
   })
 
-  it("an unknown kind is sent if its severity requires it, and ends by itself", () => {
+  it("an unknown kind is sent if its severity requires it, and resolves automatically", () => {
     const router = new Router().take(signal("flux-lost", "x", { severity: "critical" }))
     router.take(signal("flux-noted", "x", { severity: "info" }))
     expect(router.wait(20)).toEqual(["pager trigger: cluster x flux lost"])

@@ -155,8 +155,8 @@ describe("memo", () => {
   })
 })
 
-describe("rule 3: former members", () => {
-  it("[W10] a former member's membership with a greater ring sequence gets the quorum lease at once, with epoch + 1", () => {
+describe("rule 3: previous members", () => {
+  it("[W10] an old member's membership with a greater ring sequence gets the quorum lease at once, with epoch + 1", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, voice([1, 2], 5))
     expect(arbiter.claim(2, voice([2, 3], 6))).toMatchObject({ kind: "granted", ...tag(2, 2) })
@@ -224,7 +224,7 @@ describe("rule 4: after waiting", () => {
     expect(arbiter.claim(11, claim)).toMatchObject({ kind: "refused", reason: "not-waited" })
   })
 
-  it("[W11] the rule applies to quorum leases too, if no member of the former membership is left", () => {
+  it("[W11] the rule applies to quorum leases too, if no member of the old membership is left", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, voice([1, 2], 5))
     const claim = voice([3, 4], 2, { waited: waited(tag(1, 1), longEnough) })
@@ -361,7 +361,7 @@ describe("releases", () => {
     expect(arbiter.claim(3, voice([3, 4], 2))).toMatchObject({ kind: "granted", ...tag(2, 3) })
   })
 
-  it("[VL7] [W13] a later membership releases a quorum lease only with a majority of its own, a greater sequence and a former member", () => {
+  it("[VL7] [W13] a later membership releases a quorum lease only with a majority of its own, a greater sequence and an old member", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, voice([1, 2], 5))
     const refusedBecause = (node: number, claim: ReturnType<typeof releaseOfVoice>) =>

@@ -1,4 +1,4 @@
-/** SPEC QD3 and QD6: partitions of a Corosync cluster, whose members claim each for itself. */
+/** SPEC QD3 and QD6: partitions of a Corosync cluster, whose members each claim separately. */
 import { expect, test } from "vitest"
 import { incarnation, nodeId } from "../../../../protocol/units.ts"
 import type { PartitionRank } from "../../../../protocol/witness/lease.ts"
@@ -35,7 +35,7 @@ test("[QD3] [W4] a member without the reply to its last renewal raises nothing",
   expect(arbiter.claim(2, member([1, 2], 4, { seen: tag(1, 1) }))).toMatchObject({ kind: "repeated", seq: 2 })
 })
 
-test("[QD3] a new holder begins without the renewals of the former one", () => {
+test("[QD3] a new holder starts without the renewals of the previous one", () => {
   const arbiter = new TestArbiter()
   arbiter.claim(1, member([1, 2], 4))
   arbiter.claim(2, member([1, 2], 4))

@@ -106,7 +106,7 @@ describe("a new session", () => {
 })
 
 describe("restarts", () => {
-  test("[K4] a restarted peer replaces its former start once it has shown that it hears this node", () => {
+  test("[K4] a restarted peer replaces its old incarnation once it has shown that it receives from this node", () => {
     const [first, second] = [start(a), start(b)]
     connect(first, second)
     const reborn = start(b, { incarnation: 2 })
@@ -131,7 +131,7 @@ describe("restarts", () => {
     expect(deliver(reborn, sealed(second, reborn))).toBe("frame")
   })
 
-  test("[K4] hellos and frames of the former start are stale once the new one is proved", () => {
+  test("[K4] hellos and frames of the old incarnation are stale once the new one is verified", () => {
     const [first, second] = [start(a), start(b)]
     connect(first, second)
     const late = [hello(second, first), sealed(second, first)]
@@ -142,7 +142,7 @@ describe("restarts", () => {
     expect(snapshot(first)).toBe(after)
   })
 
-  test("[K4] frames of the former start are taken until the new one is proved", () => {
+  test("[K4] frames of the old incarnation are accepted until the new one is verified", () => {
     const [first, second] = [start(a), start(b)]
     connect(first, second)
     const late = sealed(second, first)
@@ -181,7 +181,7 @@ describe("restarts", () => {
     expect(deliver(second, sealed(reborn, second))).toBe("frame")
   })
 
-  test("[K5] recorded hellos of former starts change nothing once the present start is proved", () => {
+  test("[K5] recorded hellos of old incarnations change nothing once the current one is verified", () => {
     const [first, second] = [start(a), start(b)]
     const recorded = [hello(second, first)]
     connect(first, second)

@@ -1,4 +1,4 @@
-/** What the keeper does with an instance, by a double that notes each verb. */
+/** What the keeper does with an instance, using a test double that records each action. */
 import { mkdtempSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"

@@ -1,4 +1,4 @@
-/** SPEC S10, S23: what checks of running resources lead to, and what keeps a node from starting a service. */
+/** SPEC S10, S23: what checks of running resources lead to, and what prevents a node from starting a service. */
 import {
   appendFileSync,
   chmodSync,

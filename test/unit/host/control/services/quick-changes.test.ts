@@ -95,7 +95,7 @@ test("[H21] a stop that never succeeds lets the process end, and is not reported
   expect(kinds()).not.toContain("control-connected")
 })
 
-test("[H21] a changed clone waits until the former one, whose stop fails, was ended by hand", async () => {
+test("[H21] a changed clone waits until the old one, whose stop fails, was killed by hand", async () => {
   const { options, next, events, kinds, runs } = stuckService({ clone: true })
   const clones = new Clones(options)
   onTestFinished(() => clones.shutDown())

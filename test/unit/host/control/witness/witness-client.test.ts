@@ -166,7 +166,7 @@ describe("a summary posted to the witness", () => {
   })
 
   it.each(["signature-invalid", "unknown-key"])(
-    "[LC15] is signed with the key in the file once the witness refuses the former one: %s",
+    "[LC15] is signed with the key in the file once the witness refuses the old one: %s",
     async (reason) => {
       const { client, outcome, posts, keyFile } = await witness((_, send) =>
         send(200, posts.length === 1 ? refusedReply(reason) : replies(signed({ counter: 2 }))),

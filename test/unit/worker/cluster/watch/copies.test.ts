@@ -74,7 +74,7 @@ describe("a witness that hibernates between posts", () => {
     },
   )
 
-  test("[CP4] raises no alert for a restart that overtakes a post of the former ring", () => {
+  test("[CP4] raises no alert for a restart that overtakes a post of the old ring", () => {
     const { post, events } = sleepyWitness()
     post(0, pair)
     post(10, copy)

@@ -1,4 +1,4 @@
-/** SPEC A2: the alarm that notices silent sites although signs of life store nothing. */
+/** SPEC A2: the alarm that notices silent sites although heartbeats store nothing. */
 import { expect, test } from "vitest"
 import { registrationOf } from "../../../../../protocol/configuration/registration.ts"
 import { siteId, type WallTime, wallTime } from "../../../../../protocol/units.ts"

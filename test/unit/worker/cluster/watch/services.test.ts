@@ -43,7 +43,7 @@ const takeover = ["service-started: on n3", "takeover: from n1 to n3"]
 const dual = "dual-active: active on n3 (ticket epoch 4) and on n1 of site north (ticket epoch 3)"
 
 describe("[S22] a service that two sites report as running", () => {
-  test("a late report of the former site after a takeover is not dual active", () => {
+  test("a late report of the old site after a takeover is not dual active", () => {
     expect(eventsOf(north(), south(), north(), north("stopping"), south())).toEqual([
       [],
       takeover,

@@ -1,4 +1,4 @@
-/** SPEC A2: which sites count as silent if a site also reports which others it hears. */
+/** SPEC A2: which sites are treated as silent if a site also reports which others it hears. */
 import { expect, test } from "vitest"
 import { registrationOf } from "../../../../../protocol/configuration/registration.ts"
 import { incarnation, nodeId, siteId, wallTime } from "../../../../../protocol/units.ts"
