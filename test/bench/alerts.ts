@@ -14,7 +14,7 @@ import { formatStatistics, statisticsOf } from "./statistics.ts"
 
 /** A cluster may report 2000 events a day: both parts together stay below. */
 const singles = 90
-/** What is measured is the witness, not the pace at which one receiver is told: a new one before its burst is used up. */
+/** Measures the witness, not one receiver's rate limit: switches to a new receiver before the burst is used up. */
 const singlesPerReceiver = 9
 const posts = 50
 const eventsPerPost = 32
@@ -57,7 +57,7 @@ async function one(poster: Poster, server: AnsweringServer, first: number): Prom
       server.of("pager").find(({ body }) => body.includes(`${subject} `)),
     )
     latencies.push(received.at - from)
-    // Over, or the next receiver would be told of it as well.
+    // Resolve it, or the next receiver would be notified of it as well.
     await poster.post([event("service-started", subject)])
   }
   return latencies

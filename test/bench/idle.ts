@@ -11,7 +11,7 @@ import type { Cluster } from "../support/cluster/cluster.ts"
 import { now } from "../support/cluster/waiting.ts"
 import { type Bench, type Section, verdictLine, withCluster } from "./section.ts"
 
-/** V8 goes on compiling for a while what is hot at last. */
+/** V8 keeps compiling recently hot code for a while. */
 const settleTime = 45_000
 const duration = 60_000
 const processorGoal = 1
@@ -19,7 +19,7 @@ const memoryGoal = 110
 
 export const idle: Section = {
   name: "idle",
-  title: `3 nodes, industrial, one service, nothing happens for ${duration / 1000} s: processor and memory of an agent`,
+  title: `3 nodes, industrial, one service, idle for ${duration / 1000} s: CPU and memory of an agent`,
   measure: (bench) => {
     const sites = [{ name: "site", nodes: ["a1", "a2", "a3"] }]
     const plan = { sites, profile: "industrial", hasWitness: false, trace: false } as const
@@ -45,7 +45,7 @@ async function measure({ say }: Bench, cluster: Cluster): Promise<void> {
   const memory = Math.max(...costs.map((cost) => cost.memory))
   say(
     verdictLine(
-      `processor at most ${processorGoal} %: ${processor.toFixed(2)} %`,
+      `CPU at most ${processorGoal} %: ${processor.toFixed(2)} %`,
       processor <= processorGoal,
     ),
   )
@@ -74,7 +74,7 @@ function runTimesOf(agent: Agent): RunTimes {
   return { realtime: runTimeOf(agent.pid), control: runTimeOf(agent.controlPid ?? 0) }
 }
 
-/** Of all threads that are there, by the scheduler's own account. */
+/** Summed over all existing threads, from the scheduler's statistics. */
 function runTimeOf(pid: number): number {
   const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) => {
     return Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8").split(" ")[0])

@@ -106,7 +106,7 @@ async function steady({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<v
   const figures = [median, p99, max].map((value) => value.toFixed(1)).join(" / ")
   say(`  renewals of a lease               ${figures} ms (median / p99 / max of ${count})`)
   say(
-    `  processor time of the witness     ${share.toFixed(1)} % of a core, ${(share / fleet.length).toFixed(4)} % a cluster`,
+    `  CPU time of the witness           ${share.toFixed(1)} % of a core, ${(share / fleet.length).toFixed(4)} % per cluster`,
   )
   say(`  its wait for a core               ${waited.toFixed(1)} % of the time`)
   // It shares the machine with the witness, and what it is late by is part of the latencies above.

@@ -1,7 +1,8 @@
 /**
- * Checks the invariants on merged traces (SPEC I1 to I4). A right is assumed to be in use from the step that acquired it to its deadline, or to the step
- * that released it, which never underestimates. Nodes on one machine are compared exactly; with a clock
- * uncertainty, only an overlap that exceeds it is a violation, and smaller possible overlaps are counted.
+ * Checks the invariants on merged traces (SPEC I1 to I4). A right is assumed to be in use from the step that acquired it
+ * to its deadline, or to the step that released it, which never underestimates. Nodes on one machine are compared
+ * exactly; with a clock uncertainty, only an overlap that exceeds it is a violation, and smaller possible overlaps are
+ * counted.
  */
 import { compareEpochs } from "../support/cluster/ledger.ts"
 import type { Agreement, Exercise, Right, Traces } from "./trace-file.ts"
@@ -26,7 +27,7 @@ export function checkTraces({ rights, exercises, agreements }: Traces, uncertain
   return { violations: [...new Set(violations)], undecided: found.filter(({ isSure }) => !isSure).length }
 }
 
-/** A time in which `by` acts for `what`; nobody else may. */
+/** An interval in which `by` acts for `what`; no other node may. */
 interface Span {
   readonly what: string
   readonly by: string

@@ -58,7 +58,7 @@ async function demonstrate({ broken, stay: stays, keep, basePort }: DemoOptions)
   const verdicts = await playAll(stepsOn(stage), say)
   const passed = isPassed(verdicts)
   say(`\n${formatTable(verdicts)}\n`)
-  // The step that reads the traces is not played once another has failed.
+  // The step that reads the traces is skipped once another has failed.
   if (!passed)
     for (const violation of checkTraces(tracesOf(stage)).violations) say(`in the traces: ${violation}`)
   say(`${passed ? "PASSED" : "FAILED"} in ${((now() - from) / 1000).toFixed(1)} s`)

@@ -2,7 +2,7 @@
 import type { Cluster } from "../support/cluster/cluster.ts"
 import type { Workplace } from "../support/cluster/workplace.ts"
 
-/** Prints the commands and waits for ever: Ctrl-C ends this process, and with it everything it has started. */
+/** Prints the commands and waits forever: Ctrl-C stops this process, and with it everything it has started. */
 export function stay({ layout, agents }: Cluster, { program, directory }: Workplace): Promise<never> {
   const quorumbeat = `${process.execPath} ${program}`
   const status = agents.map(({ node }) => `  ${quorumbeat} status --runtime-dir ${node.runtimeDirectory}`)

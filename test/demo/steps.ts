@@ -6,7 +6,7 @@ import { now, waitFor } from "../support/cluster/waiting.ts"
 import { gapMax, type Stage, ttl, ttlWaited } from "./stage.ts"
 import { type Seen, type Step, StepFailed } from "./verdict.ts"
 
-/** Limits on waiting, milliseconds. What must be fast is measured; these only end a step that does not come true. */
+/** Timeouts in milliseconds. Speed is measured separately; these only end a step that never succeeds. */
 const healthyLimit = 20_000
 const takeoverLimit = 5_000
 /** Beyond the TTL, for a holder's whole site that is gone. */
@@ -169,8 +169,8 @@ async function restartWitness(stage: Stage, duration: number): Promise<Seen> {
 }
 
 /**
- * The way to the witness first becomes slow, then ends; the WAN is cut already. An answer that is on its way at that
- * moment still arrives, late: it must not count from then.
+ * The path to the witness first becomes slow, then is cut; the WAN is cut already. An answer that is in flight at that
+ * moment still arrives, late: it must not be measured from then.
  */
 async function isolateHolder(stage: Stage): Promise<Seen> {
   const before = stage.owner()

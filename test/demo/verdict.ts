@@ -9,7 +9,7 @@ export interface Step {
 
 export interface Seen {
   readonly seen: string
-  /** The time that this step is about; `undefined`: it is about none. */
+  /** The duration that this step measures, if any. */
   readonly milliseconds: number | undefined
 }
 
@@ -33,7 +33,7 @@ export function isPassed(verdicts: readonly Verdict[]): boolean {
   return verdicts.every(({ result }) => result === "pass")
 }
 
-/** Later steps stand on earlier ones: after the first failure nothing more is played. */
+/** Later steps depend on earlier ones: after the first failure the rest are skipped. */
 export async function playAll(
   steps: readonly Step[],
   say: (line: string) => void,

@@ -1,5 +1,5 @@
 // Changes that operators and the kernel make to interfaces and addresses under a virtual IP. To add a case, add an
-// entry to the table: each one gets two new machines, `near` with the floating address and `far`.
+// entry to the table: each one gets two new machines, `near` with the virtual IP and `far`.
 
 import { expect, it, onTestFinished } from "vitest"
 import { waitFor } from "../support/cluster/waiting.ts"

@@ -45,7 +45,7 @@ class Pager {
     this.#server.closeAllConnections()
   }
 
-  /** The states in which an incident was told, each once. */
+  /** The states in which an incident was notified, each once. */
   statesOf(id: string): readonly string[] {
     return [...new Set(this.told.filter(({ labels }) => labels.incident === id).map(({ status }) => status))]
   }
@@ -129,7 +129,7 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
       pager.statesOf(id).includes(state) ? true : undefined,
     )
 
-  it("trigger, trigger again, resolve: one alert that fires and ends", async () => {
+  it("trigger, trigger again, resolve: one alert that fires and resolves", async () => {
     const id = "a".repeat(32)
     const fired = about(id)
     expect(await deliver(fired)).toEqual({ kind: "delivered", reason: "status 200", reference: undefined })
@@ -195,7 +195,7 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
     expect(classify(receiver, answer, machineTime())).toMatchObject({ kind: "message-rejected" })
   })
 
-  it("nobody listening is tried again later", async () => {
+  it("a refused connection is retried later", async () => {
     const away = { ...receiver, url: `http://127.0.0.1:${await freePort()}/` }
     expect(await deliver(about("f".repeat(32)), away)).toMatchObject({ kind: "transient" })
   })

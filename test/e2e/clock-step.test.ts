@@ -57,7 +57,7 @@ describe("[Q4] the wall clocks of the nodes", () => {
     },
   })
 
-  it("are set, each by another time, while the WAN is cut, and then the other way: nothing moves", async () => {
+  it("are set, each by a different offset, while the WAN is cut, and then the other way: nothing moves", async () => {
     const before = lab.owner()
     const { agents, network } = lab.cluster
     const setClocks = async (offsets: readonly number[]): Promise<void> => {

@@ -175,7 +175,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     }
   })
 
-  it("refuses to remove a node whose agent runs, says so, and goes on as before", async () => {
+  it("refuses to remove a node whose agent runs, explains why, and continues as before", async () => {
     const member = await apply(lab.agent("a1"), 7, 1).catch(String)
     expect(member).toContain("stop its agent first")
     await settledAt(6, 2)
@@ -239,7 +239,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     expect(await applied(of(8, 2))).toContain("configuration version 8 is active")
     await settledAt(8, 2)
 
-    // [LC15] The node that has to go on alone gets another key, which the witness then believes.
+    // [LC15] The node that has to continue alone gets another key, which the witness then trusts.
     const heir = lab.neighbour(lab.ownerAgent())
     const { keyFile, runtimeDirectory } = heir.node
     const former = readFileSync(keyFile, "utf8")
@@ -259,7 +259,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     await loseOwner()
   })
 
-  it("[LC8] does not stop a changed service while a node is away that may run it, until a person has confirmed that", async () => {
+  it("[LC8] does not stop a changed service while a node is away that may run it, until an operator has confirmed that", async () => {
     for (const agent of running(2)) if (!agent.isRunning) agent.start()
     await settledAt(9, 2)
     const [before, owner] = [lab.owner(), lab.ownerAgent()]

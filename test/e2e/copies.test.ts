@@ -114,7 +114,7 @@ describe("a machine with the files of a node", () => {
   })
 
   // Last, because the witness remembers the copy for 90 s.
-  it("[CP3] [CP4] gets no vote if it is identical: people are told, and the real node still takes over", async () => {
+  it("[CP3] [CP4] gets no vote if it is identical: operators are alerted, and the real node still takes over", async () => {
     const owner = lab.ownerAgent()
     const idle = lab.neighbour(owner)
     // The witness knows the ring once a post that was made now has been answered.

@@ -232,7 +232,7 @@ describe("the dashboard of the witness", () => {
     await view.getByRole("row", { name: /Ada acknowledge/ }).waitFor()
   })
 
-  it("silences what somebody works on", async () => {
+  it("silences an incident that an operator is working on", async () => {
     await view.getByRole("link", { name: "Silences" }).click()
     await view.getByLabel("Which incidents?").fill('site="berlin"')
     await view.getByLabel("For how many hours?").fill("2")

@@ -90,7 +90,7 @@ describe("receivers behind a real witness", () => {
 
   async function settled(name: string, state: string): Promise<Delivery> {
     return waitFor({ what: `${name} ${state}`, limit: patience, interval: 500 }, async () => {
-      // What fails becomes an incident too, and is told to the others.
+      // A failing receiver becomes an incident too, and is reported to the others.
       const found = (await deliveries()).find(
         ({ receiver, incidents }) => receiver === name && incidents[0]?.title === "service pump has failed",
       )

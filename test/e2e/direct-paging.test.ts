@@ -10,7 +10,7 @@ import { type Alert, WebhookReceiver } from "../support/cluster/webhook-receiver
 import { useLab } from "./lab.ts"
 
 const pager = new WebhookReceiver()
-/** A service with keys, to which all nodes and the witness speak: its side of the story is what a person on call sees. */
+/** A service with keys, used by all nodes and the witness: its state is what the on-call operator sees. */
 const services = new PagingServices()
 let dutyUrl = ""
 const duty = (): string =>
@@ -34,7 +34,7 @@ afterAll(() => {
   services.close()
 })
 
-/** The way to the witness counts as lost after some seconds, and a quarter of a minute is waited. */
+/** The path to the witness is treated as lost after some seconds, and the wait is 15 seconds. */
 const pagingPatience = 60_000
 
 function told(by: WebhookReceiver, kind: string, subject: string): Promise<Alert> {
@@ -54,7 +54,7 @@ function bystander(): Agent {
 }
 
 describe("[A14] direct paging", () => {
-  it("reports what happens while the witness is away; the witness reports the same when it is back, and both report the end", async () => {
+  it("reports what happens while the witness is down; the witness reports the same when it is back, and both report the end", async () => {
     expect(pager.alerts).toEqual([])
     await witnessTells(soon + duty())
     const owner = lab.ownerAgent()

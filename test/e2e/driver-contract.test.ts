@@ -120,7 +120,7 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
     expect(seen(owner)).toBe(before)
   })
 
-  it("[H6] no start begins after the right has ended, unless the lease of its epoch was renewed", async () => {
+  it("[H6] nothing starts after the right has expired, unless the lease of its epoch was renewed", async () => {
     const lease = owner.path(`${runtimeDirectory}/${title}.lease`)
     const renewed = nanosecondsOf(inMilliseconds(120_000))
     writeFileSync(lease, `${renewed}\n${epoch}\n`)
@@ -132,13 +132,13 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
     rmSync(lease)
   })
 
-  it("[H6] a cancelled start leaves nothing that a stop does not end", async () => {
+  it("[H6] a cancelled start leaves nothing that a stop does not clean up", async () => {
     const time = await timeOfStart()
     for (const share of [0, 0.4, 0.8]) {
       await call(owner, "start", { cancelAfter: Math.round(share * time) })
       expect(await call(owner, "stop")).toBe("ok")
       expect(seen(owner)).toBe("")
-      // A start that goes on in the background would be complete after this time.
+      // A start that continues in the background would be complete after this time.
       await sleep((1 - share) * time)
       expect([seen(owner), await call(owner, "monitor")]).toEqual(["", "stopped"])
       await expect.poll(programs, patience).toEqual([])

@@ -206,7 +206,7 @@ describe("[S15] a cluster whose service never stops on its own", () => {
     expect(lab.owner().epoch).toBe(before)
   })
 
-  it("has its hung owner turned off, and only then goes on elsewhere", async () => {
+  it("has its hung owner turned off, and only then continues elsewhere", async () => {
     const before = lab.owner()
     const victim = lab.ownerAgent()
     const frozenAt = Date.now()
@@ -224,7 +224,7 @@ describe("[S15] a cluster whose service never stops on its own", () => {
     controllers.get(victim.name)?.powerOn()
   })
 
-  it("waits for a person when the device does not answer, and goes on when it answers again", async () => {
+  it("waits for an operator when the device does not answer, and continues when it answers again", async () => {
     const before = lab.owner()
     const victim = lab.ownerAgent()
     const controller = controllers.get(victim.name)

@@ -79,7 +79,7 @@ async function succession(
   return { victim, heir }
 }
 
-/** Since `from` nobody but `owner` has answered, and it goes on. */
+/** Since `from` only `owner` has answered, and it still does. */
 async function undisturbed({ stage }: Scene, owner: string, from: number): Promise<void> {
   const until = now()
   for (const family of ["ipv4", "ipv6"] as const) {
@@ -91,7 +91,7 @@ async function undisturbed({ stage }: Scene, owner: string, from: number): Promi
   }
 }
 
-/** What befalls the owner moves nothing, for some seconds: the same activation goes on. */
+/** For some seconds, the owner's fault moves nothing: the same activation continues. */
 async function nothingMoves(scene: Scene, fault: (owner: string) => void): Promise<void> {
   const owner = await scene.stage.settled(patience)
   const [other = ""] = scene.stage.nodes.filter((node) => node !== owner)
@@ -212,7 +212,7 @@ describe("three nodes", () => {
     await sleep(1_000)
   })
 
-  it("[G6] [S14] a node without nft says so, and is not chosen while another can be", async () => {
+  it("[G6] [S14] a node without nft reports it, and is not chosen while another can be", async () => {
     if ((await scene.stage.settled(patience)) === "a1") {
       scene.cluster.agent("a1").signal("SIGTERM")
       await scene.stage.settled(patience, ["a2", "a3"])
@@ -271,7 +271,7 @@ describe("two nodes, one of them the tie-breaker", () => {
     await sleep(1_000)
   })
 
-  it("the node that may not go on alone stops: after a cut nobody answers twice, and it answers not at all", async () => {
+  it("the node that may not continue alone stops: after a cut there are never two owners, and it does not answer at all", async () => {
     await ownedByOther()
     scene.stage.network.cut("a2", "both")
     await scene.stage.settled(patience, ["a1"])

@@ -82,7 +82,7 @@ async function ready(driver: DrivenGate, owned = true): Promise<void> {
 }
 
 describe("the gate", () => {
-  it("[G1] an address passes, by IPv4, ARP and IPv6, only while its lease goes on; others are left alone", async () => {
+  it("[G1] an address passes, by IPv4, ARP and IPv6, only while its lease is valid; others are left alone", async () => {
     const driver = gateOf()
     await ready(driver)
     expect(open()).toEqual([false, false])
@@ -130,7 +130,7 @@ describe("the gate", () => {
   })
 
   for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
-    it(`[G2] ${signal}: the kernel closes it, no later than the lease ends`, async () => {
+    it(`[G2] ${signal}: the kernel closes it, no later than the lease expires`, async () => {
       const driver = gateOf()
       await ready(driver)
       const client = await Client.beside()
@@ -145,7 +145,7 @@ describe("the gate", () => {
     })
   }
 
-  it("[G3] a request that reaches the kernel after the lease has ended opens nothing", async () => {
+  it("[G3] a request that reaches the kernel after the lease has expired opens nothing", async () => {
     const driver = gateOf()
     await ready(driver)
     const end = endIn(await driver.says("late 3000"))
@@ -447,7 +447,7 @@ class Client {
     this.#lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
   }
 
-  /** Ready, with somebody in `near` who answers. */
+  /** Ready, with a responder in `near`. */
   static async beside(): Promise<Client> {
     const program = join(import.meta.dirname, "../support/floating/responder.ts")
     const responder = network.spawn("near", process.execPath, [program, "near", floating])

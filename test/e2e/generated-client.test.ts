@@ -32,7 +32,7 @@ interface Answer {
   readonly history: readonly { readonly text: string }[]
 }
 
-describe("a client that a generator made", () => {
+describe("a client generated from the document", () => {
   const lab = useAlertLab("generated-client")
   const server = new AnsweringServer({ pager: (response) => response.writeHead(202).end("{}") })
   afterAll(() => server.close())

@@ -33,7 +33,7 @@ describe("guard", () => {
     expect(() => readFileSync(`${file}.ran`)).toThrow("ENOENT")
   })
 
-  test("called from many at once records the highest", async () => {
+  test("called concurrently records the highest", async () => {
     const file = join(temporaryDirectory(), "epoch")
     const epochs = [3, 9, 1, 7, 5, 8, 2, 6]
     const all = await Promise.all(epochs.map((epoch) => guarded(file, `1.0.${epoch}.0`, ["true"])))

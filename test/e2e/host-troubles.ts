@@ -1,6 +1,7 @@
 /**
- * Faults that operators, programs and the kernel cause on one machine of `hosts.test.ts`, and how they are repaired. The agent is process 1 of
- * the machine. The interface `eth0` has the address for the ring, and `eth1` belongs to the network of the services.
+ * Faults that operators, programs and the kernel cause on one machine of `hosts.test.ts`, and how they are repaired. The
+ * agent is process 1 of the machine. The interface `eth0` has the address for the ring, and `eth1` belongs to the network
+ * of the services.
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { readStat } from "../../node-agent/host/programs/processes.ts"

@@ -141,7 +141,7 @@ async function inBursts(count: number, sendOne: (n: number) => Promise<void>, bu
 }
 
 /**
- * Half of them to the ring's socket, where nobody is heard who is no neighbour, half to the WAN's from the address of a node
+ * Half of them to the ring's socket, which accepts only neighbours, half to the WAN's from the address of a node
  * of the other site.
  */
 async function attack(victim: Agent, frames: readonly Buffer[], count: number): Promise<Map<string, number>> {

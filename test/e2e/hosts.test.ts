@@ -29,7 +29,7 @@ interface Case {
     readonly service: "stays" | "moves"
     /** Part of what `quorumbeat status` complains about on this machine. */
     readonly status?: string
-    /** A kind of event that this machine reports to people. */
+    /** A kind of event that this machine reports to operators. */
     readonly event?: string
     /** The interface that the ring uses on this machine. */
     readonly device?: string
@@ -136,7 +136,7 @@ it.each(cases)("$title", async ({ to, done, seen }) => {
 
 const troublesOf = (agent: Agent): Troubles => new Troubles(agent, lab.machines.network)
 
-/** Milliseconds: a disk must take writes for some time before a node counts on it again, or notices that it does not. */
+/** Milliseconds: a disk must take writes for some time before a node relies on it again, or notices that it does not. */
 const recovery = 60_000
 
 async function allSeen(
@@ -218,7 +218,7 @@ describe("a full disk for the durable record", () => {
     }
   })
 
-  it("[D1] of the owner, which must store something for a new membership: the others go on without it until there is space", async () => {
+  it("[D1] of the owner, which must store something for a new membership: the others continue without it until there is space", async () => {
     const wall = Date.now() - 1_500
     const full = troublesOf(lab.ownerAgent())
     const others = lab.others(full.agent)
@@ -230,7 +230,7 @@ describe("a full disk for the durable record", () => {
       lost?.start()
       await lab.settled(others)
       expect((await lab.presentStatusOf(full.agent)).membership).not.toBe("operational")
-      // People may know of this disk from the case before, because the end of a condition has to last.
+      // Operators may know of this disk from the case before, because the end of a condition must persist.
       await allSeen(full, wall, { service: "moves", status: "its state cannot be stored" })
     } finally {
       await full.restore()

@@ -37,14 +37,14 @@ async function cable(state: "pulled" | "in"): Promise<void> {
   })
 }
 
-/** What `far` believes, without having asked. */
+/** The neighbour entry of `far`, without a new request. */
 const believed = (address: string): string => network.run("far", "ip", ["neigh", "show", address])
 
 describe.each([
   { family: "IPv4", address: "10.77.2.100", prefix: 24 },
   { family: "IPv6", address: "fd77:2::100", prefix: 64 },
 ])("[G7] an $family address", ({ address, prefix }) => {
-  it("is there when its start is over, announced to those who had it elsewhere, and gone after its stop", async () => {
+  it("exists when its start returns, is announced to hosts with a stale entry, and is gone after its stop", async () => {
     const { says } = await driver(address, prefix)
     const elsewhere = ["replace", address, "lladdr", "02:00:00:00:00:99", "dev", "eth0", "nud", "stale"]
     network.run("far", "ip", ["neigh", ...elsewhere])
@@ -177,7 +177,7 @@ function speaker(addresses: Readonly<Record<"floating" | "own", string>>, to: st
   }
 }
 
-it("[G8] whose device nobody named is failed without a carrier as well: it is still there", async () => {
+it("[G8] without a configured device also fails on loss of carrier: it is still there", async () => {
   const { says } = await driver("10.77.2.100", 24)
   await says("start")
   await cable("pulled")
@@ -199,10 +199,10 @@ describe("[G7] where the address belongs", () => {
   })
 })
 
-it("[G7] a claim by somebody else, later, is answered by another announcement", async () => {
+it("[G7] a later claim by another host is answered by another announcement", async () => {
   const { says, printed } = await driver("10.77.2.100", 24)
   await says("start")
-  // Nobody answers it, so arping ends with a status.
+  // No host answers it, so arping exits with an error.
   const claim = ["-c", "1", "-w", "1", "-U", "-I", "eth0", "-S", "10.77.2.100", "10.77.2.100"]
   network.succeeds("far", "arping", claim)
   await waitFor({ what: "the claim seen", limit: 5_000 }, () => printed.length > 0 || undefined)

@@ -69,7 +69,7 @@ async function healthyService(name: MachineName, nodes: number): Promise<string>
   })
 }
 
-it("nobody answers on a network where no machine may be found", async () => {
+it("nothing answers on a network where no machine may be found", async () => {
   await machines.must("own", "ip link add dark type veth peer name unused && ip link set dark up")
   const { status, output } = await machines.on("own", "quorumbeat discover --seconds 1")
   expect({ status, output }).toMatchObject({
@@ -82,7 +82,7 @@ it("nobody answers on a network where no machine may be found", async () => {
 it.each([
   ["C", "\\003"],
   ["D", "\\004"],
-])("Ctrl-%s at a question of init ends it with a line of text, and leaves no file", async (_, key) => {
+])("Ctrl-%s at a prompt of init exits with a line of text, and leaves no file", async (_, key) => {
   const typed = `until grep -qs Create asked; do sleep 0.1; done; printf '${key}'; until grep -qs quorumbeat: asked; do sleep 0.1; done`
   const { status } = await machines.on(
     "a1",
@@ -183,7 +183,7 @@ it("machines are found that may be found, by broadcast and by IPv6 multicast", a
   for (const name of ["a3", "own"] as const) await machines.must(name, "nft delete table inet block")
 })
 
-it("a stranger gets few answers, and none that is longer than the question", async () => {
+it("an unknown client gets few answers, and none that is longer than the request", async () => {
   const script = `const socket = require("dgram").createSocket("udp4")
     const question = (length) => JSON.stringify({ quorumbeat: "question", id: "0".repeat(32) }).padEnd(length)
     const answers = []

@@ -96,7 +96,7 @@ describe("quorumbeat ping", () => {
 })
 
 describe("quorumbeat history", () => {
-  it("[LN13] tells in order what all nodes saw, and who did", async () => {
+  it("[LN13] lists in order what all nodes saw, and who did", async () => {
     const { runtimeDirectory } = lab.agent("a1").node
     const parameters = [lab.program, "history", "--runtime-dir", runtimeDirectory]
     const { status, stdout, stderr } = spawnSync(process.execPath, parameters, { encoding: "utf8" })
@@ -131,7 +131,7 @@ describe("quorumbeat doctor --all", () => {
 
 describe("cut between nodes", () => {
   // The simulation cuts every mesh of four nodes (`test/simulation/meshes.test.ts`).
-  it("one way, on the token's way: one of the two stays with the third node, and the rings stay as they are", async () => {
+  it("one way, on the token's path: one of the two stays with the third node, and the rings stay as they are", async () => {
     lab.machines.network.drop([{ from: "a1", to: "a2" }])
     let rings: readonly string[] = []
     const instead = (): string => rings.join("; ")

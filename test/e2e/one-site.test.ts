@@ -93,7 +93,7 @@ describe("one site of three nodes", () => {
     expect(lapses()).toEqual(lapsed)
   })
 
-  it("[H3] kill -9 of the real-time process: active elsewhere, and what it left behind ends", async () => {
+  it("[H3] kill -9 of the real-time process: active elsewhere, and what it left behind is stopped", async () => {
     const before = lab.owner()
     const victim = lab.ownerAgent()
     const { controlPid = 0 } = victim
@@ -123,7 +123,7 @@ describe("one site of three nodes", () => {
     },
   )
 
-  it("kill -9 of both processes: active elsewhere; the service that nobody stops ends by its lease", async () => {
+  it("kill -9 of both processes: active elsewhere; the orphaned service stops when its lease expires", async () => {
     const before = lab.owner()
     const victim = lab.ownerAgent()
     const [other = victim] = lab.others(victim)

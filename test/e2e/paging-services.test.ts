@@ -28,7 +28,7 @@ const settings: Readonly<Record<ServiceName | "webhook", string>> = {
   "better-stack": 'token = "0123456789abcdef"\nrequester_email = "ops@example.com"',
   webhook: `secret = "whsec_${Buffer.alloc(32, 7).toString("base64")}"`,
 }
-/** Nobody posts here but the test, when it has something to say. */
+/** Only the test posts here, and only when it needs to. */
 const quiet = '[kind.site-silent]\nfor = "1h"\n'
 const all = Object.keys(settings) as (keyof typeof settings)[]
 
@@ -64,7 +64,7 @@ describe("paging services behind a real witness", () => {
     )
   }
 
-  it("[A3] trigger, acknowledgement and resolve come at least once, and make one incident that ends", {
+  it("[A3] trigger, acknowledgement and resolve come at least once, and make one incident that is resolved", {
     timeout: 180_000,
   }, async () => {
     await lab.report("service-failed", "pump")

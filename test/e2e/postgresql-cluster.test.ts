@@ -227,7 +227,7 @@ async function writeMuch(machine: string): Promise<void> {
   client.close()
 }
 
-it("no acknowledged write is lost when the disk of the primary is full, and people learn why it moves", async () => {
+it("no acknowledged write is lost when the disk of the primary is full, and operators learn why it moves", async () => {
   const owner = await shown("all in sync", isInSync)
   const writer = new Writer(clientOf(owner), nextNumber())
   await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 20 || undefined)
@@ -243,7 +243,7 @@ it("no acknowledged write is lost when the disk of the primary is full, and peop
   await shown("all in sync again", isInSync)
 })
 
-it("writes go on when the disk of a replica is full", async () => {
+it("writes continue when the disk of a replica is full", async () => {
   const owner = await shown("all in sync", isInSync)
   const replica = neighbour(owner)
   const writer = new Writer(clientOf(owner), nextNumber())

@@ -97,7 +97,7 @@ describe("a takeover", () => {
     await formPair()
     const writer = new Writer(a1.client(), 1)
     await waitFor({ what: "writes", limit: 20_000 }, () => writer.acknowledged.length > 20 || undefined)
-    // The replica is told again whom to follow, while the primary has more than it.
+    // The replica gets its follow order again while it is behind the primary.
     for (let times = 0; times < 5; times += 1)
       expect(await a2.resource.follow(a1.peer(first), signal), "[PG3]").toBe("following")
     const killed = now()
@@ -188,7 +188,7 @@ describe("a takeover", () => {
     await a1.resource.follow(undefined, signal)
     await a2.ask("INSERT INTO written VALUES (3)")
     await a2.resource.stop(signal)
-    // A person has accepted the loss.
+    // An operator has accepted the loss.
     await a1.promote(third)
     expect(await a2.join(a1, third)).toBe("diverged")
     expect(await numbers(a2)).toEqual([2])
@@ -277,7 +277,7 @@ describe("a handover", () => {
 })
 
 describe("a primary", () => {
-  it("[PG1] waits for a replica before that counts, also while the checkpointer is busy", async () => {
+  it("[PG1] waits for a replica before that takes effect, even while the checkpointer is busy", async () => {
     await startPrimary()
     await a2.join(a1, first)
     const checkpointer = await processOf(a1, "checkpointer")
@@ -294,7 +294,7 @@ describe("a primary", () => {
     expect(await takesWrites(a1)).toBe(false)
   })
 
-  it("[PG2] goes on alone after it was told to, and is a replica after the crash of a session", async () => {
+  it("[PG2] continues alone when ordered to, and is a replica after the crash of a session", async () => {
     await formPair()
     await a2.resource.stop(signal)
     const write = takesWrites(a1)
@@ -387,7 +387,7 @@ describe("a replica", () => {
     await expect.poll(newest, { timeout: 20_000 }).toEqual(["2"])
   })
 
-  it("[PG2] [PG4] takes no writes after a person has promoted it, and is rewound, also before its next checkpoint", async () => {
+  it("[PG2] [PG4] takes no writes after an operator has promoted it, and is rewound, also before its next checkpoint", async () => {
     await formPair()
     a2.said.length = 0
     process.kill(await processOf(a2, "checkpointer"), "SIGSTOP")

@@ -31,7 +31,7 @@ afterAll(async () => {
   removeWorkplace(workplace)
 })
 
-it("the half whose heuristics pass goes on, and the other one stops", async () => {
+it("the half whose heuristics pass continues, and the other one stops", async () => {
   const halves = [["n1", "n2"] as const, ["n3", "n4"] as const]
   const [first = [], second = []] = halves
   machines.namespaces.drop(

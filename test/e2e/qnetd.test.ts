@@ -40,7 +40,7 @@ it("the nodes are never both quorate apart", () => {
   expect(outcomes.filter(({ bothQuorate }) => bothQuorate > 0)).toEqual([])
 })
 
-it("the node that goes on keeps its quorum, also while the witness restarts", () => {
+it("the node that continues keeps its quorum, also while the witness restarts", () => {
   const kept = outcomes.filter(({ trial }) => !trial.startsWith("the service on the node is killed"))
   expect(kept.filter(({ withoutQuorum }) => withoutQuorum > 0)).toEqual([])
   expect(outcomes.filter(({ isMoved }) => isMoved)).toEqual([])

@@ -111,7 +111,7 @@ it("[RS3] [RS4] [RS9] another replica takes over with every acknowledged write",
     return state === "running" && owner !== first
   })
   expectAll(second)
-  // The lost replica is given up, so writes go on without it.
+  // The lost replica is given up, so writes continue without it.
   for (let number = 0; number < 5; number++) await write(second)
   lab.agent(first).start()
   await shown("the former primary in sync again", isInSync)

@@ -27,7 +27,7 @@ const lab = useLab({
 })
 
 const hookIn = (directory: string): string => join(directory, "hook")
-/** What the hook was told. */
+/** What the hook received. */
 const toldIn = (directory: string): string => join(directory, "told")
 
 const ended = (): Promise<true> =>
@@ -123,7 +123,7 @@ describe("an agent does not start", () => {
   })
 })
 
-describe("an agent ends before it has joined a ring", () => {
+describe("an agent exits before it has joined a ring", () => {
   it("[D4] with the state of another node", async () => {
     const file = join(lab.agent("a1").node.stateDirectory, stateFileName)
     const own = readFileSync(file, "utf8")

@@ -24,7 +24,7 @@ interface StoredAnswer {
   readonly incidents?: readonly { readonly kind: string }[]
 }
 
-/** Words for people, and what depends on the day or on the work of the witness since its start. */
+/** Human-readable text, and fields that depend on the day or on the work of the witness since its start. */
 const changing = new Set([
   ...["title", "text", "now", "history", "quota"],
   ...["last_heard_at_ms", "flapping"],
@@ -39,7 +39,7 @@ function isPassing({ kind }: { readonly kind: string }): boolean {
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** What `found` lacks of `stored` or has otherwise, in words. More fields and more entries are allowed. */
+/** Describes what is missing or different in `found` compared with `stored`. Extra fields and entries are allowed. */
 function lost(stored: unknown, found: unknown, place = "answer"): readonly string[] {
   if (Array.isArray(stored)) {
     const entries: readonly unknown[] = Array.isArray(found) ? found : []

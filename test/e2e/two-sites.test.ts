@@ -74,7 +74,7 @@ describe("two sites of two nodes and a witness", () => {
       },
     )
     expect(reporter.rights.mandates[0]?.held).toBe(true)
-    // Votes that are on their way then still arrive, late: they must not count from their arrival.
+    // Votes that are in flight then still arrive, late: they must not be measured from their arrival.
     await network.setDirection(other, site, "open", delay)
     await sleep(2 * delay)
     const cut = now()
@@ -152,7 +152,7 @@ describe("a node that lost its state", () => {
     await expectNoMandate(other)
   })
 
-  it("[M9] and whose site comes back as the holder is lost: no right before all it may have promised is over", async () => {
+  it("[M9] and whose site comes back as the holder is lost: no right before all it may have promised has expired", async () => {
     const { before, site, other } = holder()
     const heirs = lab.cluster.agentsOf(other)
     await Promise.all(heirs.map((agent) => agent.kill()))

@@ -112,7 +112,7 @@ describe("two tickets", () => {
     ])
   })
 
-  it("WAN cut: each goes on in the site that has it, by the vote of the witness", async () => {
+  it("WAN cut: each continues in the site that has it, by the vote of the witness", async () => {
     const before = await bothActive()
     await lab.cluster.network.setWan("cut")
     await lab.undisturbed(before[0], ttlWaited + 3_000)

@@ -36,7 +36,7 @@ describe("three nodes", { timeout }, () => {
     await until("a periodic announcement of the new control process", misled())
   })
 
-  it("[G8] nothing moves while no node reaches anybody on the interface", async () => {
+  it("[G8] nothing moves while no node reaches any host on the interface", async () => {
     const { owner } = await lab.settled()
     const before = await lab.serviceAt(owner)
     onTestFinished(() => lab.stage.network.heal())
@@ -71,7 +71,7 @@ describe("three nodes", { timeout }, () => {
   })
 })
 
-describe("a pair, in which each node hears nobody", { timeout }, () => {
+describe("a pair, in which each node hears no peer", { timeout }, () => {
   const nodes = ["a1", "a2"]
   const lab = useLinkedNodes(11, nodes)
 

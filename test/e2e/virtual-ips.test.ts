@@ -10,7 +10,7 @@ const lab = useLinkedNodes(9, nodes)
 const { ip, answers, serviceAt, ownerAmong, settled, kill } = lab
 const has = (node: string, address: string): boolean => ip(node, "-o addr").includes(` ${address}/`)
 
-it("[G8] an address that a node has as its own stays, passes the gate, and makes the node unable", async () => {
+it("[G8] an address that a node has as its own stays, passes the gate, and makes the node ineligible", async () => {
   const { ipv4 } = lab.stage.floating
   const { owner, others } = await settled()
   const [node = "", third = ""] = others
@@ -66,7 +66,7 @@ it.each(["its gate", "its activation file"])(
   },
 )
 
-it("[G8] an owner that reaches nobody on the interface gives the address up, and is able again when it does", async () => {
+it("[G8] an owner that reaches no host on the interface gives the address up, and is eligible again when it does", async () => {
   const { owner } = await settled()
   onTestFinished(() => lab.stage.network.heal())
   lab.stage.network.cut(owner, "both")

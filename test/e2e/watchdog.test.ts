@@ -11,7 +11,7 @@ import { judge } from "../vm/verdict.ts"
 const scenario = scenarios.find((each) => nameOf(each) === "i6300esb:stop")
 
 describe("a virtual machine with a watchdog", () => {
-  it("[WD2] is reset when the agent in it stands still", { timeout: 400_000 }, async () => {
+  it("[WD2] is reset when the agent in it hangs", { timeout: 400_000 }, async () => {
     if (scenario === undefined) throw new Error("no such scenario")
     const workplace = await createWorkplace("vm")
     try {

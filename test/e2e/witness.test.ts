@@ -140,15 +140,15 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
   })
 })
 
-describe("[S22] a service that somebody starts by hand at the other site", () => {
+describe("[S22] a service started by hand at the other site", () => {
   const hasFile = ({ name }: Agent): boolean => existsSync(beaconFile(lab.cluster.layout, name))
-  /** What the witness has told people about services that run twice, oldest first. */
+  /** The witness's alerts about services that run twice, oldest first. */
   const told = (): readonly string[] =>
     lab.cluster.receiver.alerts.filter(({ kind }) => kind === "dual-active").map(({ type }) => type)
   /** Stopped resources are looked at each ten seconds; then alerts wait for their group, and the stop takes its time. */
   const limit = 3 * patience
 
-  it("is heard in the heartbeats, reported and stopped, and the rightful one goes on", async () => {
+  it("is detected in the heartbeats, reported and stopped, and the rightful one continues", async () => {
     const running = await waitFor({ what: "the beacon runs", limit, interval: pace }, async () => {
       const { services } = await lab.statusOf(lab.ownerAgent())
       const beacon = services.find(({ name }) => name === "beacon")

@@ -25,7 +25,7 @@ export interface Budget {
 export interface Bounds {
   /** Quanta from the first state on. */
   readonly depth: number
-  /** The first thing goes wrong within so many quanta. At any time unless told. */
+  /** The first fault happens within this many quanta. Default: at any time. */
   readonly firstWithin?: number
   readonly budget: Budget
   /** Quanta for which a packet may be late, or a process stand still. */
@@ -112,7 +112,7 @@ class Explorer {
     for (const disturbance of this.#disturbances(found.model)) this.#branch(found, disturbance, new Map(), 0)
   }
 
-  /** Runs the quantum once as told, and once more for each thing that may go wrong after the last that does. */
+  /** Runs the quantum once as given, and once more for each possible fault after the last given one. */
   #branch(
     found: Found,
     disturbance: Disturbance | undefined,
@@ -236,7 +236,7 @@ function textOf({ kind, ...more }: Deviation | Disturbance): string {
   return `${kind}${details.join("")}`
 }
 
-/** The core's own assertions count as violations. Anything else is a fault of the checker. */
+/** The core's own assertions are treated as violations. Anything else is a bug in the checker. */
 function brokenBy(cause: unknown): string {
   if (cause instanceof Endless) return cause.message
   // By name, because a core with a rule removed is bundled with a class of its own.

@@ -23,7 +23,7 @@ Explores all runs with a bounded number of faults within a bounded number of ${q
 has formed and runs its service. Faults: a ring or site datagram, a post or a reply is lost, is late by
 ${standard.delays.join(" or ")} quanta, or its receiver dies before it; a write is late or lost with its process; a process dies, restarts, or is
 stopped for ${standard.stands.join(" or ")} quanta; a path is cut in one or both directions, or all paths are healed; one half loses
-the witness and the other gains it (needs at least two disturbances and 100 quanta).
+the witness and the other gains it (explored with at least two disturbances and 100 quanta).
 
   --cluster NAME        ${clusterNames.join(" | ")} (default: all)
   --packets N           packet faults per run (default 1)

@@ -41,7 +41,7 @@ const isWhole = (world: World) => (): boolean =>
   )
 
 describe("[LC12] a file that the site has not agreed on", () => {
-  test.each([1, 2])("does not count on one node, with version %i, and no service notices", (version) => {
+  test.each([1, 2])("does not take effect on one node, with version %i, and no service notices", (version) => {
     const world = startedWorld(3)
     const [owner = 1] = world.active("ledger")
     const epoch = world.epochOf(owner, "ledger")
@@ -73,7 +73,7 @@ describe("[LC12] a file that the site has not agreed on", () => {
     },
   )
 
-  test("counts once all agents were stopped for it, also on a node that was away then", () => {
+  test("takes effect once all agents were stopped for it, even on a node that was away then", () => {
     const world = startedWorld(3)
     world.kill(1, 2, 3)
     restart(world, edited(3), 1, 2)
@@ -149,7 +149,7 @@ describe("[LC12] a file that the site has not agreed on", () => {
   })
 })
 
-describe("[LC12] where sites have different files, that of one site counts", () => {
+describe("[LC12] where sites have different files, one site's file wins", () => {
   const threeSites = (timings: Plain, margin = 20): ClusterConfig =>
     fileOf({
       ...sitesOf({ north: 2, south: 2, west: 2 }),

@@ -12,7 +12,7 @@ export interface Caught {
   readonly what: string
 }
 
-/** Seeds looked at before a mutation counts as one that survived. */
+/** Number of seeds to try before a mutation is considered to have survived. */
 const seedsMax = 60
 
 export async function catchMutation(

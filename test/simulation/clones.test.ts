@@ -23,7 +23,7 @@ const statesOf = (world: World, id: number) =>
 
 test("[S29] a clone runs on all its nodes, and all members know it", () => {
   const world = formed()
-  // At the start of a cluster its clones need a moment, which is no reason to call people.
+  // At the start of a cluster its clones need a moment, which is no reason to page operators.
   expect(world.log.some(({ event }) => event === "service-down")).toBe(false)
   for (const id of [1, 2, 3]) expect(statesOf(world, id)).toEqual(["1 running", "2 running", "3 running"])
 })
@@ -46,7 +46,7 @@ test("[S30] a service without a better node stays where it is", () => {
   expect(world.runUntil(() => world.active(web).length === 0, 10_000)).toBe(false)
 })
 
-test("[S28] [S29] a clone on a node in standby ends after the service that needs it", () => {
+test("[S28] [S29] a clone on a node in standby stops after the service that needs it", () => {
   const world = formed()
   const before = world.log.length
   world.command(2, { kind: "node-standby", node: nodeId(1) })

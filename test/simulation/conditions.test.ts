@@ -34,7 +34,7 @@ class Watched {
     this.world.start()
   }
 
-  /** What is told to people meanwhile. */
+  /** The notifications sent meanwhile. */
   run(seconds: number): readonly string[] {
     const sent = this.router.sent.length
     for (let second = 0; second < seconds; second += 1) {
@@ -47,7 +47,7 @@ class Watched {
       .map(({ action, incidents }) => `${action}: ${incidents.map(({ title }) => title).join(", ")}`)
   }
 
-  /** The first thing that is told to people within so many seconds. */
+  /** The first notification within the given number of seconds. */
   next(seconds: number): readonly string[] {
     for (let second = 0; second < seconds; second += 1) {
       const told = this.run(1)
@@ -69,7 +69,7 @@ class Watched {
   }
 }
 
-test.each([1, 2])("[A15] the clock of node %i is off and comes back: one incident, which ends", (id) => {
+test.each([1, 2])("[A15] the clock of node %i is off and comes back: one incident, which is resolved", (id) => {
   const watched = new Watched()
   expect(watched.run(60), "all is well").toEqual([])
   watched.world.host(id).wallOffset = 80
@@ -82,7 +82,7 @@ test.each([1, 2])("[A15] the clock of node %i is off and comes back: one inciden
   expect(watched.next(180)).toEqual([`resolve: node n${id} has a clock out of bounds`])
 })
 
-test("[A15] a clock that is put right while its node is away: its next start ends the incident", () => {
+test("[A15] a clock that is corrected while its node is away: its next start resolves the incident", () => {
   const watched = new Watched()
   watched.world.host(2).wallOffset = -80
   expect(watched.next(120).join()).toContain("trigger: node n2 has a clock out of bounds")
@@ -102,7 +102,7 @@ test.each([
     clocks: { slowdownPpm: 0, errorPpm: 2_500 },
     title: "node n2 has a hardware clock that drifts too much",
   },
-])("[A15] $title: one incident, which ends", ({ clocks, title }) => {
+])("[A15] $title: one incident, which is resolved", ({ clocks, title }) => {
   const watched = new Watched()
   const host = watched.world.host(2)
   host.clockRates = { slowdownPpm: 0, errorPpm: 0 }
@@ -113,7 +113,7 @@ test.each([
   expect(watched.next(180)).toEqual([`resolve: ${title}`])
 })
 
-test("[A15] a node with another configuration than its neighbours: one incident, which ends", () => {
+test("[A15] a node with another configuration than its neighbours: one incident, which is resolved", () => {
   const watched = new Watched()
   watched.run(30)
   const { world } = watched

@@ -33,7 +33,7 @@ test("[LC5] [W9] with a shorter TTL the rest of votes that were had under the lo
   expect(world.violations).toEqual([])
 })
 
-test("[LC5] [M9] who lost its record does not vote before a longer TTL is over that only another member knows of", () => {
+test("[LC5] [M9] a node that lost its record does not vote before a longer TTL that only another member knows of has expired", () => {
   const plain = (version: number, ttl: number): Plain => ({
     ...threePairs(),
     service: [service("ledger", selfLease)],
@@ -67,7 +67,7 @@ test("[LC5] [M9] who lost its record does not vote before a longer TTL is over t
   expect(world.violations).toEqual([])
 })
 
-test("[LC5] [M4] who was away for a whole version is bound by the TTL that it never had in use", () => {
+test("[LC5] [M4] a node that was away for a whole version is bound by the TTL that it never had in use", () => {
   const firstChoiceFirst = ["south", "north", "west"].map((name) => ({ name }))
   const plain = (version: number, ttl: number): Plain => ({
     ...sitesOf({ north: 2, south: 2, west: 2 }),
@@ -83,7 +83,7 @@ test("[LC5] [M4] who was away for a whole version is bound by the TTL that it ne
   world.kill(2)
   world.run(15_000)
   expect(apply(world, 1, plain(2, 60_000))).toContain("done")
-  // The vote of west gets free; south goes on with that of north, and counts it for a minute.
+  // West's vote becomes free; south continues with north's, and counts it for a minute.
   world.cut("south", "west")
   world.run(140_000)
   world.cut("south", "north")

@@ -6,7 +6,7 @@ import { watchedPair } from "./copy-schedules.ts"
 import { runChaos } from "./faults/chaos.ts"
 import { copyFaults } from "./faults/tables.ts"
 
-test("[CP3] a copy is refused at a site that leaves its signs of life to another site", () => {
+test("[CP3] a copy is refused at a site that leaves its heartbeats to another site", () => {
   const world = watchedPair(configOf("2x2", { timings: calmRing }))
   const south = [...world.hosts.values()].filter(({ site }) => site === "south")
   for (const host of south) world.copies.start(host, "identical")

@@ -27,7 +27,7 @@ describe("a node that starts alone after its whole site has died", () => {
     return world
   }
 
-  test("[CP3] gets the witness's vote once the ring has missed a sign of life, and nobody is alerted", () => {
+  test("[CP3] gets the witness's vote once the ring has missed a heartbeat, and no alert is raised", () => {
     const world = restarted()
     expect(witnessStatus(world, 2).reason).toBe("node-runs-elsewhere")
     expect(runsOn(world, 2, 45_000)).toBe(true)
@@ -35,14 +35,14 @@ describe("a node that starts alone after its whole site has died", () => {
     expect(world.violations).toEqual([])
   })
 
-  test("[CP6] gets it at once after `witness reclaim`", () => {
+  test("[CP6] gets it immediately after `witness reclaim`", () => {
     const world = restarted()
     expect(reclaim(world, 2)).toMatchObject({ kind: "done" })
     expect(runsOn(world, 2, 3_000)).toBe(true)
   })
 })
 
-test("[CP3] a node that restarted and met its partner takes over at once, although the witness has not heard of that", () => {
+test("[CP3] a node that restarted and met its partner takes over immediately, although the witness has not heard of that", () => {
   const world = pair()
   world.cut(1, "@witness")
   world.cut(2, "@witness")
@@ -54,7 +54,7 @@ test("[CP3] a node that restarted and met its partner takes over at once, althou
   expect(runsOn(world, 2, 8_000)).toBe(true)
 })
 
-test("[CP4] the alert about a copy ends after the copy", () => {
+test("[CP4] the alert about a copy is resolved after the copy is gone", () => {
   const world = pair()
   world.copies.start(world.host(2), "identical")
   expect(world.runUntil(() => world.core(2).view?.copies?.length === 1, 40_000)).toBe(true)

@@ -98,7 +98,7 @@ describe("what a failure costs a cluster of two nodes", () => {
     }
   })
 
-  test("[QD7] a healthy cluster posts signs of life, and one that lives on the vote a few posts a minute", () => {
+  test("[QD7] a healthy cluster posts heartbeats, and one that lives on the vote a few posts a minute", () => {
     const world = started(1)
     const postsOfDay = (): number => {
       const before = world.posts

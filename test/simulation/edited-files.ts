@@ -23,7 +23,7 @@ function editFiles(world: World, file: ClusterConfig, ...ids: readonly number[])
 const others = (world: World, id: number): readonly number[] =>
   [...world.hosts.keys()].filter((each) => each !== id)
 
-/** [V13] By its own file a node is a majority alone, while the others go on by theirs. It is restarted once more. */
+/** [V13] By its own file a node is a majority alone, while the others continue by theirs. It is restarted once more. */
 export function votesEdited(world: World): string | undefined {
   const [owner = 1] = world.active("ledger")
   const [id = 1] = others(world, owner)
@@ -58,7 +58,7 @@ const selfLease = (margin: number): Partial<ServiceConfig> => ({
   proof: { kind: "self-lease", margin: millis(margin) },
 })
 
-/** [S27] All nodes but the owner get the edited file, one after another. Then the owner's agent dies, and its service goes on. */
+/** [S27] All nodes but the owner get the edited file, one after another. Then the owner's agent dies, and its service continues. */
 function takenOver(world: World, change: Partial<ServiceConfig>): string | undefined {
   const [owner = 1] = world.active("ledger")
   for (const id of others(world, owner)) {

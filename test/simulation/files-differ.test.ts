@@ -31,7 +31,7 @@ function edited(count: number, version: number): World {
 }
 
 test.each([3, 4])(
-  "[LC6] [R6] who lost its record and who has another file: one of %i is left out",
+  "[LC6] [R6] one node lost its record and another has a different file: one of %i is left out",
   (count) => {
     const world = edited(count, 2)
     const isFormed = () => isOperational(world, 2) && sizeAt(world, 2) === count - 1
@@ -110,7 +110,7 @@ describe("[V13] votes that were edited by hand", () => {
     return world
   }
 
-  test("count at once where all agents were stopped for it", () => {
+  test("take effect immediately where all agents were stopped for it", () => {
     const world = restarted(votes(5), 1, 2, 3)
     expect(world.active("ledger")).toHaveLength(1)
     for (const other of [2, 3]) world.cut(1, other)
@@ -169,7 +169,7 @@ test("[S27] a site with an edited service leaves its ticket to the other one, un
   expect(world.violations).toEqual([])
 })
 
-test("[S27] a site whose nodes all have a file says so at once, although one of them lost its record", () => {
+test("[S27] a site whose nodes all have a file reports it immediately, although one of them lost its record", () => {
   const world = new World(calmConfigOf("2x2"), { seed: 5 })
   const file = calmConfigOf("2x2", {
     service: [service("ledger", { ...selfLease, self_lease_margin_ms: 500 })],

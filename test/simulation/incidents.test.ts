@@ -110,7 +110,7 @@ class History {
   }
 }
 
-test("[A6] when the cluster is healthy again, no incident remains open; none ends while its cause lasts", () => {
+test("[A6] when the cluster is healthy again, no incident remains open; none is resolved while its cause lasts", () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
       const history = new History()
@@ -153,7 +153,7 @@ test.each<[string, (cluster: WitnessedWorld) => void, readonly string[]]>([
     },
     ["witness-unreachable"],
   ],
-])("[A6] %s: its incidents end without an operator", (_, fail, kinds) => {
+])("[A6] %s: its incidents are resolved without an operator", (_, fail, kinds) => {
   const cluster = new WitnessedWorld(config, { seed: 7, healthEvery: 2_000 })
   cluster.world.start()
   cluster.run(30)

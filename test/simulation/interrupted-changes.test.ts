@@ -141,7 +141,7 @@ describe("[LC24] a service that has to stop for a change", () => {
       const five = calmCluster(5, 1)
       const world = started(five, { engine })
       hand(world, 2, five, changed(five))
-      // Only the node that was asked and the next one get the proposal, and the others go on without it.
+      // Only the node that was asked and the next one get the proposal, and the others continue without it.
       world.runUntil(() => world.core(2).configuration.prepared !== undefined, 5_000)
       for (const id of [2, 3]) for (const other of [1, 4, 5, "@witness"]) world.cut(id, other)
       expect(world.runUntil(() => shown(world, 1).state === "running", 20_000)).toBe(true)
@@ -261,7 +261,7 @@ describe("[LC23] a change in several steps", () => {
     },
   )
 
-  test("is named by the status, and goes on after a power failure of all nodes", async () => {
+  test("is named by the status, and continues after a power failure of all nodes", async () => {
     const afterPowerFailure = (engine?: Worlds): string => {
       const world = started(pairs, { engine })
       hand(world, 2, pairs, otherMargin)
@@ -277,7 +277,7 @@ describe("[LC23] a change in several steps", () => {
     expect(afterPowerFailure(broken)).toBe("no end")
   })
 
-  test("goes on to another address on the only link, and no service notices", () => {
+  test("moves to another address on the only link, and no service notices", () => {
     const pair = calmCluster(2, 1)
     const world = started(pair)
     const epoch = world.epochOf(1, ledger)
@@ -287,7 +287,7 @@ describe("[LC23] a change in several steps", () => {
     expect(world.epochOf(1, ledger)).toBe(epoch)
   })
 
-  test("goes on at another site, which has to order a step", () => {
+  test("continues at another site, which has to order a step", () => {
     const world = started(pairs)
     const node = [1, 2, 3, 4].map((id) => ({
       ...siteNode(id, id < 3 ? "north" : "south"),

@@ -19,7 +19,7 @@ test.each(["1x3", "2x2"] as const)(
   },
 )
 
-test("[R13] two idle nodes that are stopped one right after the other end within a second", () => {
+test("[R13] two idle nodes that are stopped one right after the other exit within a second", () => {
   for (let delay = 0; delay < 20; delay += 1) {
     const world = new World(calmConfigOf("2x2"), { seed: 5 })
     world.start()

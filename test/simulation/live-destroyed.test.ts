@@ -121,7 +121,7 @@ const pair = { north: 1, south: 1 }
 const alone = (id: number, site: string): Plain =>
   cluster(2, { [site]: 1 }, { node: [siteNode(id, site)], service: [service("ledger", selfLease)] })
 
-test("[LC21] the site that is left may lose its witness at once", () => {
+test("[LC21] the site that is left may lose its witness immediately", () => {
   const world = started(cluster(1, pair))
   world.powerOff(2)
   const next = { ...alone(1, "north"), witness: undefined }
@@ -160,14 +160,14 @@ function calledDestroyed(sites: Readonly<Record<string, number>>, engine?: World
 test.each([
   { sites: pair, voter: "isRenewedAtWitness(node, name, destroyed, now)" },
   { sites: { ...pair, west: 1 }, voter: "isSiteBound(node, name, destroyed, now)" },
-])("[LC21] a site for which somebody still votes is not destroyed: $sites", async ({ sites, voter }) => {
+])("[LC21] a site that still gets a vote is not destroyed: $sites", async ({ sites, voter }) => {
   expect(calledDestroyed(sites)).toEqual([expect.stringContaining("still renews ticket main")])
   const withoutVoter = { file: "node-agent/core/configuration/destroyed.ts", find: voter, replace: "false" }
   const broken = (await importPatched("test/simulation/world/world.ts", [withoutVoter])) as Worlds
   expect(calledDestroyed(sites, broken).join()).toContain("I1")
 })
 
-test("[LC21] nobody has to upgrade the agents of a destroyed site first", () => {
+test("[LC21] the agents of a destroyed site need not be upgraded first", () => {
   const world = started(cluster(1, whole))
   world.powerOff(3)
   world.host(3).versions = { min: 1, max: 2 }

@@ -27,7 +27,7 @@ describe.each([
   ["with a witness", (version: number) => cluster(3, version)],
   ["without", withoutWitness],
 ])("%s", (_, base) => {
-  test("a network is replaced by another one while the service goes on", () => {
+  test("a network is replaced by another one while the service continues", () => {
     const world = started(on([0], 1, base(1)))
     const epoch = epochOf(world)
     for (const [index, networks] of [[0, 1], [1], [2, 1], [2]].entries()) {

@@ -139,7 +139,7 @@ test.each([
   },
 )
 
-test("with several sites, what proves its end stays the same", () => {
+test("with several sites, its fencing method stays the same", () => {
   const two = (version: number, each: Plain): Plain => ({
     ...twoSites(),
     version,
@@ -210,7 +210,7 @@ test("[VL6] [LC8] a service that was added starts after a power failure, althoug
   expect(world.violations).toEqual([])
 })
 
-test("[R13] [LC8] a node leaves at once, although the memo has a service that was removed since", () => {
+test("[R13] [LC8] a node leaves immediately, although the memo has a service that was removed since", () => {
   const world = withMemo(ledger, billing)
   stop(world, "billing")
   world.run(2_000)
@@ -236,7 +236,7 @@ test("[LC8] a service that no node runs is removed after a node was away", () =>
   expect(apply(world, 1, { ...calmCluster(2, 2), service: [ledger] })).toContain("active")
 })
 
-test("[LC8] [S5] a service goes to another node once a person has confirmed that its only one is off", () => {
+test("[LC8] [S5] a service goes to another node once an operator has confirmed that its only one is off", () => {
   const only = (name: string) => service("billing", { ...selfLease, nodes: [name] })
   const world = started({ ...calmCluster(2, 1), service: [ledger, only("n2")] })
   expect(world.runUntil(() => world.active("billing").join() === "2", 10_000)).toBe(true)
@@ -255,7 +255,7 @@ test("[LC8] [S5] a service goes to another node once a person has confirmed that
   expect(world.violations).toEqual([])
 })
 
-test("[LC8] [S5] or once a person has confirmed that the node that is away is off", () => {
+test("[LC8] [S5] or once an operator has confirmed that the node that is away is off", () => {
   const world = started({ ...calmCluster(2, 1), service: [ledger, billing] })
   stop(world, "billing")
   world.powerOff(2)

@@ -28,7 +28,7 @@ const ledger = service("ledger", selfLease)
 const all = ["north", "south", "west"]
 const ticket = (name: string, ...sites: readonly string[]): Plain => ({ name, sites })
 
-/** One node at each site, and a ticket that all sites may hold, unless told otherwise. */
+/** One node at each site, and a ticket that all sites may hold, by default. */
 const three = (version: number, more: Plain = {}): Plain => ({
   ...sitesOf({ north: 1, south: 1, west: 1 }),
   version,
@@ -123,7 +123,7 @@ const anyTime: Patch = {
   replace: "if (needsAllSites !== undefined) return undefined",
 }
 
-test("[LC18] a ticket is added only when no site knows a former one, or two sites would act", async () => {
+test("[LC18] a ticket is added only when no site knows an old one, or two sites would act", async () => {
   expect(partedTicket()).toEqual([])
   const broken = (await importPatched("test/simulation/world/world.ts", [anyTime])) as Worlds
   expect(partedTicket(broken)).not.toEqual([])
@@ -140,7 +140,7 @@ function cameBack(more: Plain, engine?: Worlds): readonly string[] {
   expect(apply(world, at, three(2, { service: [] }))).toContain("version 2 is active")
   const answer = change(world, at, three(3, { service: [service("ledger", more)] }))
   world.run(2000)
-  // The agent ends. What it started goes on, unless it ends itself.
+  // The agent exits. Its services keep running, unless they fence themselves.
   world.kill(at)
   world.run(40_000)
   return [answer, ...world.violations]
@@ -236,7 +236,7 @@ describe("[LC19] sites", () => {
   })
 })
 
-test("[LC19] a site goes with all its nodes, whose agents end", () => {
+test("[LC19] a site goes with all its nodes, whose agents exit", () => {
   const { site, node, ...rest } = three(1)
   const east = [siteNode(4, "east"), siteNode(5, "east")]
   const world = started({

@@ -19,7 +19,7 @@ function started(plain: Plain): World {
 
 const epochOf = (world: World) => world.epochOf(world.active("ledger")[0] ?? 0, "ledger")
 
-test("a witness that joins lets either node go on alone", () => {
+test("a witness that joins lets either node continue alone", () => {
   const world = started(without(1))
   const epoch = epochOf(world)
   expect(apply(world, 1, withWitness(2))).toContain("version 2 is active")
@@ -43,7 +43,7 @@ test("a witness that goes leaves the decision to the nodes", () => {
   expect(world.violations).toEqual([])
 })
 
-test("[LC20] a witness that gets another key lets either node go on alone", () => {
+test("[LC20] a witness that gets another key lets either node continue alone", () => {
   const world = started(withWitness(1))
   const epoch = epochOf(world)
   expect(apply(world, 1, calmCluster(2, 2, { witness: { ...witness, public_key: key(1001) } }))).toContain(

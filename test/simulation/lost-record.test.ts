@@ -91,7 +91,7 @@ test("[M9] [V12] a node that lost its record does not vote with one that never k
   expect(world.violations).toEqual([])
 })
 
-test("[W6] [V12] a site that lost its pin believes no witness after a restart either, until an operator says so", () => {
+test("[W6] [V12] a site that lost its pin trusts no witness after a restart either, until an operator accepts one", () => {
   const world = new World(calmConfigOf("2x1"), { seed: 4 })
   world.start()
   world.run(20_000)
@@ -136,7 +136,7 @@ test("[V12] votes come back where the witness was never met", () => {
   expect(world.violations).toEqual([])
 })
 
-describe("[V12] a whole site asks the witness for what nobody else in it remembers", () => {
+describe("[V12] a whole site asks the witness for what none of its nodes remembers", () => {
   /** Node 1 of two acts alone under higher and higher quorum lease epochs, and loses its record. */
   function forgetsAlone(): World {
     const world = new World(calmConfigOf("1x2"), { seed: 3 })
@@ -159,7 +159,7 @@ describe("[V12] a whole site asks the witness for what nobody else in it remembe
   test.each([
     ["at once", 0],
     ["when its amnesia is over", 15_000],
-  ])("its service goes on at a higher epoch: the other node comes %s", (_, wait) => {
+  ])("its service continues at a higher epoch: the other node comes %s", (_, wait) => {
     const world = forgetsAlone()
     world.start(1)
     world.run(wait)
@@ -309,7 +309,7 @@ test("[V12] what a tie-breaker that forgot may have given away alone is not held
 test.each([
   ["with a witness", { witness }],
   ["without", {}],
-])("[LC4] [V12] %s: no change under which the votes that count would not do", (_, more) => {
+])("[LC4] [V12] %s: no change under which the valid votes would not be enough", (_, more) => {
   const world = worldOf(calmCluster(2, 1, more))
   world.start()
   world.run(8_000)
@@ -331,7 +331,7 @@ test.each([
   expect(world.violations).toEqual([])
 })
 
-test("[S2] [V12] a site that regains an epoch which a voter forgot waits for the proofs of who acted above it", () => {
+test("[S2] [V12] a site that regains an epoch which a voter forgot waits for the fencing of nodes that acted above it", () => {
   const world = worldOf({
     ...sitesOf({ north: 1, south: 1, west: 1 }),
     timings: calmRing,

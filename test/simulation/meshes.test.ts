@@ -85,7 +85,7 @@ function cutLater(count: number, graph: Graph): readonly string[] {
   cutTo(world, count, graph)
   world.run(settling)
   const faults = faultsOf(world, count, graph)
-  // A ring whose every hop works goes on, whatever does not work beside it.
+  // A ring whose every hop works continues, whatever else is broken.
   if (!isRingWhole(count, graph)) return faults
   return viewsOf(world).every((view) => view === whole) ? faults : [...faults, "the ring was whole and broke"]
 }

@@ -8,7 +8,7 @@ import { World } from "./world/world.ts"
 
 const [app, database, web] = ["app", "database", "web"]
 
-/** `web` after `app` after `database`, all on node 1 unless told otherwise. */
+/** `web` after `app` after `database`, all on node 1 by default. */
 function formed(nodes: Readonly<Record<string, readonly string[]>> = {}): World {
   const of = (name: string, after?: string) =>
     service(name, {

@@ -69,7 +69,7 @@ describe("[LN12] a ping", () => {
     expect(ping(formed(), 1, to, size).result).toMatchObject({ kind: "refused", reason })
   })
 
-  test("to a node that never started is refused at once", () => {
+  test("to a node that never started is refused immediately", () => {
     const world = new World(configOf("1x3"), { seed: 1 })
     world.start(1, 2)
     world.run(6_000)

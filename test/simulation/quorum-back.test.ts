@@ -73,7 +73,7 @@ test("[VL8] [VL5] an answer that waited for the memo is not sent when the other 
   join(3, "@witness")
   expect(world.runUntil(() => ticket(2)?.gainedAt !== undefined, 15_000)).toBe(true)
   world.cut(4, "@witness")
-  // North stands still, and so goes on with its claim, until the answer may be there.
+  // North stands still, and so continues with its claim, until the answer may be there.
   world.run(8000)
   world.freeze(1)
   world.cut(1, 3)

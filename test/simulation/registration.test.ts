@@ -70,7 +70,7 @@ describe("[W19] a file with a new version", () => {
     expect(survives((await importPatched("test/simulation/world/world.ts", [agreed])) as Worlds)).toBe(false)
   })
 
-  test("is not registered once the other nodes have gone back to the former file", () => {
+  test("is not registered once the other nodes have gone back to the old file", () => {
     const world = new World(accepted(parse(calmCluster(4, 1))), { seed: 1 })
     const restart = (version: number, ...ids: readonly number[]) => {
       world.kill(...ids)

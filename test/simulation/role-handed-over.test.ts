@@ -43,7 +43,7 @@ function startedAfter(world: World, from: number): number {
   return (starting?.at ?? Number.POSITIVE_INFINITY) - from
 }
 
-test("[S3] [W11] the grant is lost on its way, the role goes to another: it waits for the margin all the same", () => {
+test("[S3] [W11] the grant is lost in transit, the role moves to another node: it still waits for the margin", () => {
   const world = splitWorld()
   cutOff(world, 1, 2)
   letTo(world, 3, 4)

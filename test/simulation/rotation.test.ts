@@ -52,7 +52,7 @@ describe("[KR1] the ring key is replaced", () => {
 describe("an operator", () => {
   const resultOf = (world: World) => world.answers.at(-1)?.result
 
-  test("who asks again goes on with the change that is under way", () => {
+  test("a repeated request continues the change that is under way", () => {
     const world = formed("1x3")
     world.kill(3)
     rotate(world)
@@ -63,7 +63,7 @@ describe("an operator", () => {
     expect(world.runUntil(() => settledOn(world, 2), 10_000)).toBe(true)
   })
 
-  test("[KR9] is told whose agent is too old", () => {
+  test("[KR9] reports which node's agent is too old", () => {
     const world = new World(configOf("1x3"), { seed: 7 })
     world.host(3).versions = { min: 2, max: 2 }
     world.start()
@@ -144,7 +144,7 @@ test("[KR4] [KR6] a node that was left out returns, and gets the new key before 
   expect(schedules["returns-left-out"]()).toBeUndefined()
 })
 
-test("[KR8] two operators who left each other's nodes out: nodes with different keys do not answer without end", () => {
+test("[KR8] two operators who left each other's nodes out: nodes with different keys do not answer each other forever", () => {
   const world = formed("1x3")
   const sentIn = (duration: number): number => {
     const before = world.sent
@@ -172,7 +172,7 @@ const seeds = Number(process.env.SEEDS ?? 1)
 const rotations: FaultTable = [...harshFaults, [25, "rotate-key"], [6, "leave-out-of-rotation"]]
 
 test.each(layoutsOr("1x3", "2x2"))(
-  "[KR2] [KR3] amid all faults in %s, every node can open what another one seals, and rotations end",
+  "[KR2] [KR3] amid all faults in %s, every node can open what another one seals, and rotations finish",
   (layout) => {
     for (let seed = 1; seed <= seeds; seed++) {
       const worlds: World[] = []

@@ -47,7 +47,7 @@ test("[R13] [S28] the timeouts of services that stop one after the other add up"
   expectHandover(world, ["b", "a", "db"], 39_000)
 })
 
-test("[R13] [LC8] the timeout of a service that was added live counts", () => {
+test("[R13] [LC8] the timeout of a service that was added live applies", () => {
   const world = started(cluster(1, limited("db", 1_000)))
   expect(apply(world, 1, cluster(2, limited("db", 1_000), limited("slow", 120_000)))).toContain("is active")
   expect(world.runUntil(() => world.active("slow").includes(nodeId(1)), 60_000)).toBe(true)

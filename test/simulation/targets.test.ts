@@ -1,4 +1,4 @@
-/** [O7] What an operator is told when the target of a command cannot take the work. */
+/** [O7] The error that an operator gets when the target of a command cannot take the work. */
 import { expect, test } from "vitest"
 import type { OperatorCommand } from "../../node-agent/core/step/events.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../protocol/units.ts"

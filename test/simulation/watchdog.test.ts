@@ -47,7 +47,7 @@ describe("the watchdog of a node", () => {
     return world
   }
 
-  test("[WD2] [WD5] resets one whose agent stands still, before the service starts elsewhere", () => {
+  test("[WD2] [WD5] resets one whose agent hangs, before the service starts elsewhere", () => {
     const world = running()
     const from = world.now
     world.freeze(1)
@@ -97,7 +97,7 @@ describe("the watchdog of a node", () => {
     expect(reported(world).slice(2)).toEqual(["watchdog-not-fed", "watchdog-armed"])
   })
 
-  test("[WD3] is stopped when the node leaves in order", () => {
+  test("[WD3] is stopped when the node shuts down cleanly", () => {
     const world = running()
     world.event(world.host(1).id, { kind: "stop-requested" })
     world.run(10 * timeout)

@@ -10,7 +10,7 @@ const quiet = [
   ...["--disable-component-update", "--disable-sync"],
 ]
 
-/** `through` is what programs on that network are started with. `directory` gets a file. */
+/** `through` is the command prefix for programs on that network. `directory` gets a file. */
 export async function startBrowser(through: readonly string[], directory: string): Promise<Browser> {
   const executablePath = join(directory, "browser.sh")
   writeFileSync(executablePath, `#!/bin/sh\nexec ${through.join(" ")} chromium-headless-shell "$@"\n`, {
@@ -25,7 +25,7 @@ interface Violation {
   readonly nodes: readonly { readonly html: string }[]
 }
 
-/** What axe finds wrong with the accessibility of a page, one line for each kind of fault. */
+/** The accessibility violations that axe finds on a page, one line for each kind of violation. */
 export async function accessibilityFaults(page: Page): Promise<readonly string[]> {
   const source = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8")
   // The page's own security policy admits no other script, but the debugger may run one.

@@ -7,13 +7,13 @@ import type { Plain } from "./config-builder.ts"
 import { configOf, type LayoutName } from "./layouts.ts"
 import { isLongRun } from "./long-run.ts"
 
-/** A fifth of the heartbeats. A dead node is noticed after a second, and the ring lease lasts as much longer (SPEC T1). */
+/** A fifth of the heartbeats. A dead node is noticed after a second, and the ring lease is longer by the same amount (SPEC T1). */
 export const calmRing = isLongRun ? {} : { heartbeat_ms: 1_000, lease_ms: 1_200 }
 
 /** Sites renew their votes for each other every two seconds. A lost site is replaced after 16 s. */
 export const calmVotes = isLongRun ? {} : { mandate_ttl_ms: 16_000 }
 
-/** As `configOf`, with a calm ring. */
+/** Like `configOf`, with a calm ring. */
 export function calmConfigOf(layout: LayoutName, more: Plain = {}): ClusterConfig {
   return configOf(layout, { ...more, timings: { ...calmRing, ...(more.timings as Plain | undefined) } })
 }

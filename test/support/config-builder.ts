@@ -49,7 +49,7 @@ export function siteNode(id: number, site: string): Plain {
   return node(id, site, { wan: `198.51.100.${id}` })
 }
 
-/** Sites of so many nodes each, without a witness; ids go on from site to site in the order given. */
+/** Sites of the given sizes, without a witness; ids continue from site to site in the order given. */
 export function sitesOf(counts: Readonly<Record<string, number>>): Plain {
   const sites = Object.entries(counts)
   const siteOfEach = sites.flatMap(([site, count]) => new Array<string>(count).fill(site))

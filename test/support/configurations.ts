@@ -7,12 +7,12 @@ import { calmRing } from "./calm.ts"
 import { accepted, oneSite, type Plain, parse, service, witness } from "./config-builder.ts"
 import { selfLease } from "./layouts.ts"
 
-/** One site of so many nodes with a service and, unless told otherwise, a witness. */
+/** One site of the given size with a service and, by default, a witness. */
 export function cluster(count: number, version: number, more: Plain = { witness }): Plain {
   return { ...oneSite(count), version, service: [service("ledger", selfLease)], ...more }
 }
 
-/** As `cluster`, with a calm ring. */
+/** Like `cluster`, with a calm ring. */
 export function calmCluster(count: number, version: number, more: Plain = { witness }): Plain {
   return cluster(count, version, {
     ...more,
@@ -25,7 +25,7 @@ export function changeableWorld(plain: Plain, seed: number): World {
   return new World(accepted(parse(plain)), { seed, readConfiguration: readDocument })
 }
 
-/** Orders the change at a node; the answer's text once it has come. */
+/** Requests the change at a node; returns the text of the answer. */
 export function apply(world: World, at: number, plain: Plain, limit = 16_000): string {
   const request = world.command(at, { kind: "configure", document: documentOf(plain) })
   const answered = () => world.answers.find((each) => each.request === request)
@@ -45,12 +45,12 @@ export function change(world: World, at: number, plain: Plain): string {
   return answer
 }
 
-/** A machine for a node that the configuration has and the world has not. */
+/** A machine for a node that the configuration has but the world does not. */
 export function install(world: World, plain: Plain, id: number): void {
   world.install(accepted(parse(plain)), nodeId(id))
 }
 
-/** Versions in use, by node that runs. */
+/** Versions in use, by running node. */
 export function versions(world: World): readonly string[] {
   return [...world.hosts.values()].flatMap(({ id, node }) =>
     node === undefined ? [] : [`${id}:${node.config.version}`],

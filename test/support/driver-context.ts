@@ -18,7 +18,7 @@ export function contextOf(
   return createContext({ service: serviceName("db"), runtimeDirectory, ...cluster, ...more }, "db", log)
 }
 
-/** A right that ends in `duration` ms. */
+/** A right that expires in `duration` ms. */
 export function rightOf(epoch: string, duration = 60_000): Right {
   return { epoch, deadline: after(monotonicNow(), millis(duration)) }
 }

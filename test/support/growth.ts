@@ -1,13 +1,13 @@
 /** Measures how the cost of reading grows with the length of the input. */
 import { loadNative } from "../../node-agent/host/kernel/native.ts"
 
-/** Eight times the input: 8 is in proportion, and 64 with the square. */
+/** Eight times the input: a factor of 8 is linear, and 64 is quadratic. */
 const factor = 8
 /** Between the two, with room for garbage collection and for a logarithm. */
 export const growthMax = 26
 
 /**
- * How many times longer `read` takes for an input of `length` than for an eighth of it. Counts the processor
+ * How many times longer `read` takes for an input of `length` than for an eighth of it. Counts the CPU
  * time of this thread, so other work on the machine does not matter. Takes the best of several runs, unless one is enough.
  */
 export function growthOf(
@@ -24,12 +24,12 @@ export function growthOf(
   return estimate < growthMax ? estimate : costOf(readLarge) / costOf(readSmall)
 }
 
-/** Nanoseconds of one call: the best of some. */
+/** Nanoseconds per call: the best of several runs. */
 function costOf(work: () => unknown): number {
   return Math.min(...Array.from({ length: 4 }, () => costOfOne(work)))
 }
 
-/** The mean of so many calls that they take a millisecond. */
+/** The mean of enough calls to take a millisecond. */
 function costOfOne(work: () => unknown): number {
   const from = threadTime()
   for (let calls = 1; ; calls += 1) {

@@ -9,7 +9,7 @@ export interface Sample {
   readonly method: string
   readonly target: string
   readonly headers?: Readonly<Record<string, string>>
-  /** Sent as it is if it is a text, and as JSON otherwise. */
+  /** Sent as it is if it is a string, and as JSON otherwise. */
   readonly body?: unknown
 }
 

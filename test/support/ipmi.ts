@@ -1,6 +1,6 @@
 /**
- * A machine's management controller: OpenIPMI's `ipmi_sim`, accessed over the real protocol. Its power switch is a file with 0 or 1,
- * and a program that is run when the power goes.
+ * A machine's management controller: OpenIPMI's `ipmi_sim`, accessed over the real protocol. Its power switch is a file
+ * with 0 or 1, and a program that is run when the power goes.
  */
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -56,7 +56,7 @@ export class Ipmi {
     writeFileSync(this.#file("power"), "1\n")
   }
 
-  /** What was asked of the switch: `1732180000.5 off`, seconds since 1970. */
+  /** The commands that the switch received: `1732180000.5 off`, seconds since 1970. */
   get switched(): readonly { readonly at: number; readonly to: "on" | "off" }[] {
     const lines = readFileSync(this.#file("calls"), "utf8").trim().split("\n")
     return lines.filter(Boolean).map((line) => {

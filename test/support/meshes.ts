@@ -1,6 +1,6 @@
 /** Connectivity graphs: all one-way cuts, all partial meshes, and the largest ring of each (SPEC R5, R6). */
 
-/** Directed ways `a>b` that work, nodes from 1. */
+/** Directed paths `a>b` that work, nodes from 1. */
 export type Graph = ReadonlySet<string>
 
 export const nodesOf = (count: number): readonly number[] =>
@@ -23,7 +23,7 @@ export function partialMeshes(count: number): readonly Graph[] {
   })
 }
 
-/** Every set of ways. */
+/** Every set of paths. */
 export function digraphs(count: number): readonly Graph[] {
   const ways = pairsOf(count).flatMap(([a, b]) => bothWays(a, b))
   return Array.from({ length: 2 ** ways.length }, (_, bits) => graphOf(ways, bits))

@@ -9,7 +9,7 @@ const root = resolve(import.meta.dirname, "../..")
 
 /**
  * Files that take long, the slowest first. Vitest knows durations only from an earlier run on the same machine, and otherwise
- * begins with the largest files. Some of these are small.
+ * starts with the largest files. Some of these are small.
  */
 export const longest: readonly string[] = [
   "test/e2e/postgresql-cluster.test.ts",
@@ -57,7 +57,7 @@ export class MixedOrder extends BaseSequencer {
   }
 }
 
-/** Between 0 and 1, each file stands where its share of the work of its list begins. */
+/** Between 0 and 1, each file's position is the share of its list's work that precedes it. */
 function spread(
   files: readonly TestSpecification[],
 ): readonly { readonly file: TestSpecification; readonly place: number }[] {

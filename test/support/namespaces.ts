@@ -5,7 +5,7 @@ export class Namespaces {
   readonly #prefix: string
   readonly #machines = new Map<string, string>()
   readonly #switch: string
-  /** Beside br0. */
+  /** In addition to br0. */
   readonly #bridges = new Set<string>()
 
   /** `label`: at most four letters, unlike any other file's. */
@@ -27,7 +27,7 @@ export class Namespaces {
     this.connect(machine, addresses)
   }
 
-  /** Makes the interface `eth0` of a machine that has none, for example because the test has deleted it. */
+  /** Creates the interface `eth0` of a machine that has none, for example because the test has deleted it. */
   connect(machine: string, addresses: readonly string[]): void {
     const [name, port] = [this.name(machine), this.portOf(machine)]
     this.#in(this.#switch, "ip", ["link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", name])
@@ -99,7 +99,7 @@ export class Namespaces {
   }
 
   /**
-   * What the switch no longer carries, without anybody seeing a lost carrier: `from` the machine, `to` it, or both. At the
+   * What the switch no longer carries, without any loss of carrier: `from` the machine, `to` it, or both. At the
    * switch and not at the machine, where the sender would get an error that no cable gives.
    */
   cut(machine: string, direction: "from" | "to" | "both"): void {
@@ -114,7 +114,7 @@ export class Namespaces {
     )
   }
 
-  /** Ends every cut. */
+  /** Heals every cut. */
   heal(): void {
     this.#nftAtSwitch("add table bridge cut\ndelete table bridge cut\n")
   }
@@ -124,7 +124,7 @@ export class Namespaces {
     return this.#in(this.name(machine), program, parameters, input)
   }
 
-  /** Did it end with status 0? */
+  /** Whether it exited with status 0. */
   succeeds(machine: string, program: string, parameters: readonly string[]): boolean {
     try {
       this.run(machine, program, parameters)
@@ -151,7 +151,7 @@ export class Namespaces {
     return this.#switch
   }
 
-  /** Everything in them must have ended. */
+  /** All processes in them must have exited. */
   remove(): void {
     for (const name of [...this.#machines.values(), this.#switch]) run("ip", ["netns", "delete", name])
   }

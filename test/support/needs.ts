@@ -9,7 +9,7 @@ import { join } from "node:path"
 import { isNpmCacheComplete } from "./npm-cache.ts"
 
 export interface Need {
-  /** For people: the program, library or right that a test uses. */
+  /** Human-readable name of the program, library or privilege that a test uses. */
   readonly what: string
   readonly isThere: () => boolean
   /** The Debian package that provides it. Undefined if none does. */
@@ -164,7 +164,7 @@ export function treatmentOf(missing: readonly string[], isContinuousIntegration:
   return isContinuousIntegration ? "fail" : "skip"
 }
 
-/** Debian keeps the library in a folder that is named after the architecture. */
+/** Debian keeps the library in a directory that is named after the architecture. */
 export function fakeTimeLibrary(): string | undefined {
   return readdirSync("/usr/lib")
     .map((folder) => join("/usr/lib", folder, "faketime/libfaketimeMT.so.1"))
@@ -184,7 +184,7 @@ function program(name: string, from: string, tests: readonly string[]): Need {
   return { what: name, isThere: () => isOnPath(name), package: from, tests }
 }
 
-/** An ordinary user's PATH may lack the folders of system programs. */
+/** An ordinary user's PATH may not include the directories of system programs. */
 function isOnPath(name: string): boolean {
   const folders = [...(process.env.PATH ?? "").split(":"), "/usr/sbin", "/sbin"]
   return folders.some((folder) => existsSync(join(folder, name)))

@@ -15,7 +15,7 @@ export function isNpmCacheComplete(): boolean {
   return process.env[foundComplete] !== undefined || resolveDependencies("--offline")
 }
 
-/** Asks the registry for the descriptions that the cache lacks. */
+/** Asks the registry for the metadata that is missing from the cache. */
 export function completeNpmCache(): void {
   if (isNpmCacheComplete() || resolveDependencies("--prefer-offline")) process.env[foundComplete] = "true"
 }

@@ -4,10 +4,10 @@ import { join } from "node:path"
 
 export const memory = "/dev/shm"
 
-/** A folder with a file of this name is kept, because people may want to read what is in it. */
+/** A directory with a file of this name is kept, because a developer may want to inspect it. */
 export const keptMark = "kept"
 
-/** Removes what stands in `folder` under the name `<prefix><process id>...`, unless the process still exists. */
+/** Removes entries of `folder` under the name `<prefix><process id>...`, unless the process still exists. */
 export function removeOrphans(folder: string, prefix: string): void {
   if (!existsSync(folder)) return
   for (const name of readdirSync(folder)) {

@@ -13,19 +13,19 @@ export const ownMachine: PoolRunnerInitializer = {
   createPoolWorker: (options) => new OwnMachine(options),
 }
 
-/** As `ownMachine`, for files that only compute: they give way to tests that measure time. */
+/** Like `ownMachine`, for files that only compute: they yield to tests that measure time. */
 export const patientMachine: PoolRunnerInitializer = {
   name: "patient-machine",
   createPoolWorker: (options) => new OwnMachine(options, ["nice", "-n", "19"]),
 }
 
-/** The test process dies with the process that leads the run, and its namespaces with it. */
+/** The test process dies with the run's main process, and its namespaces with it. */
 const unshare = [
   ...["setpriv", "--pdeathsig", "KILL"],
   ...["unshare", "--net", "--mount", "--mount-proc", "--pid", "--fork", "--kill-child=KILL"],
 ]
 
-/** Bash is the first process, because it collects the orphans of others, and Node would not. */
+/** Bash is the first process, because it reaps orphans, and Node would not. */
 const prepare = `
 ip link set lo up
 mkdir -p /run/netns
@@ -34,7 +34,7 @@ mount -t tmpfs none /dev/shm
 "$@"
 exit $?`
 
-/** What a program is started through to run on a machine of its own. */
+/** The command prefix that runs a program on a machine of its own. */
 export const throughOwnMachine = [...unshare, "bash", "-c", prepare, "own-machine"]
 
 class OwnMachine implements PoolWorker {

@@ -1,13 +1,13 @@
 /**
  * Prints, below Vitest's own summary, the slowest test files, the tests that were skipped, and as the last line
  * `N passed, N failed[, N skipped]`, for humans and scripts. In continuous integration a skipped test is treated as a
- * failed one. A file or suite that fails outside its tests counts as one failure, and so does an error outside every file.
+ * failed one. A file or suite that fails outside its tests is treated as one failure, and so does an error outside every file.
  * A run in which no test ran is a failed run.
  */
 import type { Reporter, SerializedError, TestModule, Vitest } from "vitest/node"
 
 const slowestMax = 10
-/** Below this time nobody wants to know, in milliseconds. */
+/** Times below this are not reported, in milliseconds. */
 const slowMin = 5_000
 
 interface Outcome {

@@ -1,7 +1,8 @@
 /**
- * Vitest calls this at the start of each run, once for each project that names it. All temporary files of a run are in one directory, which a shell removes as soon as the
- * run ends, even when the run is interrupted or killed. If a test failed, the directory is kept, because logs and traces are in
- * it. The next run removes any leftovers, for example after a power failure.
+ * Vitest calls this at the start of each run, once for each project that names it. All temporary files of a run are in
+ * one directory, which a shell removes as soon as the run ends, even when the run is interrupted or killed. If a test
+ * failed, the directory is kept, because logs and traces are in it. The next run removes any leftovers, for example after
+ * a power failure.
  */
 import { spawn } from "node:child_process"
 import { mkdtempSync, writeFileSync } from "node:fs"

@@ -6,7 +6,7 @@ import type { PoolOptions, PoolRunnerInitializer, PoolWorker, TestProject, Worke
 
 export function shared(pool: PoolRunnerInitializer): PoolRunnerInitializer {
   const createPoolWorker = (options: PoolOptions) =>
-    // Workers keep the modules that they have loaded, which a person may edit.
+    // Workers keep the modules that they have loaded, which a developer may edit.
     options.project.vitest.config.watch ? pool.createPoolWorker(options) : new SharedWorker(pool, options)
   return { name: pool.name, createPoolWorker }
 }
@@ -36,7 +36,7 @@ class SharedWorker implements PoolWorker {
     if (!this.#isUsed) await this.#worker.start()
   }
 
-  /** The worker does not hear that it starts again or stops. Vitest gets the answers from here. */
+  /** The worker is not sent the start and stop messages. Vitest gets the answers from here. */
   send(message: WorkerRequest): void {
     if (message.type === "start" && this.#isUsed) this.#answer("started")
     else if (message.type === "stop") {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { type RunnerTestSuite, vi } from "vitest"
 import NativeRunner from "./native-runner.ts"
 
-/** What the last test has told to end may need so long, in milliseconds. */
+/** Milliseconds allowed for whatever the last test asked to stop. */
 const patience = 2_000
 
 // biome-ignore lint/style/noDefaultExport: Vitest takes the runner from there.

@@ -11,7 +11,7 @@ const root = resolve(import.meta.dirname, "../..")
 /** Stripping all sources takes as long as what about ten test processes would do without them. */
 const filesMin = 10
 
-/** In the folder of the run. A test may change the folder for temporary files. */
+/** In the directory of the run. A test may change the directory for temporary files. */
 const folder = join(tmpdir(), "stripped-sources")
 
 /** For the test processes of a run of `files` test files. Each strips types itself if this fails. */
@@ -22,7 +22,7 @@ export function stripSources(runFolder: string, files: number): void {
   spawnSync(process.execPath, parameters, { stdio: "ignore" })
 }
 
-/** The JavaScript of a source file. `undefined` if it has not been made. */
+/** The JavaScript of a source file. `undefined` if it has not been generated. */
 export function strippedSource(path: string): string | undefined {
   try {
     return readFileSync(join(folder, relative(root, path)), "utf8")

@@ -63,7 +63,7 @@ export class WitnessedWorld {
     }
   }
 
-  /** Lets only the alerts go on, as if nothing else changed. */
+  /** Advances only the alerts, as if nothing else changed. */
   wait(seconds: number): void {
     const end = this.now + seconds * 1_000
     for (;;) {

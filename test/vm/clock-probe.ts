@@ -123,7 +123,7 @@ async function gateEarly(handOver: (deadline: Instant) => AdjustedInstant): Prom
 
 /**
  * The same where only the timeout closes the gate. An element has an end in real time as well (SPEC G3), so real
- * time is set back. A timeout counts from the write, so the time that the write took is not its fault.
+ * time is set back. A timeout is measured from the write, so the time that the write took is not its fault.
  */
 async function timeoutEarly(): Promise<number> {
   const end = after(clock.now(), right)

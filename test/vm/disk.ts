@@ -21,7 +21,7 @@ const key = "--key /etc/quorumbeat/$(uname -n).key"
 // Real-time processes leave too little time for others in software emulation.
 const startAgent = `quorumbeat agent ${key} --scheduling none 2>>/var/lib/agent.log &`
 
-/** `say` gets each step that came true, and `told` each command. Fails with the first step that does not. */
+/** `say` gets each step that succeeded, and `told` each command. Fails with the first step that does not. */
 export async function replicateDisk(
   workplace: string,
   say: (text: string) => void,

@@ -31,7 +31,7 @@ export interface Image {
 const root = resolve(import.meta.dirname, "../..")
 /** The kernel is fetched once. */
 const cache = join(homedir(), ".cache/quorumbeat-vm")
-/** Debian's and Ubuntu's newest kernel. The flavour for clouds lacks the driver of the emulated hardware. */
+/** Debian's and Ubuntu's newest kernel. The flavour for clouds does not have the driver of the emulated hardware. */
 const kernelPackages = ["linux-image-amd64", "linux-image-generic"]
 /** Some kernels have the first one built in. */
 const drivers = ["watchdog", "i6300esb", "softdog"]

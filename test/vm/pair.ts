@@ -25,7 +25,7 @@ export class PairedMachine {
   #printed = ""
   readonly #told: (text: string) => void
 
-  /** `told` gets each command with its answer. */
+  /** The callback gets each command with its output. */
   constructor(number: 1 | 2, image: Image, folder: string, told: (text: string) => void) {
     this.#told = told
     this.name = `a${number}`

@@ -116,7 +116,7 @@ describe("lists", () => {
     expect((await cluster.describe()).events).toEqual(events)
   })
 
-  it("a cursor that is none begins the list", async () => {
+  it("an invalid cursor starts at the beginning of the list", async () => {
     const cluster = await busyCluster()
     const { events } = await cluster.ask<{ events: object[] }>("GET", "/events?after=nonsense")
     expect(events).toHaveLength(5)

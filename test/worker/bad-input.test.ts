@@ -307,7 +307,7 @@ describe("clusters and credentials", () => {
     expect([response.status, await response.json()]).toEqual([200, { status: "ok" }])
   })
 
-  it("the witness tells its public key to everybody", async () => {
+  it("the witness serves its public key without authentication", async () => {
     const response = await send("/v1/witness")
     expect([response.status, await response.json()]).toEqual([
       200,

@@ -71,7 +71,7 @@ class Service {
   }
 }
 
-test("[QD1] [QD6] of two nodes that lose each other one gets the vote, and people hear that the other is down", async () => {
+test("[QD1] [QD6] of two nodes that lose each other one gets the vote, and an alert reports that the other is down", async () => {
   const cluster = await TestCluster.create(registeredSettings)
   await cluster.rules('group_wait = "0s"\n')
   const [first, second] = [new Service(cluster, 1), new Service(cluster, 2)]

@@ -95,7 +95,7 @@ describe("a healthy cluster", () => {
     expect(events.filter(({ kind }) => kind !== "mandate-granted")).toEqual([])
   })
 
-  it("[W16] a sign of life stores nothing", async () => {
+  it("[W16] a heartbeat stores nothing", async () => {
     vi.useFakeTimers({ toFake: ["Date"], now: start })
     const cluster = await TestCluster.create()
     await cluster.node(1).post([], well("b"))

@@ -58,7 +58,7 @@ describe("the dashboard of the witness", () => {
     ).toBe(401)
   })
 
-  it("shows no control character or change of direction that a person has typed", async () => {
+  it("shows no control character or change of direction that a user has typed", async () => {
     const cluster = await TestCluster.create()
     const headers = { cookie: cookieOf(await signIn(cluster.name, operatorCredential)), origin }
     const body = JSON.stringify({ match: 'site="a"', hours: "1", reason: "new\x1b[2J\u202edisks" })
@@ -100,7 +100,7 @@ describe("the dashboard of the witness", () => {
     expect((await browse(`/dashboard/${cluster.name}/`, { headers: { cookie } })).status).toBe(401)
   })
 
-  it("admits people whom Cloudflare Access vouches for, and nobody else", async () => {
+  it("admits users authenticated by Cloudflare Access, and nobody else", async () => {
     const cluster = await TestCluster.create()
     const { privateKey, publicKey } = await jose.generateKeyPair("RS256")
     const keys = { keys: [{ ...(await jose.exportJWK(publicKey)), kid: "one", alg: "RS256" }] }
@@ -127,7 +127,7 @@ describe("the dashboard of the witness", () => {
     expect(await visit(await token("the-dashboard"), environment)).toBe(401)
   })
 
-  it("lets people try what fails once it has the whole configuration, without programs", async () => {
+  it("lets operators try what fails once it has the whole configuration, without programs", async () => {
     const cluster = await TestCluster.create()
     const cookie = cookieOf(await signIn(cluster.name, operatorCredential))
     const page = async () =>

@@ -262,7 +262,7 @@ describe("answers of receivers", () => {
     expect((await deliveries(cluster))[0]).toMatchObject({ state: "dead", attempts: 2 })
   })
 
-  it("410: given up at once; the other receivers get an incident about it and about the receiver", async () => {
+  it("410: given up immediately; the other receivers get an incident about it and about the receiver", async () => {
     vi.spyOn(globalThis, "fetch").mockImplementation(async (url) => {
       return new Response("{}", { status: String(url).includes("gone") ? 410 : 202 })
     })
@@ -284,7 +284,7 @@ describe("answers of receivers", () => {
     ])
   })
 
-  it("a redirect is not followed and counts as a failure", async () => {
+  it("a redirect is not followed and is treated as a failure", async () => {
     const fetched = vi
       .spyOn(globalThis, "fetch")
       .mockResolvedValue(
@@ -456,7 +456,7 @@ describe("targets", () => {
 })
 
 describe("the second monitoring service", () => {
-  it("[A17] gets signs of life at its interval, also after the alarm was lost", async () => {
+  it("[A17] gets heartbeats at its interval, also after the alarm was lost", async () => {
     const beats: string[] = []
     vi.spyOn(globalThis, "fetch").mockImplementation(async (url) => {
       beats.push(String(url))

@@ -104,7 +104,7 @@ describe("[A6] an incident lasts as long as its cause", () => {
     expect(await live(cluster)).toEqual([])
   })
 
-  it("an event that two nodes post counts once", async () => {
+  it("an event that two nodes post is processed once", async () => {
     const cluster = await clusterWith()
     const down = event(1, 4, "link-down", "1-2 link 1")
     await cluster.node(1).post([], { events: [down] })

@@ -154,7 +154,7 @@ function timeTogether(stage: Stage, owner: string, at: number): number {
   return first === undefined || last === undefined ? 0 : Math.max(last - first, 0)
 }
 
-/** Another node answers somebody, and the client hears an answer again. */
+/** Another node answers a probe, and the client gets a reply again. */
 async function movedFrom(owner: string, stage: Stage, at: number): Promise<boolean> {
   while (now() - at < takeoverLimit) {
     const later = stage.answers.all().filter((each) => each.family === "ipv4" && each.at > at)

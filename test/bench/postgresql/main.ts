@@ -116,7 +116,7 @@ async function measure(all: readonly Series[], faults: readonly Fault[]): Promis
   for (const series of all) await series.close()
 }
 
-/** The trials of one system. Its failure ends them, and those of the others go on. */
+/** The trials of one system. Its failure ends them, and those of the others continue. */
 class Series {
   readonly entry: Entry
   readonly outcomes: Outcome[] = []

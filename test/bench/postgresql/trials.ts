@@ -22,7 +22,7 @@ export interface Outcome {
   readonly fault: Fault
   /** The longest time in ms from one acknowledged write to the next. */
   readonly pause: number
-  /** The same from the repair until all machines have their part again. */
+  /** The same from the repair until all machines have their role again. */
   readonly pauseOfRepair: number
   /** The median time in ms from sending a write to its acknowledgement, before the fault. */
   readonly latency: number
@@ -37,13 +37,13 @@ export const roundTrip = 10
 /** Time in ms for all machines to be there, and for a takeover. No system here needs as long. */
 const wholeLimit = 240_000
 const takeoverLimit = 120_000
-/** Time in ms for which writes have to go on before the fault counts as over. */
+/** Time in ms for which writes must continue before the fault is considered over. */
 const watchedAfter = 2_000
-/** The same for a site that goes on alone, until the other site's vote has expired. */
+/** The same for a site that continues alone, until the other site's vote has expired. */
 const watchedAlone = 4_000
 /** Time in ms for which the latency is measured before each fault. */
 const watchedBefore = 500
-/** Time in ms after which nothing is left of a server that was killed, and no earlier write counts as recent. */
+/** Time in ms after which nothing is left of a server that was killed, and no earlier write is treated as recent. */
 const dyingTime = 500
 /** Time in ms between two writes. */
 const interval = 5
@@ -64,7 +64,7 @@ export class Trials {
     this.#client = client
   }
 
-  /** Resolves when all machines have their part. */
+  /** Resolves when all machines have their role. */
   static async open(system: System, directory: string): Promise<Trials> {
     mkdirSync(directory)
     const { databases, helpers, sites } = system.layout
@@ -86,7 +86,7 @@ export class Trials {
     return trials
   }
 
-  /** Resolves when all machines have their part again. */
+  /** Resolves when all machines have their role again. */
   async cause(fault: Fault, repeat: number): Promise<Outcome> {
     if (fault === "primary-site-lost") await this.#settled()
     this.#client.resume()
@@ -165,7 +165,7 @@ export class Trials {
   }
 
   async #whole(): Promise<void> {
-    await waitFor({ what: "all machines have their part", limit: wholeLimit, interval: 500 }, async () => {
+    await waitFor({ what: "all machines have their role", limit: wholeLimit, interval: 500 }, async () => {
       const { machine } = await this.#client.writing(wholeLimit)
       return (await this.#system.isWhole(this.#stage, machine)) || undefined
     })

@@ -73,7 +73,7 @@ async function send(native: Native, rate: number, seconds: number, file: string)
     try {
       sent += sendMany(descriptor, bytes, bytes.length, 0) / length
     } catch {
-      // The queue is full, or nobody listens any more.
+      // The queue is full, or nothing is listening any more.
       refused += 1
       await sleep(1)
     }

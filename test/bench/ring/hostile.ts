@@ -112,7 +112,7 @@ async function attack(
   }
   pretendToBe(network, stranger, addresses.living)
   say(
-    "  kind             offered a second   read a second   processor   genuine lost   views   leases lapsed   loop late",
+    "  kind             offered a second   read a second         CPU   genuine lost   views   leases lapsed   loop late",
   )
   await oneKind("none", () => sleep(seconds * 1000, { sent: 0, elapsed: seconds * 1000 }))
   for (const { name, from, make } of chosen) {
@@ -225,7 +225,7 @@ async function refused(ring: QuorumbeatRing, node: string): Promise<number> {
   return drops.reduce((sum, each) => sum + each, oversized + foreign + (shed ?? 0))
 }
 
-/** The machine may send from that address and nobody learns of it: it neither asks nor answers in its name. */
+/** The machine may send from that address unnoticed: it sends no requests or replies for it. */
 function pretendToBe({ namespaces }: RingNetwork, machine: string, address: string): void {
   namespaces.run(machine, "sysctl", [
     "-qw",

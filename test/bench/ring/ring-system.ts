@@ -14,9 +14,9 @@ export interface RingSystem {
   kill(node: string): void
   /** Processes of the node, by what they are. */
   processes(node: string): Readonly<Record<string, number>>
-  /** The latest memberships that the node told of, oldest first. */
+  /** The latest memberships that the node reported, oldest first. */
   views(node: string): readonly ViewSeen[]
-  /** The node that runs the service; `undefined`: nobody yet, or there is no service. */
+  /** The node that runs the service; `undefined`: none yet, or there is no service. */
   owner?(): string | undefined
   /** When a successor that is not one of the previous owners had the service, at or after `from`. */
   successions?(from: number, former: string): Succession | undefined
@@ -35,7 +35,7 @@ export interface Succession {
   readonly running: number
 }
 
-/** Milliseconds on a processor since the start, of all threads that are there, by the scheduler's own account. */
+/** CPU time in milliseconds since the start, summed over all existing threads, from the scheduler's statistics. */
 export function runTimeOf(pid: number): number {
   try {
     const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) =>

@@ -121,7 +121,7 @@ export function line(
       `${cost.memory.toFixed(0)} MiB`.padStart(8),
       `${cost.packets.toFixed(1)}/s ${Math.round(cost.bytes)} B/s`.padStart(20),
       `${(cost.packets * count).toFixed(0)}/s`.padStart(9),
-      collateral === 0 ? "" : `  ${collateral} views lost a live node`,
+      collateral === 0 ? "" : `  ${collateral} memberships lost a live node`,
     ].join(""),
   )
 }
@@ -133,7 +133,7 @@ function spread({ count, min, median, max }: Statistics): string {
 /** The same core in virtual time: what the protocol takes, on nodes that have a processor each and all the time they need. */
 export async function virtualSizes(bench: Bench): Promise<void> {
   bench.say(
-    "\nVirtual time: the same core, 0.3 ms a datagram, no processor time counted; kill to last view, and running elsewhere",
+    "\nVirtual time: the same core, 0.3 ms per datagram, no CPU time counted; kill to last view, and running elsewhere",
   )
   for (const profile of bench.profiles) {
     let smallest: number | undefined

@@ -54,8 +54,8 @@ async function underLoad({ workplace, minutes }: Bench, ring: QuorumbeatRing): P
     (kind, at) => count(kind) - (before[at] ?? 0),
   )
   return (
-    `${views + gathers === 0 ? "no view changed" : `${views} views installed, ${gathers} times somebody gathered`}, ` +
-    `${lapses} leases lapsed, ${starts} services started anew; largest lateness ${late.worst.toFixed(1)} ms` +
+    `${views + gathers === 0 ? "no membership change" : `${views} memberships installed, ${gathers} gather rounds`}, ` +
+    `${lapses} leases lapsed, ${starts} services restarted; largest lateness ${late.worst.toFixed(1)} ms` +
     ` (before the load ${late.before.toFixed(1)} ms)`
   )
 }

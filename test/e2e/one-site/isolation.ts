@@ -16,7 +16,7 @@ function loggedAt({ node }: Agent, event: string): number {
 
 export function testIsolation(lab: Lab): void {
   describe("a node that no other node hears", () => {
-    it("[H17] [R13] keeps what led to the loss of its right, and ends in order within a second when it is stopped", async () => {
+    it("[H17] [R13] records what led to the loss of its right, and exits cleanly within a second when it is stopped", async () => {
       const owner = lab.ownerAgent()
       const { runtimeDirectory, stateDirectory } = owner.node
       const folder = join(stateDirectory, "blackbox")

@@ -41,7 +41,7 @@ export function testPlacement(lab: Lab): void {
   }
 
   describe("placement", () => {
-    it("[S16] [S12] [S18] standby hands over in order, and nothing goes to where it may not", async () => {
+    it("[S16] [S12] [S18] standby switches over cleanly, and nothing goes to where it may not", async () => {
       const before = lab.owner()
       const former = lab.ownerAgent()
       const node = nodeId(former.node.id)
@@ -69,7 +69,7 @@ export function testPlacement(lab: Lab): void {
       await operate(former, { kind: "node-online", node: last })
     })
 
-    it("[S17] maintenance: nothing moves, whatever dies; afterwards what died is made good", async () => {
+    it("[S17] maintenance: nothing moves, whatever dies; afterwards what died is recovered", async () => {
       const before = lab.owner()
       const owner = lab.ownerAgent()
       const beacon = lab.agent(await beaconRuns(owner))
@@ -105,7 +105,7 @@ export function testPlacement(lab: Lab): void {
       await shown(agent, "beacon", "has no failures", ({ failures }) => failures.length === 0)
     })
 
-    it("[S22] a copy that somebody starts by hand is reported and stopped, and the rightful one goes on", async () => {
+    it("[S22] a copy started by hand is reported and stopped, and the rightful one continues", async () => {
       const agent = lab.ownerAgent()
       const place = await beaconRuns(agent)
       const { epoch } = await shown(agent, "beacon", "runs", ({ state }) => state === "running")

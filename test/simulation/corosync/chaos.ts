@@ -84,7 +84,7 @@ const faults: readonly Fault[] = [
   },
   (world) => world.witness.restart(),
   (world) => {
-    // A backup is restored. Until an operator knows, the simulated witness drops what nobody could detect.
+    // A backup is restored. Until an operator knows, the simulated witness drops what no node could detect.
     if (world.isSetBack) return
     const { state } = world.witness
     world.isSetBack = true

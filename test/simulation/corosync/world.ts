@@ -56,13 +56,13 @@ export interface Machine {
   ring: Partition["ring"]
   members: readonly number[]
   heuristics: Partition["heuristics"]
-  /** What corosync counts for `ring`; `waiting`: nothing was said, and its synchronisation waits. */
+  /** What corosync counts for `ring`; `waiting`: no answer yet, and its synchronisation waits. */
   vote: "ack" | "nack" | "waiting"
   /** When the service first heard of `ring`. */
   toldAt: number
   service: VoteState | undefined
   isFrozen: boolean
-  /** Corosync counts no vote of a service that stands still after this time. */
+  /** Corosync counts no vote of a service that is frozen after this time. */
   heardUntil: number
   isConnected: boolean
   /** Rises with each start. */

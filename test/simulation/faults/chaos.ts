@@ -16,13 +16,13 @@ export interface ChaosOptions {
   /** Faults drawn before they stop. */
   readonly faults?: number
   readonly world?: WorldOptions
-  /** What may go wrong; only the most usual unless told. */
+  /** What may go wrong; only the most usual by default. */
   readonly table?: FaultTable
   /** Gets hold of the world before it starts, to look into it. */
   readonly onWorld?: (world: World) => void
   /** `violation`: only invariants are of interest, not whether the service recovers. */
   readonly until?: "recovery" | "violation"
-  /** What goes on beside the faults, before each of them. */
+  /** Other activity, run before each fault. */
   readonly alongside?: (world: World) => void
 }
 
@@ -67,7 +67,7 @@ export function runChaos(options: ChaosOptions): ChaosResult {
   return { violations: world.violations, stuck, recovery, moves }
 }
 
-/** All faults stop; an operator wants the service, and believes the witness again once every lease has run out. */
+/** All faults stop; an operator wants the service, and trusts the witness again once every lease has expired. */
 function recover(world: World, faults: Faults): Pick<ChaosResult, "stuck" | "recovery"> {
   faults.mend()
   world.run(12_000)
@@ -85,7 +85,7 @@ function recover(world: World, faults: Faults): Pick<ChaosResult, "stuck" | "rec
   return { stuck: active ? undefined : pictureOf(world), recovery: world.now - from }
 }
 
-/** Where every node stands, for people. */
+/** A human-readable summary of every node's state. */
 export function pictureOf(world: World): string {
   return [...world.hosts]
     .map(([id, { node }]) => {

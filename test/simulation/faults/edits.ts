@@ -187,8 +187,8 @@ export class Edits {
 }
 
 /**
- * A live change was interrupted by a file without the witness. It could go on at one site, and another site that missed it would
- * learn of new addresses only from the witness (SPEC LC13).
+ * A live change was interrupted by a file without the witness. It could continue at one site, and another site that
+ * missed it would learn of new addresses only from the witness (SPEC LC13).
  */
 function wasChanging({ hosts }: World, { witness }: ClusterConfig): boolean {
   const prepared = [...hosts.values()].flatMap(({ disk }) => disk?.configuration?.prepared ?? [])

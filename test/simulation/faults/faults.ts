@@ -294,7 +294,7 @@ export class Faults {
     }
   }
 
-  /** One link of everybody, one of a pair, or one direction of it. */
+  /** One link of all nodes, one of a pair, or one direction of it. */
   #linkCut(anyone: number): readonly string[] {
     const other = this.#pick(this.#ids)
     const link = this.#pick([0, 1, "wan"])
@@ -364,7 +364,7 @@ export class Faults {
     const { node } = world.host(id)
     if (node === undefined) return
     world.powerOff(id)
-    // Somebody has seen that it is off, and says so.
+    // An operator confirms that it is off.
     const witnesses = this.#ids.filter(
       (other) => other !== id && world.host(other).site === world.host(id).site,
     )

@@ -1,8 +1,8 @@
 /**
- * A healthy ring of three with the packet loss of an ordinary network, for days: how often its membership changes, compared with what
- * probability predicts. A hop fails when `misses` transmissions in a row bring no acknowledgement, each for the loss of the
- * token or of its acknowledgement on every link: an upper bound, since a token that arrived travels on although nothing
- * acknowledges it, and its next visit ends the waiting.
+ * A healthy ring of three with the packet loss of an ordinary network, for days: how often its membership changes,
+ * compared with what probability predicts. A hop fails when `misses` transmissions in a row bring no acknowledgement,
+ * each for the loss of the token or of its acknowledgement on every link: an upper bound, since a token that arrived
+ * travels on although nothing acknowledges it, and its next visit ends the waiting.
  */
 
 import { createHash } from "node:crypto"
@@ -55,7 +55,7 @@ export function runQuiet({ days, profile, links, seed }: QuietOptions): QuietRes
     last = handled
     world.log.splice(0, world.log.length - 100)
   }
-  // A sending counts as lost when its token or its acknowledgement is lost on all links.
+  // A sending is treated as lost when its token or its acknowledgement is lost on all links.
   const sendingFails = 1 - (1 - loss ** links) ** 2
   const predicted = hops * sendingFails ** misses
   return {

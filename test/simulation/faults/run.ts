@@ -27,11 +27,11 @@ export interface RunOptions {
   readonly trace?: (line: string) => void
   /** `violation`: only invariants are of interest, not whether services recover. */
   readonly until?: "recovery" | "violation"
-  /** What may go wrong; everything unless told. */
+  /** What may go wrong; everything by default. */
   readonly table?: FaultTable
-  /** Whether the first service has replicas; not unless told. */
+  /** Whether the first service has replicas; false by default. */
   readonly ledger?: Ledger
-  /** Which settings are edited by hand; all unless told. */
+  /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
 }
 
@@ -179,7 +179,7 @@ const commandEvery = 3000
 
 /**
  * P1: by then the slowest of everything has happened once after another: a held-off node is let in again, amnesia and a
- * stranger's leases have expired, quorum lease and ticket are waited out, claimants have backed off, a margin has passed.
+ * foreign leases have expired, quorum lease and ticket are waited out, claimants have backed off, a margin has passed.
  */
 export function recoveryBound({ timings, sites, services, witness }: ClusterConfig): number {
   const { lease, gatherWait, voiceTtl, mandateTtl, renewal, claimStagger, rho } = timings
@@ -211,12 +211,12 @@ function recover(
 ): Pick<RunResult, "stuck" | "recovery"> {
   const from = world.now
   faults.mend()
-  // A witness that was set back is believed again by an operator who knows that every lease has run out.
+  // A witness that was set back is trusted again by an operator who knows that every lease has run out.
   const leases = files.map(
     ({ timings: { voiceTtl, mandateTtl, rho } }) => Math.max(voiceTtl, 1.4 * mandateTtl) * (1 + 3 * rho),
   )
   world.run(Math.max(...leases))
-  // Nor does a service start that comes after one for which a person has to speak.
+  // Nor does a service start that comes after one that needs an operator's confirmation.
   const isByPerson = (name: ServiceName): boolean =>
     files.some(({ services }) =>
       services.some(

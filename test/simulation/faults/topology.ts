@@ -31,7 +31,7 @@ export function drawTopology(
   throw new Error("no valid configuration drawn")
 }
 
-/** In a few words, for people. */
+/** A short human-readable description. */
 export function describeTopology(config: ClusterConfig): string {
   const sites = config.sites.map(({ name, policy, tieBreaker }) => {
     const count = config.nodes.filter((node) => node.site === name).length

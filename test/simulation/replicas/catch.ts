@@ -5,7 +5,7 @@ import type { Schedule } from "../schedules.ts"
 import type { ReplicaMutation } from "./mutations.ts"
 import type * as schedulesModule from "./schedules.ts"
 
-/** Seeds looked at before a mutation counts as one that survived. */
+/** Number of seeds to try before a mutation is considered to have survived. */
 const seedsMax = 40
 
 /** What broke first; undefined if nothing did. */

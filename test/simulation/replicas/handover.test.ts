@@ -255,7 +255,7 @@ test.each<[string, (world: World) => void, Setup]>([
   expect([holds(world, 1), seen(world, "mandate-released")]).toEqual([true, []])
 })
 
-test("[RS21] a site without words stands back after 20 s, and an operator can accept the loss there", () => {
+test("[RS21] a site without confirmations backs off after 20 s, and an operator can accept the loss there", () => {
   const world = inSync("2x1")
   world.powerOff(1, 2)
   world.witness.replace()
@@ -275,7 +275,7 @@ test("[RS21] a site without words stands back after 20 s, and an operator can ac
 })
 
 test.each(["2x1", "2x2"] as const)(
-  "[RS27] %s: a node of another site that leaves is out of the set at once",
+  "[RS27] %s: a node of another site that leaves is out of the set immediately",
   (layout) => {
     const world = inSync(layout)
     const id = world.hosts.size
@@ -301,7 +301,7 @@ test("[RS24] [RS27] nodes of a silent site keep no other node from joining", () 
   writesOn(world, [2], 20_000)
 })
 
-test("[RS27] `synchronous` counts for each site", () => {
+test("[RS27] `synchronous` applies per site", () => {
   const world = inSync("2x3", { keys: { synchronous: 1 }, size: 3 })
   world.run(6_000)
   expect(setAt(world, 1)).toEqual([1, 2, 4])

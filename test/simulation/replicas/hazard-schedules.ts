@@ -116,8 +116,8 @@ function joinsUnheard(config: ClusterConfig): string | undefined {
 }
 
 /**
- * [RS19] [RS23] North goes on alone, and only west knows. South gets the vote of west without its word, and has only an old
- * heartbeat from there.
+ * [RS19] [RS23] North continues alone, and only west knows. South gets the vote of west without its confirmation, and has
+ * only an old heartbeat from there.
  */
 function voteWithoutWord(config: ClusterConfig): string | undefined {
   const world = allInSync(config)
@@ -169,7 +169,7 @@ function wordFromMemory(config: ClusterConfig): string | undefined {
   return endWithoutNorth(world)
 }
 
-/** [RS23] West has named the set in which node 2 leaves. Its word counts no longer than its vote. */
+/** [RS23] West has named the set in which node 2 leaves. Its confirmation is valid no longer than its vote. */
 function wordOutlivesVote(config: ClusterConfig): string | undefined {
   const world = allInSync(config)
   const words = () => world.core(1).tickets.get(main)?.words ?? []

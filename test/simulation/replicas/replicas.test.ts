@@ -70,7 +70,7 @@ test.each(replicaMutations)("without `$rule` something breaks", async (mutation)
 const written = (world: World): number => world.books.count(ledger)
 
 test.each([false, true])(
-  "[RS10] [RS12] writes go on without a lost replica, in maintenance: %s",
+  "[RS10] [RS12] writes continue without a lost replica, in maintenance: %s",
   (isMaintained) => {
     const world = inSyncWorld(configOf("1x3"))
     if (isMaintained) world.command(1, { kind: "maintenance-on", service: undefined })
@@ -278,7 +278,7 @@ test("[RS18] without a known set, all nodes have to be there, and the furthest d
   expect(world.violations).toEqual([])
 })
 
-test("[RS21] a site outside the ticket reports no data that it lacks", () => {
+test("[RS21] a site outside the ticket reports no data that it does not have", () => {
   const plain = {
     ...sitesOf({ north: 2, south: 2, west: 1 }),
     ticket: [{ name: "main", sites: ["north", "south"] }],

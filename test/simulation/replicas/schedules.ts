@@ -32,7 +32,7 @@ export function setIn(world: World): readonly number[] {
 
 const other = (id: number): number => 3 - id
 
-/** [RS3] The replica falls out, the primary goes on alone and dies, and the replica has old data. */
+/** [RS3] The replica drops out, the primary continues alone and dies, and the replica has old data. */
 function oldReplica(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
   world.powerOff(2)
@@ -80,7 +80,7 @@ function allRestarted(config: ClusterConfig): string | undefined {
 
 /**
  * [RS4] The replica coordinates, and is cut off when its disk has the set that it joins, which no other node has received. It
- * may be promoted, so the primary must not go on without it.
+ * may be promoted, so the primary must not continue without it.
  */
 function joinedUnheard(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
@@ -170,7 +170,7 @@ function stoodStill(config: ClusterConfig): string | undefined {
   return isBack ? undefined : "the former primary goes on"
 }
 
-/** [RS17] An accepted loss does not count for the sets that come after it. */
+/** [RS17] An accepted loss does not apply to the sets that come after it. */
 function acceptedOnce(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
   for (const id of [2, 3]) world.replicas.cuts.add(`1>${id}`)

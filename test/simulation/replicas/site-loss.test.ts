@@ -115,7 +115,7 @@ test("without the key the status says that a takeover needs accept-loss, and sta
   expect(world.active(ledger)).toEqual([])
 })
 
-test("after a cut no site says survived, and the alert ends when the other site is in sync again", () => {
+test("after a cut no site reports survived, and the alert is resolved when the other site is in sync again", () => {
   const world = started("2x1")
   world.cut(2, "@witness")
   cutWan(world)
@@ -208,7 +208,7 @@ test("a replaced witness would not let the other site take over, and the status 
   expect(textAt(world, 1)).toMatch(/site loss +ledger: not survived: .*witness/)
 })
 
-test("the alerts end when the key is switched off while the primary is alone", () => {
+test("the alerts are resolved when the key is switched off while the primary is alone", () => {
   const world = started("2x1")
   const company = () => lastEvent(world, /^service-(alone|in-sync)$/)
   world.replicas.cuts.add("1>2")
@@ -228,7 +228,7 @@ test("`quorumbeat simulate` shows a takeover by the other site only with the key
   expect([after(inSync), after({})]).toEqual([[2], []])
 })
 
-test("a new primary ends the alert of the old one, although it has never raised it", () => {
+test("a new primary resolves the alert of the old one, although it has never raised it", () => {
   const world = started("2x2")
   const reports = () => world.log.filter(({ event }) => /^service-(exposed|covered)$/.test(event)).length
   const before = reports()

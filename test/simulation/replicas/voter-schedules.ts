@@ -44,7 +44,7 @@ function move(world: World, from: string, to: string): void {
   must(writesAt(world, to, 15_000), `the ticket did not move to ${to}`)
 }
 
-/** South has the primary and goes on alone. North still takes its nodes for being in sync. */
+/** South has the primary and continues alone. North still assumes that its nodes are in sync. */
 function southAlone(config: ClusterConfig): World {
   const world = inSync(config)
   move(world, "north", "south")
@@ -64,7 +64,7 @@ function acceptWitness(world: World, at: number): void {
   world.command(at, { kind: "witness-accept" })
 }
 
-/** The witness is made again after it alone was told that north is behind. */
+/** The witness is recreated after it alone learned that north is behind. */
 function blankWitness(config: ClusterConfig): string | undefined {
   const world = southAlone(config)
   world.powerOff(2)
@@ -128,7 +128,7 @@ function forgetfulMajority(config: ClusterConfig): string | undefined {
   return outcome(world, !writesAt(world, "north"), "old data were promoted")
 }
 
-/** After each loss of state, the voter counts again without an operator, so the next loss of a site is survived. */
+/** After each loss of state, the voter is valid again without an operator, so the next loss of a site is survived. */
 function countsAgain(config: ClusterConfig): string | undefined {
   const world = inSync(config)
   world.witness.replace()
@@ -209,7 +209,7 @@ function earlierLineage(config: ClusterConfig): string | undefined {
   return outcome(world, writesAt(world, "south", 1_000), "south did not go on alone")
 }
 
-/** South accepts a loss and fails before another voter hears of it. North goes on, and is lost later. */
+/** South accepts a loss and fails before another voter hears of it. North continues, and is lost later. */
 function acceptedUnheard(config: ClusterConfig): string | undefined {
   const world = started(config)
   must(writesAt(world, "north"), "no start")
@@ -267,7 +267,7 @@ function olderSite(config: ClusterConfig): string | undefined {
   return outcome(world, votersAt(world, 2) !== undefined, "the set names no voters after the upgrade")
 }
 
-/** Version 3 at south goes on alone, and neither north nor the witness is told. */
+/** Version 3 at south continues alone, and neither north nor the witness learns of it. */
 function olderHolderLost(config: ClusterConfig): string | undefined {
   const world = new World(replicated(config), { seed: 1 })
   world.replicas.sharesNetwork = true

@@ -19,7 +19,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     ],
   ],
   [
-    "[RS26] an accepted loss stands in for the words",
+    "[RS26] an accepted loss replaces the confirmations",
     "blank-witness",
     [patch(`${ticket}/words.ts`, "!isLossAccepted(node, service) && ", "")],
   ],
@@ -29,7 +29,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
     [patch("worker/arbiter/arbiter.ts", "current = withoutInSyncSets(current)", "current = { ...current }")],
   ],
   [
-    "[RS26] the word of a site without a set does not count",
+    "[RS26] a confirmation from a site without a set is ignored",
     "forgetful-site",
     [patch(`${ticket}/acts.ts`, "counts: isAtVoters(node, set) }", "counts: true }")],
   ],

@@ -263,7 +263,7 @@ export class World extends Simulator {
     instance.data = cutTo(instance.data, Math.max(0, lengthOf(instance.data) - count))
   }
 
-  /** An operator accepts the loss of the writes that the named node lacks. */
+  /** An operator accepts the loss of the writes that the named node is missing. */
   #acceptLoss(
     core: NodeState,
     { service, node }: OperatorCommand & { readonly kind: "service-accept-loss" },

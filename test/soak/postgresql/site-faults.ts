@@ -65,7 +65,7 @@ export const siteFaults: Readonly<Record<string, Fault>> = {
     scene.machines.wan.repair()
     return `from ${from} to ${to} for ${pause}`
   },
-  /** Its own client goes on trying to write there. */
+  /** Its own client keeps trying to write there. */
   async "site-isolated"(scene) {
     const { own, other } = await sitesOf(scene)
     const site = pick(scene, [own, own, other])

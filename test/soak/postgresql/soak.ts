@@ -34,7 +34,7 @@ const siteInterval = 100
 /** Time in ms. A takeover soon after another fault waits for the witness's vote, which lasts 40 s in a new cluster. */
 const voteTtl = 10_000
 
-/** Time in ms after which a write that is missing counts as lost. */
+/** Time in ms after which a write that is missing is treated as lost. */
 const lossLimit = 20_000
 /** Time in ms. */
 const overlap = 5_000

@@ -14,7 +14,7 @@ export function compilePreload(directory: string): string {
   return library
 }
 
-/** From the reading `real` of the kernel's clock on, in ns. */
+/** Applies from the reading `real` of the kernel's clock, in ns. */
 interface Change {
   readonly real: bigint
   readonly shown: bigint
@@ -24,7 +24,7 @@ interface Change {
 const bytesOfCount = 8
 const bytesOfChange = 24
 const fileBytes = 4096
-/** A change is written this long before it counts, in ns, so that no process reads the clock between the two. */
+/** A change is written this long before it takes effect, in ns, so that no process reads the clock between the two. */
 const notice = 50_000_000n
 
 export class AdjustedClock {
@@ -37,12 +37,12 @@ export class AdjustedClock {
     this.#write({ real: now, shown: now, ppm: 0n })
   }
 
-  /** What processes are started with. */
+  /** The environment for the processes. */
   environment(preload: string): Readonly<Record<string, string>> {
     return { LD_PRELOAD: preload, ADJUSTED_CLOCK: this.#file }
   }
 
-  /** Soon the clock runs faster by `ppm` than the kernel's. */
+  /** Shortly afterwards, the clock runs `ppm` faster than the kernel's. */
   adjust(ppm: number): void {
     const real = process.hrtime.bigint() + notice
     this.#write({ real, shown: shownAt(changesIn(this.#file), real), ppm: BigInt(ppm) })

@@ -10,7 +10,7 @@ export interface Asked {
   readonly body: string
 }
 
-/** `turn`: how often this path was asked before. */
+/** `turn`: how often this path was requested before. */
 export type Answerer = (response: ServerResponse, turn: number, request: IncomingMessage) => void
 
 export class AnsweringServer {

@@ -7,7 +7,7 @@ import { closeSync, openSync, readFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 
 export interface ChildOptions {
-  /** For people: stands in messages. */
+  /** A human-readable name, used in messages. */
   readonly name: string
   readonly program: readonly string[]
   /** Standard output and error are appended here. */
@@ -17,14 +17,14 @@ export interface ChildOptions {
   readonly environment?: Readonly<Record<string, string>>
 }
 
-/** Everything started and not known to be ended: whatever happens, `endAll` leaves none behind. */
+/** All started processes that are not known to have exited: whatever happens, `endAll` leaves none behind. */
 const running = new Set<Child>()
 
 export class Child {
   readonly name: string
   readonly logFile: string
   readonly pid: number
-  /** Resolves once it is gone. */
+  /** Resolves once it has exited. */
   readonly ended: Promise<void>
   readonly process: ChildProcess
   #fate = "runs"
@@ -56,17 +56,17 @@ export class Child {
     return this.#fate === "runs"
   }
 
-  /** In words: that it runs, or how it ended. */
+  /** Describes whether it is running, or how it exited. */
   get fate(): string {
     return this.#fate
   }
 
-  /** To the process itself. */
+  /** Signals the process itself. */
   signal(signal: NodeJS.Signals): void {
     if (this.isRunning) this.process.kill(signal)
   }
 
-  /** To the process and everything in its group. */
+  /** Signals the process and everything in its group. */
   signalGroup(signal: NodeJS.Signals): void {
     try {
       process.kill(-this.pid, signal)
@@ -75,7 +75,7 @@ export class Child {
     }
   }
 
-  /** Ends it at once, with all that it has started. */
+  /** Kills it immediately, with all its descendants. */
   async kill(): Promise<void> {
     this.signalGroup("SIGKILL")
     await this.ended
@@ -94,17 +94,17 @@ export class Child {
   }
 }
 
-/** Everything is on this machine: a proxy would only stand in the way. */
+/** Everything is on this machine: a proxy would only get in the way. */
 function withoutProxy(): NodeJS.ProcessEnv {
   return { ...process.env, NO_PROXY: "127.0.0.1,localhost", no_proxy: "127.0.0.1,localhost" }
 }
 
-/** Ends every process that is still there. Returns at once; for signal handlers and the very end. */
+/** Kills every remaining process. Returns immediately; for signal handlers and final cleanup. */
 export function endAll(): void {
   for (const child of running) child.signalGroup("SIGKILL")
 }
 
-/** Runs a program to its end; resolves with what it printed on standard output, or rejects with what went wrong. */
+/** Runs a program to completion; resolves with its standard output, or rejects with the error. */
 export async function run(program: readonly string[], acceptable: readonly number[] = [0]): Promise<string> {
   const [executable = "", ...parameters] = program
   const child = spawn(executable, parameters, {

@@ -26,7 +26,7 @@ export interface ClusterSettings {
   /** Keys of `[timings]`. */
   readonly timings: Readonly<Record<string, number>>
   readonly hasWitness: boolean
-  /** Nodes able to run the service, first choice first; all of them, in their order, if not said. */
+  /** Nodes able to run the service, first choice first; all of them, in their order, by default. */
   readonly serviceNodes?: readonly string[]
   /** A ticket for each site, of the same name, instead of one for all; the service belongs to the first. */
   readonly ticketPerSite?: boolean
@@ -41,7 +41,7 @@ export interface ClusterSettings {
 
 export interface PublicKeys {
   readonly witness: string
-  /** By name of the node. */
+  /** By node name. */
   readonly nodes: ReadonlyMap<string, string>
 }
 

@@ -42,7 +42,7 @@ export interface ClusterPlan extends ClusterSettings, LayoutPlan {
   readonly agentOptions?: AgentSettings["options"]
   /** For the agent of a node and for the daemon of its service. */
   readonly environment?: AgentSettings["environment"]
-  /** One for each node, of the same name. The caller removes them after the cluster has ended. */
+  /** One for each node, of the same name. The caller removes them after the cluster has stopped. */
   readonly machines?: Machines | undefined
   /** How many interfaces of a machine carry a link of the ring (1). */
   readonly links?: number
@@ -131,7 +131,7 @@ export class Cluster {
     return this.agents.filter((agent) => agent.node.site === site)
   }
 
-  /** Witness, network and registration; for a cluster without a witness nothing. */
+  /** Witness, network and registration; does nothing for a cluster without a witness. */
   async startWitness(): Promise<void> {
     if (!this.#plan.hasWitness) return
     this.#network = new Network(this.layout)
@@ -196,7 +196,7 @@ export class Cluster {
     }
   }
 
-  /** The nodes that are not in one ring with all nodes of their site, by a recent status, each with what it says. */
+  /** The nodes that are not in one ring with all nodes of their site, according to a recent status, each with its report. */
   async strays(): Promise<readonly string[]> {
     const answers = await Promise.all(this.agents.map((agent) => agent.status()))
     return this.agents.flatMap(({ name, node, child }, index) => {
@@ -211,7 +211,7 @@ export class Cluster {
     })
   }
 
-  /** Until there are no `strays`. */
+  /** Waits until there are no `strays`. */
   async whole(limit: number): Promise<void> {
     let strays: readonly string[] = []
     const instead = (): string => strays.join("; ")
@@ -221,7 +221,7 @@ export class Cluster {
     })
   }
 
-  /** Until `quorumbeat status` has nothing to complain about on any of `agents`. */
+  /** Waits until `quorumbeat status` reports no problem on any of `agents`. */
   async healthy(limit: number, agents: readonly Agent[] = this.agents): Promise<void> {
     let complaints: readonly string[] = []
     const instead = (): string => complaints.join("; ")
@@ -231,7 +231,7 @@ export class Cluster {
     })
   }
 
-  /** Until somebody has written. */
+  /** Waits until some node has written. */
   active(limit: number): Promise<Write> {
     return waitFor({ what: "the service active", limit }, () => this.ledger.last())
   }
@@ -244,7 +244,7 @@ export class Cluster {
     )
   }
 
-  /** Ends everything at once. */
+  /** Kills everything immediately. */
   async end(): Promise<void> {
     await Promise.all(this.agents.map((agent) => agent.kill()))
     await Promise.all(this.#daemons.map((each) => each.kill()))
@@ -255,7 +255,7 @@ export class Cluster {
     this.#release()
   }
 
-  /** True while no site needs the witness's vote for `ticket`, so that any site could have it at once. */
+  /** True while no site needs the witness's vote for `ticket`, so that any site could get it immediately. */
   async voteRests(ticket = "main"): Promise<boolean> {
     const { witnessUrl, name, credentialFile } = this.layout
     const authorization = `Bearer ${readFileSync(credentialFile, "utf8").trim()}`

@@ -10,7 +10,7 @@ interface NewNode {
   readonly stateDirectory: string
 }
 
-/** Each node may vote at once. The state directories must not be there yet. */
+/** Each node may vote immediately. The state directories must not exist yet. */
 export async function writeFirstRecords(configFile: string, nodes: readonly NewNode[]): Promise<void> {
   const config = made(loadConfigFile(configFile))
   for (const { name, stateDirectory } of nodes) {
@@ -21,7 +21,7 @@ export async function writeFirstRecords(configFile: string, nodes: readonly NewN
   }
 }
 
-/** Throws what went wrong. */
+/** Throws on failure. */
 export function made<T>(result: Result<T, string | readonly string[]>): T {
   if (result.kind === "error") throw new Error(String(result.error))
   return result.value

@@ -35,11 +35,11 @@ export interface LabPlan
   readonly timings?: Readonly<Record<string, number>>
   /** Changes the generated configuration before anything runs. */
   readonly configure?: (toml: string, layout: ClusterLayout) => string
-  /** Beside the cluster: started after the configuration is written and before the agents. */
+  /** Auxiliary processes: started after the configuration is written and before the agents. */
   readonly companions?: (lab: Lab) => Promise<void> | void
-  /** More options for the agents. The folder is that of the cluster. */
+  /** More options for the agents. The directory is that of the cluster. */
   readonly agentOptions?: (directory: string) => readonly string[]
-  /** What a node's agent and service are started with, beside what this process has. */
+  /** Environment variables for a node's agent and service, in addition to those of this process. */
   readonly environment?: AgentSettings["environment"]
   /** Another build, which runs the cluster until the test installs something else. */
   readonly program?: string
@@ -47,19 +47,19 @@ export interface LabPlan
   readonly starts?: boolean
 }
 
-/** Milliseconds after which a test stops waiting. Nothing is asserted to be fast. */
+/** The tests' timeout in milliseconds. Nothing is asserted to be fast. */
 export const patience = 20_000
 /**
- * The ring lease in milliseconds, half as long again as the profile's: several clusters share the processors here, and a
- * lease that ends while a dead neighbour is replaced would restart the service.
+ * The ring lease in milliseconds, 1.5 times the profile's: several clusters share the CPUs here, and a
+ * lease that expires while a dead neighbour is replaced would restart the service.
  */
 export const lease = 600
 
-/** How long lines of a trace may be on their way. */
+/** How long trace lines may be delayed. */
 const tracePatience = 5_000
 
 /**
- * Ends what a test file has started if the file's own process cannot: interrupted, or killed by the test runner. Its standard
+ * Kills what a test file has started if the file's own process cannot: interrupted, or killed by the test runner. Its standard
  * input names each process that leads a group, and closes with that process.
  */
 const endGroups = 'while read -r group; do groups="$groups -$group"; done; kill -s KILL -- $groups'
@@ -124,14 +124,14 @@ export class Lab {
     await this.plan.companions?.(this)
   }
 
-  /** All nodes up, all ways open, the service active: what every test begins with. */
+  /** All nodes up, all paths open, the service active: the initial state of every test. */
   async restore(): Promise<void> {
     if (this.plan.starts === false) return
     await this.cluster.heal()
     await this.settled()
   }
 
-  /** Until `agents` form one ring a site, hear each other, and one of them writes. */
+  /** Waits until `agents` form one ring per site, reach each other, and one of them writes. */
   async settled(agents: readonly Agent[] = this.cluster.agents, limit = patience): Promise<void> {
     const from = now()
     let missing: readonly string[] = []
@@ -142,7 +142,7 @@ export class Lab {
     })
   }
 
-  /** What keeps the cluster from being settled. Pictures from before `from` say nothing. */
+  /** What keeps the cluster from being settled. Status snapshots from before `from` are ignored. */
   async #missing(agents: readonly Agent[], from: number): Promise<readonly string[]> {
     const answers = await statusesOf(agents)
     const old = agents.flatMap(({ name, child }, index) => {
@@ -175,14 +175,14 @@ export class Lab {
     return writes ? lacks : [...lacks, "nobody writes"]
   }
 
-  /** After each test: never two owners, as the service's own log has it; I1 to I4 as the agents' traces do. */
+  /** After each test: never two owners, according to the service's own log, and I1 to I4 hold in the agents' traces. */
   async examine(failed: boolean): Promise<void> {
     if (failed) {
       this.#failed = true
       process.stderr.write(`${await lastWords(this.#cluster?.agents ?? [])}\n`)
     }
-    // Trace lines are written in batches by another process of each node: until all have come, one node seems to go on with
-    // what it gave up. What is wrong in complete traces stays wrong.
+    // Trace lines are written in batches by another process of each node: until all have arrived, one node seems to continue with
+    // a right that it gave up. A violation in complete traces does not go away.
     await sleep(200)
     let violations = this.#violations()
     for (let waited = 0; violations.length > 0 && waited < tracePatience; waited += 200) {
@@ -209,7 +209,7 @@ export class Lab {
     else removeWorkplace(this.#workplace)
   }
 
-  /** The kit does not tell how a process ended, nor does it end anything once this process is killed. */
+  /** The kit does not report how a process exited, nor does it kill anything once this process is killed. */
   #watchProcesses(): void {
     const guardian = spawn("sh", ["-c", endGroups], { detached: true, stdio: ["pipe", "ignore", "ignore"] })
     guardian.unref()
@@ -221,12 +221,12 @@ export class Lab {
     })
   }
 
-  /** `undefined`: still there. `null`: by a signal. */
+  /** `undefined`: still running. `null`: killed by a signal. */
   exitStatus(pid: number): number | null | undefined {
     return this.#exitStatuses.get(pid)
   }
 
-  /** Who writes now. */
+  /** The current writer. */
   owner(): Write {
     const last = this.ledger.last()
     if (last === undefined || now() - last.at > 1_000) throw new Error("nobody writes")
@@ -262,7 +262,7 @@ export class Lab {
     return answer.status
   }
 
-  /** How it is by now: a picture is up to a second old, and more on a busy machine. */
+  /** The up-to-date status: a snapshot is up to a second old, and more on a busy machine. */
   presentStatusOf(agent: Agent): Promise<StatusAnswer["status"]> {
     const from = now()
     return waitFor(
@@ -296,7 +296,7 @@ export class Lab {
     })
   }
 
-  /** Another of `among` writes, after the last write of `before` and at a higher epoch; the first such write. */
+  /** Waits until another of `among` writes, after the last write of `before` and at a higher epoch; returns the first such write. */
   async succession(before: Write, from: number, among?: readonly string[]): Promise<Write> {
     const isHeir = ({ node }: Write) => among?.includes(node) ?? node !== before.node
     const what = `the service active on ${among?.join(" or ") ?? `another node than ${before.node}`}`

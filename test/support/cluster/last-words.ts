@@ -11,7 +11,7 @@ export interface Witnessed {
   status(): Promise<unknown>
 }
 
-/** Of one that has ended or does not answer its last lines, whatever they are; of the others what they complained of. */
+/** The last lines of an agent that has exited or does not answer; for the others, only their complaints. */
 const linesMax = 15
 const complaintsMax = 6
 const lineLengthMax = 400
@@ -32,7 +32,7 @@ async function wordsOf(agent: Witnessed): Promise<string> {
   return [head, ...told.map((line) => `  ${line.slice(0, lineLengthMax)}`)].join("\n")
 }
 
-/** What is no line of JSON was printed by something that went wrong. */
+/** A line that is not JSON was printed by something that failed. */
 function isComplaint(line: string): boolean {
   return !/^\{"level":"(debug|info)"/.test(line)
 }

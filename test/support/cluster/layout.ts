@@ -35,7 +35,7 @@ export interface NodeLayout {
   readonly ringKeyFile: string
   readonly logFile: string
   readonly traceFile: string
-  /** Of the demo service's daemon. */
+  /** The home directory of the demo service's daemon. */
   readonly ledgerDirectory: string
 }
 
@@ -76,7 +76,7 @@ const machinePorts = { link: 5405, wan: 5415 }
 export interface LayoutPlan {
   readonly name: string
   readonly sites: readonly SitePlan[]
-  /** Everything goes below this folder. */
+  /** Everything goes below this directory. */
   readonly directory: string
   /** For nodes with a network of their own: one address for each link. */
   readonly addressesOf?: ((node: string) => readonly string[]) | undefined
@@ -156,7 +156,7 @@ function onMachine(addresses: readonly string[]): Endpoints {
 
 export interface PortBlock {
   readonly basePort: number
-  /** Others may have the block from here on. */
+  /** Releases the block for other clusters. */
   release(): void
 }
 

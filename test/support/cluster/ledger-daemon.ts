@@ -1,8 +1,8 @@
 /**
- * The service of the demo, benchmarks and end-to-end tests: `node ledger-daemon.ts [NODE HOME LEASE-FILE LEDGER]...`. On every node a
- * daemon is up as a hot standby, like a database; the daemons of several nodes may share a process. The primary appends a
- * line to the ledger, one file for all nodes, every 10 ms: `<CLOCK_MONOTONIC in ns> <node> <epoch>`. The ledger is the
- * evidence of who acted when.
+ * The service of the demo, benchmarks and end-to-end tests: `node ledger-daemon.ts [NODE HOME LEASE-FILE LEDGER]...`. On
+ * every node a daemon is up as a hot standby, like a database; the daemons of several nodes may share a process. The
+ * primary appends a line to the ledger, one file for all nodes, every 10 ms: `<CLOCK_MONOTONIC in ns> <node> <epoch>`.
+ * The ledger is the evidence of who acted when.
  *
  * A daemon stops working when its lease expires (proof `self-lease`). It reads the lease file right before each line, and
  * writes the line only if the lease is for its own epoch and has not expired. After `retireAfter` without such a lease it
@@ -48,7 +48,7 @@ class Daemon {
     rmSync(this.#primaryFile, { force: true })
     rmSync(this.#actingFile, { force: true })
     writeFileSync(join(home, "pid"), `${process.pid}\n${readlinkSync("/proc/self/ns/pid")}\n`)
-    // A standby costs no processor time, because the kernel tells it of a start.
+    // A standby costs no CPU time, because the kernel notifies it of a start.
     watch(home, (_event, name) => {
       if (name === "primary") this.#obey()
     })

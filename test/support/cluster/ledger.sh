@@ -5,7 +5,7 @@
 set -u
 home=$2/$QUORUMBEAT_NODE/ledger
 
-# Whether the daemon runs. One outside this container cannot be seen, and is taken to run.
+# Whether the daemon runs. One outside this container cannot be seen, and is assumed to be running.
 runs() {
   { read -r pid && read -r container; } <"$home/pid" || return 1
   kill -0 "$pid" 2>/dev/null || [ "$(readlink /proc/self/ns/pid)" != "$container" ]

@@ -64,7 +64,7 @@ export class Ledger {
   }
 
   /**
-   * What breaks exclusivity, in words. The order of the file is the order of the writes. Each change of owner or epoch
+   * Describes violations of exclusivity. The order of the file is the order of the writes. Each change of owner or epoch
    * must go to a higher epoch, at a later time; writes of two owners in turn show as epochs that fall.
    */
   violations(): readonly string[] {

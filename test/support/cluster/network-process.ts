@@ -15,7 +15,7 @@ export interface NetworkSetup {
 
 export interface RelayedNode {
   readonly site: string
-  /** What the others send to, and where it is passed on to. */
+  /** What the others send to, and where it is forwarded to. */
   readonly wan: string
   readonly wanBind: string
 }
@@ -28,7 +28,7 @@ export interface ForwarderSetup {
 /**
  * - `refuse`: connections are reset and refused, as when a host answers that nothing listens there;
  * - `drop`: what is sent vanishes and new connections hang, as behind a cut cable;
- * - `drain`: as `drop`, but answers that were already on their way still arrive.
+ * - `drain`: as `drop`, but answers that were already in flight still arrive.
  */
 export type ForwarderMode = "open" | "refuse" | "drop" | "drain"
 
@@ -105,7 +105,7 @@ class Forwarder {
     const before = this.#mode
     this.#mode = mode
     this.#answerDelay = answerDelay
-    // What was dropped on a connection makes it useless once packets pass again.
+    // A connection that lost data is unusable even after packets pass again.
     if (mode === "refuse" || (mode === "open" && before !== "open")) this.#endPairs()
     if (mode === "refuse") await this.#close()
     else await this.listen()
@@ -184,7 +184,7 @@ async function main(): Promise<void> {
       order.kind === "forwarder" ? forwarders.get(order.site)?.set(order.mode, order.answerDelay) : undefined
     void Promise.resolve(set).then(() => process.send?.("done"))
   })
-  // Whoever started it is gone: nobody is left to end it.
+  // The parent has exited, so nothing else would kill this process.
   process.on("disconnect", () => process.exit(0))
   await relay.listen()
   await Promise.all([...forwarders.values()].map((forwarder) => forwarder.listen()))

@@ -42,7 +42,7 @@ export class Network {
     return this.#order({ kind: "wan", from, to, open: state === "open", delay })
   }
 
-  /** The way of one site to the witness; answers take `answerDelay` milliseconds longer. */
+  /** The path from one site to the witness; answers take `answerDelay` milliseconds longer. */
   setUplink(site: string, mode: ForwarderMode, answerDelay = 0): Promise<void> {
     return this.#order({ kind: "forwarder", site, mode, answerDelay })
   }
@@ -52,7 +52,7 @@ export class Network {
     for (const site of this.#sites) await this.setUplink(site, "open")
   }
 
-  /** One order after the other: answers carry no name. */
+  /** One command at a time, because replies carry no id. */
   #order(order: NetworkOrder): Promise<void> {
     const answered = this.#answered.then(() => {
       const answer = this.#nextAnswer()

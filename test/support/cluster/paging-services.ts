@@ -28,7 +28,7 @@ interface Answer {
   readonly body?: object
 }
 
-/** What becomes of a request besides: `lost`: it is taken and the answer never comes; `refused`: 500, and nothing is taken. */
+/** Injected faults: `lost`: it is accepted and the answer never comes; `refused`: 500, and nothing is accepted. */
 export type Mischief = (service: string, word: Word, turn: number) => "none" | "lost" | "refused"
 
 export type ServiceName = "pagerduty" | "opsgenie" | "incident-io" | "alertmanager" | "better-stack"
@@ -56,13 +56,13 @@ export class PagingServices {
     this.#server.closeAllConnections()
   }
 
-  /** All that the service ever opened. */
+  /** All incidents that the service ever opened. */
   incidents(service: ServiceName | "webhook"): readonly ServiceIncident[] {
     const now = Date.now()
     return this.#of(service).map((each) => (each.endsAt <= now ? { ...each, state: "resolved" } : each))
   }
 
-  /** How many requests with that word came to the service. */
+  /** How many requests with that action reached the service. */
   asked(service: string, word: Word): number {
     return this.#turns.get(`${service} ${word}`) ?? 0
   }
@@ -109,7 +109,7 @@ export class PagingServices {
     }
   }
 
-  /** An open one of that key is triggered again; a resolved one never: the key opens another. What is not open takes no word. */
+  /** A trigger repeats the open incident of that key, or else opens a new one. Other actions need an open incident. */
   #byKey(service: string, word: Word, key: string): void {
     const open = this.#of(service).find((each) => each.key === key && each.state !== "resolved")
     if (word === "trigger" && open === undefined) this.#open(service, key)
@@ -147,7 +147,7 @@ export class PagingServices {
     return { status: 200 }
   }
 
-  /** As a consumer of Standard Webhooks is told to do: each id is taken once. */
+  /** As Standard Webhooks requires of a consumer, each id is accepted only once. */
   #takeWebhook(word: Word, id: string, fields: Record<string, unknown>): Answer {
     if (!this.#webhooks.has(id))
       this.#byKey("webhook", word, (fields.data as { dedup_key: string }).dedup_key)

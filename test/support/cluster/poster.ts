@@ -45,14 +45,14 @@ export class Poster {
   }
 
   /**
-   * Rejects unless the claim is granted or renewed. The first post only asks who the witness is, and one with events only
-   * tells them.
+   * Rejects unless the claim is granted or renewed. The first post only asks for the witness's identity, and one with events only
+   * reports them.
    */
   post(events: readonly ReportedEvent[] = []): Promise<void> {
     return this.#post(events, this.#challenge === "" || events.length > 0 ? [] : [this.#claim()])
   }
 
-  /** Posts as a site does that needs nothing. */
+  /** Posts like a site that needs nothing. */
   signOfLife(): Promise<void> {
     return this.#post([], [])
   }

@@ -1,7 +1,7 @@
 /** Waits for a condition, with a timeout. Only for tests with real processes, because it uses real time. */
 import { setTimeout as sleep } from "node:timers/promises"
 
-/** What did not come true in time, in words. */
+/** Describes the condition that was not met in time. */
 export class NotInTime extends Error {
   override readonly name = "NotInTime"
 }
@@ -12,16 +12,16 @@ export function now(): number {
 }
 
 export interface Patience {
-  /** What is waited for; stands in the error. */
+  /** The awaited condition, for the error message. */
   readonly what: string
   readonly limit: number
-  /** Between two looks. */
+  /** The polling interval. */
   readonly interval?: number
-  /** What is the case instead, for the error. */
+  /** Describes the actual state, for the error. */
   readonly instead?: () => string
 }
 
-/** Milliseconds between two looks at a status. Agents make a new picture once a second, and each answer takes their time. */
+/** Milliseconds between two status polls. Agents refresh their status once a second, and each request costs them time. */
 export const pace = 200
 
 /** Resolves with the first value that is not `undefined`. */

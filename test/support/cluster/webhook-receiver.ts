@@ -18,7 +18,7 @@ const toleranceSeconds = 300
 
 export class WebhookReceiver {
   readonly secret = `whsec_${randomBytes(32).toString("base64")}`
-  /** With a right signature, each id once. */
+  /** Those with a valid signature, each id once. */
   readonly alerts: Alert[] = []
   /** Why the others were refused. */
   readonly refused: string[] = []
@@ -30,7 +30,7 @@ export class WebhookReceiver {
     })
   }
 
-  /** 0: a port that is free, and resolves with it. */
+  /** With 0, picks a free port. Resolves with the port. */
   listen(port: number): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.once("error", reject)

@@ -69,7 +69,7 @@ async function isHealthy(url: string): Promise<boolean> {
   try {
     return (await fetch(`${url}/v1/health`, { signal: AbortSignal.timeout(1_000) })).ok
   } catch {
-    // Not there yet.
+    // Not up yet.
     return false
   }
 }

@@ -17,7 +17,7 @@ export const builtProgram = "TEST_BUILT_PROGRAM"
 
 /**
  * Builds agent and witness, unless that was done before. Patches are then only in the agent's processes. `purpose` is part of the
- * folder's name.
+ * directory's name.
  */
 export async function createWorkplace(purpose: string, patches: readonly Patch[] = []): Promise<Workplace> {
   const directory = mkdtempSync(join(tmpdir(), `quorumbeat-${purpose}-`))
@@ -29,7 +29,7 @@ export async function createWorkplace(purpose: string, patches: readonly Patch[]
     cpSync(dirname(built), bin, { recursive: true })
     await build({ outdir: bin, patches, only: "processes" })
   }
-  // The bundle does not contain workerd, and looks for it from its own folder.
+  // The bundle does not contain workerd, and looks for it from its own directory.
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"))
   return { directory, program: join(bin, "quorumbeat.js") }
 }
@@ -38,7 +38,7 @@ export function removeWorkplace({ directory }: Workplace): void {
   rmSync(directory, { recursive: true, force: true })
 }
 
-/** However this process ends, what it has started ends with it; only its own kill -9 cannot be helped. */
+/** However this process exits, its children are killed too, unless it gets kill -9 itself. */
 export function endEverythingAtExit(): void {
   process.on("exit", endAll)
   for (const [signal, number] of [

@@ -10,7 +10,7 @@ export interface QuorumState {
 const line =
   /^(\w{3} +\d+) ([\d:.]+) .*\[QUORUM\] (?:Members\[\d+\]: ([\d ]+)|This node is within the (non-)?primary)/gm
 
-/** One entry for each change, the first one first. */
+/** One entry for each change, oldest first. */
 export function quorumHistory(log: string): readonly QuorumState[] {
   const year = new Date().getUTCFullYear()
   const states: QuorumState[] = [{ at: 0, isQuorate: false, members: [] }]

@@ -113,7 +113,7 @@ logging {
     this.start(node, "corosync", ["corosync", "-f", "-c", this.file(node, "corosync.conf")])
   }
 
-  /** As systemd does, it is started again when it ends. */
+  /** It is restarted when it exits, as under systemd. */
   startDevice(node: string): void {
     const again = "while :; do corosync-qdevice -f -d; echo ended; sleep 0.1; done"
     this.start(node, "qdevice", ["sh", "-c", again])

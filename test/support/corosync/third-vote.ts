@@ -12,11 +12,11 @@ export interface ThirdVote {
   readonly host: string
   /** Sets everything up, and starts what runs outside the nodes. */
   prepare(machines: CorosyncMachines): Promise<void>
-  /** Starts that again. */
+  /** Restarts it. */
   startServer(machines: CorosyncMachines): Promise<void>
   /** Starts what runs on a node beside corosync-qdevice. */
   startNode(machines: CorosyncMachines, node: string): void
-  /** Ends that, as `kill -9` does. It is started again, as systemd does. */
+  /** Kills it with `kill -9`. It is then restarted, as under systemd. */
   readonly killOnNode?: (machines: CorosyncMachines, node: string) => void
 }
 
@@ -87,7 +87,7 @@ async function listening(machines: CorosyncMachines, port: number): Promise<void
   })
 }
 
-/** As systemd does, the program is started again when it ends. */
+/** The process is restarted when it exits, as under systemd. */
 function restarted(program: readonly string[]): string {
   return `while :; do ${program.join(" ")}; sleep 0.1; done`
 }

@@ -24,7 +24,7 @@ const survivor = "n1"
 const other = "n2"
 /** Corosync waits up to 30 s for a quorum device. */
 const patience = 45_000
-/** Corosync counts a vote for at most 10 s after its device was heard. What comes of a restart shows until then. */
+/** Corosync counts a vote for at most 10 s after its device was heard. The effects of a restart show within that time. */
 const aftermath = 14_000
 
 export async function startCluster(machines: CorosyncMachines, vote: ThirdVote): Promise<void> {
@@ -37,7 +37,7 @@ export async function startCluster(machines: CorosyncMachines, vote: ThirdVote):
   await together(machines, machines.nodes.length + 1)
 }
 
-/** Waits until all nodes are in one membership that has so many votes. */
+/** Waits until all nodes are in one membership with the given number of votes. */
 export async function together(machines: CorosyncMachines, votes: number): Promise<void> {
   const states = (): string => JSON.stringify(machines.nodes.map((node) => machines.quorum(node)))
   const all = machines.nodes.length
@@ -82,7 +82,7 @@ export async function runTrials(machines: CorosyncMachines, vote: ThirdVote): Pr
   return outcomes
 }
 
-/** Until n1 acts alone, and the other node, if it still runs, has no quorum. */
+/** Waits until n1 acts alone, and the other node, if it still runs, has no quorum. */
 async function separated(
   machines: CorosyncMachines,
   trial: string,

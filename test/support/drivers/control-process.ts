@@ -17,7 +17,7 @@ export interface Request {
   readonly hasReplicas: boolean
   readonly verb: "start" | "stop" | "monitor" | "obstacle"
   readonly epoch: string
-  /** Time in ms until the right ends. */
+  /** Time in ms until the right expires. */
   readonly right?: number
   /** Time in ms until a start is cancelled. */
   readonly cancelAfter?: number

@@ -11,7 +11,7 @@ export interface Entry {
   /** Its keys in cluster.toml. `secret` belongs in each key that may hold one. */
   readonly keys: (secret: string) => object
   /**
-   * A shell command that looks without the driver. It fails or prints nothing unless the resource is active on the machine.
+   * A shell command that checks without the driver. It fails or prints nothing unless the resource is active on the machine.
    * Otherwise it prints something that a restart would change, such as a process id.
    */
   readonly observe: string

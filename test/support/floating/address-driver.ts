@@ -1,6 +1,6 @@
 /**
- * A virtual IP with no cluster behind it, for tests: `start`, `stop`, `monitor` and `elsewhere` as lines on standard input, one line
- * of output each. Started with the address, the prefix and, if one is configured, the device.
+ * A virtual IP with no cluster behind it, for tests: `start`, `stop`, `monitor` and `elsewhere` as lines on standard
+ * input, one line of output each. Started with the address, the prefix and, if one is configured, the device.
  */
 import "../keep-compiled.ts"
 import { createInterface } from "node:readline"

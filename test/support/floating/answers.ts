@@ -31,7 +31,7 @@ export class Answers {
     return this.#answers
   }
 
-  /** As an ordinary client hears them. */
+  /** The replies that an ordinary client receives. */
   heard(family: Family, from: number): readonly Answer[] {
     return this.all().filter((each) => each.way === "kernel" && each.family === family && each.at >= from)
   }
@@ -40,7 +40,7 @@ export class Answers {
     return this.all().findLast((each) => each.way === "kernel" && each.family === family)
   }
 
-  /** The longest time in which an ordinary client heard nothing, from `from` to its latest answer. */
+  /** The longest time in which an ordinary client got no reply, from `from` to its latest answer. */
   outage(family: Family, from: number): number {
     let before = this.all().findLast(
       (each) => each.way === "kernel" && each.family === family && each.at < from,
@@ -54,14 +54,14 @@ export class Answers {
   }
 
   /**
-   * Moments at which two nodes answered: an address goes from one node to the next once, and whoever has lost it is never
-   * heard again before it goes back. In words; empty: none. By frames, which ask every node, and by ordinary datagrams.
+   * Moments at which two nodes answered: an address goes from one node to the next once, and a node that has lost it must not
+   * answer until it moves back. Returns descriptions. Covers frames, which probe every node, and ordinary datagrams.
    */
   doubles(): readonly string[] {
     return this.#doubles().map(({ text }) => text)
   }
 
-  /** Those that were not told by this before: each is told once, after the test in which it happened. */
+  /** Those not yet reported: each is reported once, after the test in which it happened. */
   newDoubles(): readonly string[] {
     const found = this.#doubles().filter(({ key }) => !this.#told.has(key))
     for (const { key } of found) this.#told.add(key)
@@ -69,7 +69,7 @@ export class Answers {
   }
 
   /**
-   * Answers to a frame by a node that it was not sent to, told once as well: the name and the hardware do not go together.
+   * Answers to a frame by a node that it was not sent to, reported once as well: the name and the hardware do not match.
    */
   newStrangers(): readonly Answer[] {
     const key = ({ at, node, asked }: Answer): string => `${at} ${node} ${asked}`
@@ -79,7 +79,7 @@ export class Answers {
     return found
   }
 
-  /** By the order in which the client's socket had them: the time is that at which the client came to read them. */
+  /** In the order of arrival at the client's socket: the timestamp only says when the client read them. */
   #doubles(): readonly { readonly key: string; readonly text: string }[] {
     return (["ipv4", "ipv6"] as const).flatMap((family) => {
       const tenures = tenuresOf(this.all().filter((each) => each.family === family))
@@ -99,12 +99,12 @@ interface Tenure {
   readonly node: string
   readonly first: number
   last: number
-  /** The places of its first and latest answer among all of them. */
+  /** The positions of its first and latest answer among all of them. */
   readonly from: number
   to: number
 }
 
-/** A pause longer than this ends a node's time; the next answer begins another. Shorter than any takeover. */
+/** A pause longer than this ends a node's period; the next answer starts another. Shorter than any takeover. */
 const pauseMin = 30
 
 function tenuresOf(answers: readonly Answer[]): readonly Tenure[] {

@@ -1,6 +1,6 @@
 /** Where a node answers at the virtual IPs. */
 export const probePort = 7_000
 
-/** That of a database, and a node of its cluster. */
+/** The port of a database, and a node of its cluster. */
 export const databasePort = 5_432
 export const otherNode = "10.77.1.3"

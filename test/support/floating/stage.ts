@@ -17,7 +17,7 @@ export interface StagePlan extends Equipment {
   readonly directory: string
   /** The nodes get `eth1`, in a network that carries only their second link. */
   readonly hasSecondLink?: boolean
-  /** Client and answers at realtime priority: what is measured is the system between them, not this machine's load. */
+  /** Client and responders at realtime priority: what is measured is the system between them, not this machine's load. */
   readonly isMeasured?: boolean
 }
 
@@ -30,7 +30,7 @@ export class Stage {
   readonly answers: Answers
   readonly #number: number
   readonly #before: readonly string[]
-  /** Milliseconds between two questions of the client. */
+  /** Milliseconds between two probes of the client. */
   readonly #interval: number
 
   constructor({ number, nodes, directory, hasSecondLink, isMeasured = false, ...equipment }: StagePlan) {
@@ -61,7 +61,7 @@ export class Stage {
     return this.machines.of(machine).address
   }
 
-  /** The nodes answer and the client asks; nobody has the address yet. */
+  /** The nodes answer and the client asks; no node has the address yet. */
   async open(): Promise<void> {
     const { ipv4, ipv6 } = this.floating
     for (const node of this.nodes) {
@@ -103,7 +103,7 @@ export class Stage {
     })
   }
 
-  /** To what answers at the address on `node`. */
+  /** Signals the responder on `node`. */
   signalAnswering(node: string, signal: NodeJS.Signals): void {
     this.machines.of(node).child("responder").signal(signal)
   }

@@ -33,7 +33,7 @@ function obey(order: Order, done: () => void): void {
   const to = order.kind === "send" ? order : firstSenders.get(order.socket)
   const socket = sockets.get(order.socket)
   if (to === undefined || socket === undefined) throw new Error(`${order.socket} cannot send ${order.text}`)
-  // A datagram that a rule of this machine drops is an error of the call. Tests go by what arrives.
+  // A datagram that a rule of this machine drops is an error of the call. Tests check what arrives.
   socket.send(order.text, to.port, to.address, done)
 }
 

@@ -1,6 +1,6 @@
 /**
  * Adds network delay: every packet that is routed into the TUN device `wan` comes out of it again later, in the same order.
- * Many kernels for containers lack `tc netem`.
+ * Many kernels for containers do not have `tc netem`.
  *
  * Started in the namespace of the router, with the delay in milliseconds. The device must exist.
  */

@@ -21,7 +21,7 @@ export class Disk {
   readonly folder: string
   readonly plan: DiskPlan
 
-  /** Keeps what is already in the folder. */
+  /** Keeps what is already in the directory. */
   constructor(folder: string, plan: DiskPlan) {
     this.folder = folder
     this.plan = plan
@@ -31,14 +31,14 @@ export class Disk {
     if (bytes !== undefined) {
       const mode = (statSync(folder).mode & 0o777).toString(8)
       const options = `size=${bytes},mode=${mode}${files === undefined ? "" : `,nr_inodes=${files}`}`
-      // The shell's working directory is still the folder below the mount.
+      // The shell's working directory is still the directory below the mount.
       const mount = 'cd "$0" && mount -t tmpfs -o "$1" none "$0" && cp --archive . "$0"'
       execFileSync("sh", ["-c", mount, folder, options])
     }
     if (owner !== undefined) execFileSync("chown", [`${owner}:`, folder])
   }
 
-  /** Until not one more byte can be written. */
+  /** Fills it until no byte can be written. */
   fill(): void {
     for (let size = Math.min(this.#limit("bytes"), 2 ** 24); size > 0; size = Math.floor(size / 2)) {
       const bytes = Buffer.alloc(size)
@@ -46,7 +46,7 @@ export class Disk {
     }
   }
 
-  /** Until no file can be created. Existing files can still grow. */
+  /** Uses up the inodes, so that no file can be created. Existing files can still grow. */
   takeAllFiles(): void {
     const folder = join(this.folder, "many")
     this.#limit("files")

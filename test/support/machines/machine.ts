@@ -19,7 +19,7 @@ export interface Equipment {
    * patterns. For example, `{ "/run": ["*"] }` gives it an empty /run.
    */
   readonly overlays?: Readonly<Record<string, readonly string[]>>
-  /** Shell commands for the end of each boot. `$0` is the machine's folder. */
+  /** Shell commands for the end of each boot. `$0` is the machine's directory. */
   readonly setup?: string
   /** A container has no init and is not turned on: the program that `start` starts is its process 1. */
   readonly isContainer?: boolean
@@ -73,7 +73,7 @@ export class Machine {
     return this.addresses[0] ?? ""
   }
 
-  /** The path of a disk, or of another entry of the machine's folder, for programs outside. */
+  /** The path of a disk, or of another entry of the machine's directory, for programs outside. */
   folder(name: string): string {
     return this.#disks.get(name)?.folder ?? join(this.#plan.folder, name)
   }
@@ -119,7 +119,7 @@ export class Machine {
   }
 
   /**
-   * The power fails. The cables go first, because the kernel would otherwise tell the other machines that the
+   * The power fails. The cables go first, because the kernel would otherwise notify the other machines that the
    * connections have ended. Resolves when all processes have ended.
    */
   async turnOff(): Promise<void> {
@@ -161,14 +161,14 @@ export class Machine {
     return ["ip", "netns", "exec", this.#network.name(this.name)]
   }
 
-  /** Starts a program on it, which is `pidOf` the result. The default log is `<name>.log` in the machine's folder. */
+  /** Starts a program on it, which is `pidOf` the result. The default log is `<name>.log` in the machine's directory. */
   start(name: string, program: readonly string[], options: Partial<ChildOptions> = {}): Child {
     const all = { name, program, logFile: this.folder(`${name}.log`), ...options }
     if (this.isContainer && !this.isOn) return this.#boot(all)
     return this.#keep(new Child({ ...all, program: [...this.inside, ...program] }))
   }
 
-  /** Starts a program that uses only its network, for example a client. No fault of the machine ends it. */
+  /** Starts a program that uses only its network, for example a client. No fault of the machine kills it. */
   startOnNetwork(name: string, program: readonly string[], logFile = this.folder(`${name}.log`)): Child {
     return this.#keep(new Child({ name, program: [...this.onNetwork, ...program], logFile }))
   }
@@ -185,7 +185,7 @@ export class Machine {
     return childrenOf(pid)[0] ?? pid
   }
 
-  /** Runs a program to its end and returns its output. Throws if it fails. A machine that is off boots just for it. */
+  /** Runs a program to completion and returns its output. Throws if it fails. A machine that is off boots just for it. */
   run(...program: readonly string[]): string {
     const [name = "", ...parameters] = [...(this.isOn ? this.inside : this.#booting), ...program]
     return execFileSync(name, parameters, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"], cwd: "/" })
@@ -211,7 +211,7 @@ export class Machine {
     return this.#sharing("pid").filter((pid) => pid !== init)
   }
 
-  /** To all its processes. SIGSTOP freezes the machine. */
+  /** Signals all its processes. SIGSTOP freezes the machine. */
   signal(signal: NodeJS.Signals): void {
     signalAll(this.processes(), signal)
   }
@@ -224,7 +224,7 @@ export class Machine {
     await Promise.all(programs.map((child) => child.kill()))
   }
 
-  /** Ends everything that was started here, and unmounts the disks. */
+  /** Kills everything that was started here, and unmounts the disks. */
   async remove(): Promise<void> {
     await this.#halt()
     await this.kill()

@@ -14,7 +14,7 @@ import { Wan } from "./wan.ts"
 
 export interface MachinesPlan extends Equipment {
   readonly names: readonly string[]
-  /** For their disks and logs. If a disk has an owner, all users get access through the two folders above. */
+  /** For their disks and logs. If a disk has an owner, all users get access through the two directories above. */
   readonly folder: string
   /**
    * The addresses of `eth0`, `eth1` and so on, with prefix lengths. Each interface is on a switch of its own. `host`
@@ -27,7 +27,7 @@ export interface MachinesPlan extends Equipment {
   readonly roundTrip?: number
 }
 
-/** The location beside the sites: of a witness, a third member of etcd, and applications. */
+/** The third location, for a witness, a third member of etcd, and applications. */
 export const third = "third"
 
 /** Site `a` with the nodes `a1`, `a2` and so on, and site `b` likewise. */

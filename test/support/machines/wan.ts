@@ -48,7 +48,7 @@ export class Wan {
     this.#atRouter(["nft", "-f", "-"], rules)
     this.#line = new Child({
       name: "delay line",
-      // A busy machine must not make the cable longer.
+      // A busy machine must not add to the delay.
       program: [
         ...["ip", "netns", "exec", network.switchName, "chrt", "--rr", "70"],
         ...[process.execPath, join(import.meta.dirname, "delay-line.ts"), String(roundTrip / 2)],
@@ -95,7 +95,7 @@ export class Wan {
     for (const other of this.#locations) if (other !== location) this.cut(location, other)
   }
 
-  /** Ends every cut. */
+  /** Heals every cut. */
   repair(): void {
     this.#atRouter(["nft", "flush set ip wan cut"])
   }

@@ -24,7 +24,7 @@ export interface Operation {
   readonly body?: object | undefined
   /** Statuses of success. */
   readonly successes: readonly number[]
-  /** The answer is no JSON. */
+  /** The answer is not JSON. */
   readonly isText?: boolean
 }
 

@@ -67,7 +67,7 @@ export class PageMachines {
     await this.#machines.turnOn()
   }
 
-  /** Runs `commands` in a shell that ends at the first failure. What they leave in the background goes on. */
+  /** Runs `commands` in a shell that exits at the first failure. What they leave in the background keeps running. */
   async on(name: string, commands: string): Promise<Outcome> {
     const machine = this.#machines.of(name)
     const logFile = machine.folder(`${++this.#commands}.log`)
@@ -82,7 +82,7 @@ export class PageMachines {
     return { status, output: readFileSync(logFile, "utf8") }
   }
 
-  /** What the agent of a machine says of its cluster. Undefined if none answers. */
+  /** The cluster status from a machine's agent. Undefined if none answers. */
   async status(name: MachineName): Promise<StatusAnswer | undefined> {
     if (!this.#machines.of(name).isOn) return undefined
     try {
@@ -132,12 +132,12 @@ export class PageMachines {
     await this.must("own", "until curl -fs http://127.0.0.1:8787/v1/health; do sleep 0.1; done")
   }
 
-  /** What a program is started through that uses the machine's network and nothing else of it. */
+  /** The command prefix for a program that uses only the machine's network. */
   onNetworkOf(name: MachineName): readonly string[] {
     return this.#machines.of(name).onNetwork
   }
 
-  /** As by a power cut. */
+  /** Simulates a power failure. */
   async cutPower(name: MachineName): Promise<void> {
     await this.#machines.of(name).turnOff()
   }

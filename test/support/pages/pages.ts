@@ -6,7 +6,7 @@ const root = join(import.meta.dirname, "../../..")
 
 export interface Block {
   readonly page: string
-  /** Line of its first line, from 1. */
+  /** The number of its first line, starting at 1. */
   readonly line: number
   /** What follows the fence: `sh`, `toml`, `js`, ... */
   readonly language: string

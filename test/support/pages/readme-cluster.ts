@@ -26,7 +26,7 @@ export class ReadmeCluster {
     const questions = blocks.find(({ text }) => text.startsWith("Create a new cluster"))?.text ?? ""
     const host = new URL(/https:\/\/\S+/.exec(questions)?.[0] ?? "").hostname
     await this.#machines.start(host, { EDITOR: this.#makeEditor(), NODE_EXTRA_CA_CERTS: "" })
-    // An operator whose witness has a certificate of a private authority does so.
+    // An operator whose witness has a certificate from a private CA does the same.
     const certificate = join(this.#workplace.directory, "https.pem")
     for (const name of machineNames)
       await this.#machines.must(
@@ -73,7 +73,7 @@ export class ReadmeCluster {
     return this.#machines.on(name, commands)
   }
 
-  /** As by a power cut. */
+  /** Simulates a power failure. */
   cutPower(name: MachineName): Promise<void> {
     return this.#machines.cutPower(name)
   }
@@ -93,7 +93,7 @@ sed -i "s/^version = .*/version = $((version + 1))/; s/^voice_ttl_ms = .*/voice_
     return path
   }
 
-  /** Types the answers that stand behind the page's questions. */
+  /** Types the answers that follow the page's questions. */
   async #initialise(questions: string): Promise<void> {
     await this.#machines.startWitness()
     const credential = await this.#machines.must("own", "cat ~/operator.credential")

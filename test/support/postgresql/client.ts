@@ -16,7 +16,7 @@ import { Connection } from "./connection.ts"
 const [port = "", interval = "", first = "", ...addresses] = process.argv.slice(2)
 /** Time in ms after which another connection is tried, or a replica is asked again. */
 const patience = 50
-/** Time in ms that a connection may take to be made. */
+/** The connection timeout in ms. */
 const connectLimit = 500
 /** Writes that may wait at one address for one server. All end at the same moment, so more would show nothing. */
 const waitingMax = 5
@@ -29,7 +29,7 @@ let next = Number(first)
 interface Session {
   readonly connection: Connection
   readonly machine: string
-  /** A server has another one after each start. */
+  /** A server gets a new one after each start. */
   readonly server: string
   /** When the last write was sent or answered. */
   heard: number

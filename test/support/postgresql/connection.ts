@@ -23,7 +23,7 @@ export class Connection {
   #received: Buffer = Buffer.alloc(0)
   #values: string[] = []
   #refusal: string | undefined
-  /** Takes the next answer. The first one is that to the start of the session, which has no rows. */
+  /** Takes the next answer. The first one is the reply to the session's startup, which has no rows. */
   #answered: ((answer: Answer) => void) | undefined
   #isClosed = false
 
@@ -80,7 +80,7 @@ export class Connection {
     } else if (kind === "E") {
       const fields = body.toString("utf8").split("\0")
       this.#refusal = fields.find((field) => field.startsWith("C"))?.slice(1) ?? ""
-      // An error that ends the session is not followed by the word that the server is ready.
+      // An error that ends the session is not followed by ReadyForQuery.
       if (["FATAL", "PANIC"].includes(fields[0]?.slice(1) ?? "")) this.close()
     } else if (kind === "Z") {
       const code = this.#refusal

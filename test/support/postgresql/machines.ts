@@ -3,7 +3,7 @@ import { commandLine, commandName } from "../cluster/child.ts"
 import type { DiskPlan } from "../machines/disk.ts"
 import type { Machine } from "../machines/machine.ts"
 
-/** The folders of the package. The data are in memory, on a disk of this size. */
+/** The directories of the package. The data are in memory, on a disk of this size. */
 export function databaseDisks(megabytes: number): Readonly<Record<string, DiskPlan>> {
   const owner = "postgres"
   return {

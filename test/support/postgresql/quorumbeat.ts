@@ -14,7 +14,7 @@ import { dataDirectory, installServers } from "./machines.ts"
 
 export const port = 5432
 const service = serviceName("db")
-/** Of a database at several sites. */
+/** For a database at several sites. */
 const ticket = ticketName("main")
 
 export interface DatabasePlan {
@@ -26,9 +26,9 @@ export interface DatabasePlan {
   readonly settings: Readonly<Record<string, string>>
   /** Two machines or two sites need it for a majority. */
   readonly hasWitness?: boolean
-  /** If it is another one than `program`. Later, `install` of the witness or of an agent exchanges a program. */
+  /** If it differs from `program`. Later, `install` of the witness or of an agent replaces a program. */
   readonly witnessProgram?: string
-  /** Keys of `[timings]`. Several sites have those of a new cluster otherwise. */
+  /** Keys of `[timings]`. With several sites, the default is that of a new cluster. */
   readonly timings?: Readonly<Record<string, number>>
   /** More keys of `[[service]]`, for example `{ other_sites: "in-sync" }`. */
   readonly serviceKeys?: Readonly<Record<string, string | number>>
@@ -43,7 +43,7 @@ export const siteTimings = (profile: ProfileName): Readonly<Record<string, numbe
 export type Shown = StatusAnswer["status"]["services"][number]
 
 export class QuorumbeatDatabase {
-  /** Goes with the primary, if all machines are at one switch. */
+  /** Follows the primary, if all machines are at one switch. */
   static readonly address = "10.98.0.100"
   readonly cluster: Cluster
 
@@ -89,7 +89,7 @@ export class QuorumbeatDatabase {
       if (answer === undefined || asked - answer.age_ms <= since || shown?.owner === undefined) continue
       // A site without the ticket still names its last owner.
       if (shown.replicas?.some(({ node, role }) => role === "primary" && node !== shown.owner)) continue
-      // Another site knows only what it was told.
+      // Another site knows only what was reported to it.
       if (this.agent(shown.owner).node.site === agent.node.site) return shown
     }
     return undefined
@@ -122,7 +122,7 @@ export class QuorumbeatDatabase {
     if (result.kind === "refused") throw new Error(`no move to ${to}: ${result.message}`)
   }
 
-  /** As `quorumbeat ticket move` on the primary. Resolves when the order is taken. */
+  /** Like `quorumbeat ticket move` on the primary. Resolves when the command is accepted. */
   async moveTicket(primary: string, site: string): Promise<void> {
     const result = await this.agent(primary).command({ kind: "ticket-move", ticket, to: siteId(site) })
     if (result.kind === "refused") throw new Error(`no move to ${site}: ${result.message}`)

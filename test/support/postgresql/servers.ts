@@ -18,7 +18,7 @@ import { contextOf, rightOf, signal } from "../driver-context.ts"
 
 const port = 5544
 const programs = "/usr/lib/postgresql/15/bin"
-/** Whose data these are. */
+/** The owner of the data. */
 const owner = ownerOf("/")
 
 /** A patch for tests that wait for a replica to join the in-sync set. Simulations show that this takes 5 s otherwise (SPEC RS10). */
@@ -31,7 +31,7 @@ export const joinsSoon = {
 export class Server {
   readonly name: string
   readonly data: string
-  /** What the agent tells people. */
+  /** The agent's notifications. */
   readonly said: string[] = []
   /** As the ring keys of its node give them. */
   passwords: readonly string[] = ["of the ring key"]
@@ -75,7 +75,7 @@ export class Server {
       nodes: () => nodes,
       replicationPasswords: () => this.passwords,
     }
-    // That of a previous control process would keep reading the output of programs.
+    // The context of a previous control process would keep reading the output of programs.
     this.#context?.close()
     this.#context = contextOf(this.runtimeDirectory, cluster, (text) => this.said.push(text))
     return new PostgresqlReplica(config, this.#context)
@@ -127,7 +127,7 @@ export class Server {
     return execFileSync(name, rest, { encoding: "utf8", cwd: "/", stdio: ["ignore", "pipe", "pipe"] })
   }
 
-  /** As systemd or a person would. */
+  /** As systemd or an operator would. */
   startByHand(...settings: readonly string[]): void {
     const options = [`-k ${this.#folder} -p ${port} -c listen_addresses=${this.#address}`, ...settings].join(
       " -c ",
@@ -144,7 +144,7 @@ export class Server {
   }
 }
 
-/** An empty database, made once, because that takes seconds. */
+/** An empty database, created once, because that takes seconds. */
 let template: string | undefined
 
 /** Gives a server a new database. All of them come from one, so their data can follow each other. */
@@ -172,13 +172,13 @@ export async function removeServers(servers: readonly Server[]): Promise<void> {
   for (const { data } of servers) rmSync(join(data, "../.."), { recursive: true, force: true })
 }
 
-/** A connection of a client on the machine whose server has its socket in this folder. */
+/** A connection of a client on the machine whose server has its socket in this directory. */
 export function connect(folder: string, at: number, database = "postgres"): Session {
   const target = `host=${folder} port=${at} dbname=${database} application_name=client`
   return new Session({ program: asOwner(owner, [`${programs}/psql`]), target })
 }
 
-/** Time in ms between two writes of a client. Without it, the client and the servers would use all processors. */
+/** Time in ms between two writes of a client. Without it, the client and the servers would use all CPUs. */
 const writePause = 20
 
 /** A client that writes one number after the other and remembers which ones were acknowledged. */
@@ -203,7 +203,7 @@ export class Writer {
         await sleep(writePause)
       }
     } catch {
-      // The server has ended, so the last write was not acknowledged.
+      // The server has exited, so the last write was not acknowledged.
     }
   }
 

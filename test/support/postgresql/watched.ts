@@ -28,7 +28,7 @@ export class Watched {
   readonly #writes: Writes
   readonly #client: Child
 
-  /** The table `written` has to be there. */
+  /** The table `written` must exist. */
   constructor(plan: WatchedPlan) {
     const { machines, folder, port, addresses, others, interval, site } = plan
     this.#plan = plan
@@ -41,7 +41,7 @@ export class Watched {
       join(import.meta.dirname, "client.ts"),
       ...[port, interval, first].map(String),
     ]
-    // The client shares the processors with everything that it measures.
+    // The client shares the CPUs with everything that it measures.
     const program = ["chrt", "--rr", "60", ...client, ...all]
     this.#client = machines.addGuest(`client${suffix}`, site).startOnNetwork("client", program, logFile)
     this.#writes = new Writes(logFile)
@@ -75,7 +75,7 @@ export class Watched {
     )
   }
 
-  /** No writes until `resume`, so that the servers leave the processors to others. */
+  /** No writes until `resume`, so that the servers leave the CPUs to others. */
   suspend(): void {
     this.#client.signal("SIGSTOP")
   }

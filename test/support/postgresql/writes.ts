@@ -6,7 +6,7 @@ export interface Write {
   readonly sent: number
   readonly acknowledged: number
   readonly machine: string
-  /** Each promotion begins another one. */
+  /** Each promotion starts a new one. */
   readonly timeline: string
   readonly address: string
 }
@@ -43,7 +43,7 @@ export function longestPause(writes: readonly Write[], from: number): number {
 }
 
 /**
- * Writes that a server accepted although another one had begun to accept some. In words, with one line for each pair of
+ * Writes that a server accepted although another one had begun to accept some. One line of text for each pair of
  * servers. A server is a machine on one timeline, so one that is the primary again later is another one.
  */
 export function doubled(writes: readonly Write[]): readonly string[] {

@@ -106,7 +106,7 @@ it.each([
   ["ack 3f2a", "by"],
   ["resolve 3f2a", "by"],
   ["silence node=a1 --for 2h --reason x", "author"],
-])("%s records who called sudo, unless --by names somebody", async (line, field) => {
+])("%s records who called sudo, unless --by gives a name", async (line, field) => {
   vi.stubEnv("SUDO_USER", "ann")
   onTestFinished(() => void vi.unstubAllEnvs())
   const { asked, run } = await witness({})

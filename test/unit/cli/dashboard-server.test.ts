@@ -51,7 +51,7 @@ it("an operation needs a session and a page of this server", async () => {
   expect(await post({ cookie, origin })).toBe(200)
 })
 
-it("a method that the Fetch API lacks is refused", async () => {
+it("a method that the Fetch API does not support is refused", async () => {
   const { origin } = await dashboard()
   const [response] = await once(request(origin, { method: "TRACE" }).end(), "response")
   expect(response.statusCode).toBe(405)

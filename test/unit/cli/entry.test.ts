@@ -36,7 +36,7 @@ describe("the program's entry", () => {
     expect(runAs("25.1.0")).toMatchObject({ status: 0, stdout: expect.stringMatching(/^quorumbeat \d/) })
   })
 
-  it("ends silently when its reader has gone", () => {
+  it("exits silently when its reader has gone", () => {
     const untilNobodyReads = `(trap "" PIPE; while printf x; do sleep 0.01; done) 2>/dev/null`
     const command = `{ ${untilNobodyReads}; "$0" "$1" init --help; echo "$?" >&2; } | true`
     const { stderr } = spawnSync("sh", ["-c", command, process.execPath, program], { encoding: "utf8" })

@@ -7,7 +7,7 @@ function sessions(isSecure = false) {
   return { clock, sessions: new Sessions(() => clock.now, isSecure) }
 }
 
-it("a link opens one session, for the person who got it", () => {
+it("a link opens one session, for the user who received it", () => {
   const { sessions: all } = sessions()
   const token = all.invite("Ada")
   const cookie = all.open(token) ?? ""
@@ -17,7 +17,7 @@ it("a link opens one session, for the person who got it", () => {
   expect(all.open("")).toBeUndefined()
 })
 
-it("a session ends after twelve hours without use", () => {
+it("a session expires after twelve hours without use", () => {
   const { sessions: all, clock } = sessions(true)
   const cookie = all.open(all.invite("Ada")) ?? ""
   expect(cookie).toMatch(/; Secure$/)

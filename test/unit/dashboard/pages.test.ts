@@ -9,7 +9,7 @@ import type { Happening } from "../../../worker/dashboard/picture.ts"
 const hostile = `</script><img src=x onerror='alert(1)' alt="&">`
 
 describe("text on the pages", () => {
-  it("cannot begin or end an element or an attribute", () => {
+  it("cannot open or close an element or an attribute", () => {
     const html = toHtml(h("p", { title: hostile }, hostile))
     expect(html.match(/<[a-z/]/g)).toEqual(["<p", "</"])
     expect(html).toContain("&lt;img src=x onerror=&#39;alert(1)&#39; alt=&quot;&amp;&quot;&gt;")

@@ -53,7 +53,7 @@ class TestHost {
   }
 }
 
-/** a has a new key, which b lacks. */
+/** a has a new key, which b does not have. */
 async function pair() {
   const folder = temporaryDirectory()
   const hosts: TestHost[] = []

@@ -16,7 +16,7 @@ class Machine {
     this.#ppm = ppm
   }
 
-  /** The wall clock is off by `deviation` ms, and the daemon says that it is off by `told`. */
+  /** The wall clock is off by `deviation` ms, and the daemon reports the given offset. */
   pass(minutes: number, deviation = 0, told = deviation): number | undefined {
     this.#time += minutes * minute
     this.#hardware += minutes * minute * (1 + this.#ppm / 1e6)

@@ -29,7 +29,7 @@ describe("the lines of a trace on their way to the control process", () => {
     expect(sent).toHaveLength(1)
   })
 
-  it("go at once, in order, when a step ends a right or does anything else", () => {
+  it("go immediately, in order, when a step ends a right or does anything else", () => {
     const { sent, lines } = batch()
     lines.add(["one"], [])
     lines.add(["the right ends"], [right(undefined)])
@@ -37,7 +37,7 @@ describe("the lines of a trace on their way to the control process", () => {
     expect(sent).toEqual(["one\nthe right ends", "a watchdog"])
   })
 
-  it("go at once when there are many, so that no message is too long", () => {
+  it("go immediately when there are many, so that no message is too long", () => {
     const { sent, lines } = batch()
     for (let count = 0; count < 300; count += 1) lines.add(["x".repeat(1_000)], [])
     lines.flush()

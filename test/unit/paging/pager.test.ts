@@ -228,7 +228,7 @@ describe("[A14] handing over", () => {
     expect(desk.run(600_000).sent).toHaveLength(before)
   })
 
-  it("incidents announced here are ended here, whatever the witness does, and nothing else is sent", () => {
+  it("incidents announced here are resolved here, whatever the witness does, and nothing else is sent", () => {
     const desk = new Desk()
     Object.assign(desk, { witness: "away", events: [event("node-down")] })
     desk.run(heldGraceMs + groupWaitMs + 5_000)
@@ -260,7 +260,7 @@ describe("[A14] handing over", () => {
     },
   )
 
-  it("an incident that was being announced when the witness came back is ended here too", () => {
+  it("an incident that was being announced when the witness came back is resolved here too", () => {
     const desk = new Desk()
     Object.assign(desk, { witness: "none", events: [event("node-down")] })
     const look = () => {

@@ -111,7 +111,7 @@ describe("[H7] a unit", () => {
 
     resource.shows(inactive)
     expect(await failureOf(resource.stop("1.2.3"))).toBeUndefined()
-    // Started by a person, it has to be found and stopped.
+    // Started by an operator, it has to be found and stopped.
     for (const count of [0, 4, 8]) expect(await look("active", count)).toEqual({ kind: "running" })
     resource.shows(inactive)
     await failureOf(resource.start(rightOf("1.2.4"), signal))

@@ -27,7 +27,7 @@ describe("two nodes that answer", () => {
     expect(answers.doubles()).toEqual([])
   })
 
-  it("read at the same moment, one after the other, are none: their order counts", () => {
+  it("read at the same moment, one after the other, are none: their order matters", () => {
     const { answers, hear } = heard()
     hear("ipv4", "5 a", "100.25 a", "100.25 b", "105 b")
     expect(answers.doubles()).toEqual([])

@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 import { keptMark, removeOrphans } from "../../support/orphans.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
-test("folders of processes that have ended are removed, unless they are marked to be kept", () => {
+test("directories of processes that have exited are removed, unless they are marked to be kept", () => {
   const folder = temporaryDirectory()
   // Above the kernel's limit for process ids.
   const [gone, kept] = [4_194_305, 4_194_306]

@@ -26,7 +26,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { type Stores, Voters } from "./voters.ts"
 
-/** A loss that an operator accepted: the set that is given up, and the node that counts. */
+/** A loss that an operator accepted: the set that is given up, and the node whose data wins. */
 interface AcceptedLoss {
   readonly service: ServiceName
   readonly set: string
@@ -72,7 +72,7 @@ export class Books {
     return this.#sets?.find((set) => set.service === service)
   }
 
-  /** An operator accepts that only the data of `node` count. */
+  /** An operator accepts that only the data of `node` is valid. */
   accept(service: ServiceName, set: string, node: NodeId): void {
     this.#accepted = [...this.#accepted, { service, set, node }]
   }

@@ -15,7 +15,7 @@ const postedMax = 2000
 
 type Granted = LeaseAnswer & { readonly kind: "granted" | "renewed" | "repeated" }
 
-/** A site's vote that a node counts on until `until`. */
+/** A site's vote that a node relies on until `until`. */
 interface Counted {
   readonly voter: string
   readonly ticket: string
@@ -30,7 +30,7 @@ export class Grants {
   readonly #posted = new Map<string, number>()
   /** By `voter|ticket|site`, and epoch: until when some node of the voter holds its vote bound. */
   readonly #boundUntil = new Map<string, Map<number, number>>()
-  /** By `lease|site`: until when a node of the site may count on it. */
+  /** By `lease|site`: until when a node of the site may rely on it. */
   readonly #provenUntil = new Map<string, number>()
 
   constructor(hosts: ReadonlyMap<number, Host>, violated: Violated) {
@@ -46,7 +46,7 @@ export class Grants {
   }
 
   /**
-   * A grant reached the node that claimed it. Until then this node, and those it informs, may count on
+   * A grant reached the node that claimed it. Until then this node, and those it informs, may rely on
    * the lease.
    */
   granted(host: Host, { name, claim, ttl }: Granted): void {
@@ -57,7 +57,7 @@ export class Grants {
     this.#provenUntil.set(key, Math.max(until, this.#provenUntil.get(key) ?? 0))
   }
 
-  /** Everything that a node counts on. */
+  /** Everything that a node relies on. */
   check(host: Host, node: NodeState, voice: string, now: number): void {
     this.#checkGrant(host, voice, node.view?.voice.deadline, now)
     for (const { ticket, votes } of node.tickets.values()) {

@@ -40,7 +40,7 @@ export class LeaseFiles {
     this.#violated = violated
   }
 
-  /** A site goes on without the memo after a lost record: epochs may fall (SPEC V12). */
+  /** A site continues without the memo after a lost record: epochs may fall (SPEC V12). */
   forgetEpochs(): void {
     this.#lastActivation.clear()
   }
@@ -100,7 +100,7 @@ export class LeaseFiles {
     const lease = host.leases.get(service)
     if (lease !== undefined && lease.until > now) this.#checkLease(host, service, now)
     for (const other of this.#hosts.values()) {
-      // Files may differ: the one that the other node had when it last renewed the lease counts.
+      // Files may differ: the one that the other node had when it last renewed the lease applies.
       const { proof = configuredProof(host, service) } = other.leases.get(service) ?? {}
       if (proof?.kind !== "operator" && proof?.kind !== "watchdog") continue
       if (other !== host && other.exposedUntil <= now && other.running.has(service))

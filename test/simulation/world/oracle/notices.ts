@@ -33,7 +33,7 @@ export function noticesOf(node: NodeState, before: Notices | undefined): Notices
   return { events, quarantine, activations, failed, members, tickets, held }
 }
 
-/** True if something changed that people must be told of, and no event came with it. */
+/** True if something changed that operators must be notified of, and no event came with it. */
 export function isSilent(before: Notices, audible: Notices): boolean {
   if (audible === before || audible.events > before.events) return false
   const quarantined = audible.quarantine !== undefined && before.quarantine === undefined

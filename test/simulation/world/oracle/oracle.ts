@@ -199,7 +199,7 @@ export class Oracle {
       this.#violated(now, "L7", `node ${host.id} acts before its view may: ${pledged ? "pledge" : acts}`)
   }
 
-  /** Every change that people must be told of came with an event in the same step. */
+  /** Every change that operators must be notified of came with an event in the same step. */
   #checkNotices(host: Host, node: NodeState, seen: Seen, now: number): void {
     const before = seen.notices
     const notices = noticesOf(node, before)

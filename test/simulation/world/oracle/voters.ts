@@ -77,7 +77,7 @@ export class Voters {
 
   /**
    * A voter that lost its state, or is new, is in no majority until it has caught up (SPEC RS26). If a node
-   * believes it before, the promotion shows the error.
+   * trusts it earlier, the promotion shows the error.
    */
   #remembers(site: SiteId | undefined, set: InSyncSet | undefined, newest: InSyncSet): boolean {
     const key = `${site ?? "@witness"}:${newest.service}`

@@ -24,7 +24,7 @@ const text = (version: number, nodes: number, more = ""): string => {
   return `cluster = "lab"\nversion = ${version}\n${more}\n[[site]]\nname = "a"\n${tables.join("")}`
 }
 
-/** An agent that answers every command with "done", unless told otherwise. */
+/** An agent that answers every command with "done", by default. */
 interface Agent {
   readonly running: string
   /** What an interrupted command has left. */

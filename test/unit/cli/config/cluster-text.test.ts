@@ -56,7 +56,7 @@ test("[V7] without a witness, the first node breaks ties as long as the number o
   ])
 })
 
-test("what a person wrote in the file stays", () => {
+test("what the user wrote in the file stays", () => {
   const text = newClusterText({ ...first, witness }).replace(
     "[[service]]",
     "# do not touch: billing\n[[service]]",

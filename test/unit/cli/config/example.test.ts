@@ -6,7 +6,7 @@ import { accepted, errorsOf, key, parse } from "../../../support/config-builder.
 
 const example = exampleConfig("a1", key(1))
 
-test("the example lacks the public keys of the other two nodes, and nothing else", () => {
+test("the example is missing the public keys of the other two nodes, and nothing else", () => {
   const errors = errorsOf(parse(plainOfText(example)))
   expect(errors.map(({ path }) => path.join("."))).toEqual(["node.1.public_key", "node.2.public_key"])
 })

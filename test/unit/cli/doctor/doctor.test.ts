@@ -544,7 +544,7 @@ describe("quorumbeat doctor", () => {
     expect(new Set(ids).size).toBe(ids.length)
   })
 
-  it("reads the files of another machine below a root folder", async () => {
+  it("reads the files of another machine below a root directory", async () => {
     const root = temporaryDirectory()
     mkdirSync(join(root, "proc/pressure"), { recursive: true })
     writeFileSync(join(root, "proc/pressure/io"), "some avg10=0.00 avg60=80.00 avg300=0.00 total=1\n")

@@ -17,7 +17,7 @@ const event = (at: number, id: string, kind: string, subject: string, detail = "
 })
 
 describe("the history of a cluster", () => {
-  it("has what several nodes saw once, with their names, and is in order", () => {
+  it("lists an event seen by several nodes once, with their names, and is in order", () => {
     const view = { MEMBERS: "a1 a3" }
     const runs = { OWNER: "a3", EPOCH: "0.0.2.1" }
     const told = mergeHistories([

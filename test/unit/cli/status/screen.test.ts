@@ -41,7 +41,7 @@ describe("the first lines", () => {
     ])
   })
 
-  test("say which command ends a threat", () => {
+  test("say which command removes a risk", () => {
     const standby = answerOf((node) => {
       node.ordered = { ...node.ordered, standby: ids(2, 3) }
     })

@@ -25,7 +25,7 @@ test("[A15] a status is degraded while a clock that leases rest on is not right"
   expect(reasonsOf(statusOf(node, at(1200)))).toContain(problem)
 })
 
-test("[RS3] two nodes with data of their own need a person who chooses", () => {
+test("[RS3] two nodes with data of their own need an operator who chooses", () => {
   const status = statusOf(
     nodeInView(configOf("1x3", { service: [service("web", floating)] }), [1, 2, 3]),
     at(1200),
@@ -70,7 +70,7 @@ describe("[S23] a status is degraded while", () => {
     )
   })
 
-  test("nobody is advised to remove an address that a node has as its own", () => {
+  test("never advises removing a node's own address", () => {
     const status = unable("address-in-use", 1, 2, 3)
     const own = { node: "n3", cause: "own-address", detail: "" }
     const services = status.services.map((each) => ({ ...each, unable: [...each.unable.slice(0, 2), own] }))

@@ -27,7 +27,7 @@ test("[LC4] a node that hears that its proposal is active brings it into members
   expect(reportedPrepared(node)).toBeUndefined()
 })
 
-test("[LC5] a longer TTL that members or the memo report is stored, binds, and is passed on until it is over", () => {
+test("[LC5] a longer TTL that members or the memo report is stored, binds, and is passed on until it expires", () => {
   const node = nodeInView(accepted(parse(twoSites())), [1, 2])
   const { rho, mandateTtl } = node.config.timings
   const long = millis(6 * mandateTtl)
@@ -55,7 +55,7 @@ function takenUp(node: TestNode, version: number, now: number): void {
 }
 
 test.each(["mandate_ttl_ms", "voice_ttl_ms"])(
-  "[LC5] [W6] a longer %s counts until its time is over, whatever changes meanwhile",
+  "[LC5] [W6] a longer %s applies until it expires, whatever changes meanwhile",
   (key) => {
     const node = nodeInView(versionOf(1, { [key]: minute }), [1, 2])
     const { rho } = node.config.timings
@@ -68,7 +68,7 @@ test.each(["mandate_ttl_ms", "voice_ttl_ms"])(
   },
 )
 
-test("[LC5] a longer TTL that was to be taken up counts, though the next configuration came before it was stored", () => {
+test("[LC5] a longer TTL that was about to be adopted applies, even though the next configuration came before it was stored", () => {
   const node = nodeInView(versionOf(1), [1, 2])
   takeUp(stepAt(node, 1_100), versionOf(2, { mandate_ttl_ms: minute }), "document of 2")
   takenUp(node, 3, 1_200)

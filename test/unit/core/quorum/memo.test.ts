@@ -41,7 +41,7 @@ const told = (from: TestNode, plans: readonly (typeof plan)[] = [], version = 3)
 const wanted = (node: TestNode) => node.ordered.services[0]?.wanted
 
 describe("adopting", () => {
-  test("[VL6] the newer state counts", () => {
+  test("[VL6] the newer state wins", () => {
     const older = changed(1, 5, 1, "running")
     adoptMemo(stepAt(older, 2000), told(changed(1, 5, 2, "stopped")))
     expect(wanted(older)).toBe("stopped")
@@ -62,7 +62,7 @@ describe("adopting", () => {
     expect(node.memoVersion).toBe(8)
   })
 
-  test("[VL6] its ticket votes count as renewed now, known numbers too", () => {
+  test("[VL6] its ticket votes are treated as renewed now, known numbers too", () => {
     const from = nodeInView(config, [1])
     from.tickets = new Map([
       [
@@ -94,7 +94,7 @@ describe("adopting", () => {
     expect(ticketOf(node)).toMatchObject({ knownEpoch: 7, heardEpoch: 7 })
   })
 
-  test("[VL4] a plan may have become an assignment that nobody here heard of: it has to be proved", () => {
+  test("[VL4] a plan may have become an assignment that no member knows of: it must be fenced", () => {
     const node = changed(1, 5, 1, "running")
     adoptMemo(stepAt(node, 2000), told(changed(1, 5, 2, "running"), [plan]))
     expect(node.ordered.services[0]?.assignment).toMatchObject({ owner: 1, incarnation: 0, revoked: true })

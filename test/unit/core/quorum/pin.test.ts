@@ -22,7 +22,7 @@ function reply(node: TestNode, witness: string, leases: readonly LeaseSummary[] 
   return { ...id, cluster, witness, leases, answers: [], interval: millis(2000), quotaPercent: 0 }
 }
 
-/** A node that believes `pinned` and saw (2, 5) at 1000, having sent document 1 at `sentAt`. */
+/** A node that trusts `pinned` and saw (2, 5) at 1000, having sent document 1 at `sentAt`. */
 function believing(sentAt = 1100): TestNode {
   const node = nodeInView(config, [1, 2])
   isTrusted(stepAt(node, 1000), reply(node, pinned))
@@ -47,7 +47,7 @@ describe("[W6] first contact is for a membership that has quorum alone, and may 
     { what: "half of the site", node: () => nodeInView(config, [1]), now: 1000 },
     { what: "no ring lease", node: () => nodeInView(config, [1, 2]), now: 1400 },
     { what: "not yet active", node: () => nodeInView(config, [1, 2], { activateAt: at(1300) }), now: 1200 },
-  ])("$what: not pinned, nobody is paged, an operator may accept it", ({ node: make, now }) => {
+  ])("$what: not pinned, no alert is raised, an operator may accept it", ({ node: make, now }) => {
     const node = make()
     const step = stepAt(node, now)
     expect(isTrusted(step, reply(node, pinned))).toBe(false)
@@ -68,7 +68,7 @@ describe("[W6] first contact is for a membership that has quorum alone, and may 
   })
 })
 
-test("[W6] a node that lost its record believes none until a member sends it the pin", () => {
+test("[W6] a node that lost its record trusts none until a member sends it the pin", () => {
   const node = startedNode(config, 1, "lost")
   expect(isTrusted(stepAt(node, 1000), reply(node, pinned))).toBe(false)
   expect(node.witness.quarantine).toBe("no-pin")
@@ -101,12 +101,12 @@ describe("set back", () => {
     { what: "a lower seq, asked before the higher was seen: overtaken", tag: [2, 4], sentAt: 999, ok: true },
     { what: "a lower seq, asked after it", tag: [2, 4], sentAt: 1100, ok: false },
     { what: "a lower epoch, asked after it", tag: [1, 9], sentAt: 1100, ok: false },
-  ] as const)("[W6] $what: believed is $ok", ({ tag: [of, seq], sentAt, ok }) => {
+  ] as const)("[W6] $what: trusted is $ok", ({ tag: [of, seq], sentAt, ok }) => {
     const node = believing(sentAt)
     expect(isTrusted(stepAt(node, 1200), reply(node, pinned, [lease(of, seq)]))).toBe(ok)
   })
 
-  test("[W6] the tag that was seen, now with another holder: not believed, whenever it was asked", () => {
+  test("[W6] the tag that was seen, now with another holder: not trusted, whenever it was asked", () => {
     const node = believing(999)
     const forked = { ...lease(2, 5), holder: { kind: "site", site: siteId("south") } as const }
     expect(isTrusted(stepAt(node, 1200), reply(node, pinned, [forked]))).toBe(false)

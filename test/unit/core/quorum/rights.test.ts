@@ -151,7 +151,7 @@ describe("ticket", () => {
     },
   )
 
-  test("[M2] it is over at the deadline", () => {
+  test("[M2] it expires at the deadline", () => {
     const node = withVotes(["north", 3, 5000], ["south", 3, 4000])
     expect([3999, 4000].map((now) => hasMandate(node, ticketOf(node), at(now)))).toEqual([true, false])
   })

@@ -149,7 +149,7 @@ describe("[V12] a whole site asks the witness", () => {
   test.each([
     { what: "it has the voice", deadline: 12_000, unaided: false },
     { what: "it had the voice, which ran out", deadline: 11_000, unaided: true },
-  ])("$what: goes on unaided $unaided", ({ deadline, unaided }) => {
+  ])("$what: continues unaided $unaided", ({ deadline, unaided }) => {
     const voice = {
       deadline: at(deadline),
       own: true,
@@ -180,7 +180,7 @@ describe("[V12] a whole site asks the witness", () => {
   )
 })
 
-test("[V12] [M9] a restart does not bring back what was lost: no vote, amnesia from the start, no witness believed", () => {
+test("[V12] [M9] a restart does not bring back what was lost: no vote, forgetful from the start, no witness trusted", () => {
   const lost = startedNode(config, 1, "lost")
   const again = startedNode(config, 1, lost.durable.state)
   for (const node of [lost, again]) {
@@ -204,7 +204,7 @@ describe("[V12] the record is complete again", () => {
     return node
   }
 
-  test("in a membership with quorum, once the amnesia is over; and it is stored", () => {
+  test("in a membership with quorum, once the wait after losing the record has ended; and it is stored", () => {
     const node = forgetful([1, 2])
     const step = stepAt(node, 1200)
     noteRecordComplete(step)

@@ -89,7 +89,7 @@ describe("reasons that decide where a service may run", () => {
   })
 })
 
-test("[R12] a kind that is no text, and cannot be made one, is an error", () => {
+test("[R12] a kind that is not a string and cannot be converted to one, is an error", () => {
   expect(parseMessage('{"kind":{"toString":null}}').kind).toBe("error")
 })
 

@@ -104,7 +104,7 @@ describe("[A15] a clock", () => {
     expect(new Watched("clock").seconds(600, "none")).toEqual([])
   })
 
-  test("that is in bounds is reported once after the start, to end reports from before a restart", () => {
+  test("that is in bounds is reported once after the start, to clear reports from before a restart", () => {
     const watched = new Watched("clock")
     expect(watched.seconds(66, "ntp", 3)).toHaveLength(1)
     expect(watched.seconds(600, "ntp", 3)).toEqual([])
@@ -114,7 +114,7 @@ describe("[A15] a clock", () => {
 describe("[A15] the rate of a clock", () => {
   const problems = ({ node }: Watched) => statusOf(node, at(1_000_000)).clock_problems
 
-  test("that services use is reported at once when it is slower than [Q6] allows, and after a minute when not", () => {
+  test("that services use is reported immediately when it is slower than [Q6] allows, and after a minute when not", () => {
     const watched = new Watched("clock-adjusted")
     watched.clocks = { slowdownPpm: 100_500, errorPpm: undefined }
     expect(watched.seconds(70, "none")).toEqual(["clock-adjusted-in-bounds n1: "])
@@ -188,7 +188,7 @@ describe("[A15] files", () => {
   test.each([
     ["lease-file", (node: TestNode, problem?: string) => (node.unwrittenLeases = problem)],
     ["state-file", (node: TestNode, problem?: string) => (node.durable = { ...node.durable, problem })],
-  ] as const)("that cannot be written are reported at once, and when they can be again: %s", (file, set) => {
+  ] as const)("that cannot be written are reported immediately, and when they can be again: %s", (file, set) => {
     const watched = new Watched(file)
     set(watched.node, "no space")
     expect(watched.seconds(2, "none")).toEqual([`${file}-failed n1: no space`])

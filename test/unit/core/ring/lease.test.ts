@@ -14,10 +14,10 @@ function logged(now: number): readonly unknown[] {
   return step.effects.flatMap((effect) => (effect.kind === "log" ? [[effect.event, effect.fields]] : []))
 }
 
-test("[L1] a token after the end of the lease is logged", () => {
+test("[L1] a token after the lease has expired is logged", () => {
   expect(logged(1437)).toEqual([["ring-lease-lapsed", { for_ms: 37 }]])
 })
 
-test("[L1] a token before the end of the lease is not logged", () => {
+test("[L1] a token before the lease expires is not logged", () => {
   expect(logged(1400)).toEqual([])
 })

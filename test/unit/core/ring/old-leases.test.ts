@@ -18,11 +18,11 @@ const lease = (key: string, end: number, members?: readonly number[]): OldLease 
   end: at(end),
 })
 
-test("[L5] an old lease ends L' after the last handling, whenever the node leaves the ring", () => {
+test("[L5] an old lease expires L' after the last handling, whenever the node leaves the ring", () => {
   expect(leaseOfRing("7.1.1", ids(1, 2), at(1000), millis(400.8))).toEqual(lease("7.1.1", 1400.8, [1, 2]))
 })
 
-test("[L6] [Q2] [L10] old leases are reported as remaining durations, and ended ones are left out", () => {
+test("[L6] [Q2] [L10] old leases are reported as remaining durations, and expired ones are left out", () => {
   const leases = [lease("a", 1000, [1]), lease("b", 1500, [2]), lease("boot.1.1", 1700)]
   expect(reportOldLeases(leases, at(1000))).toEqual([
     { key: "b", members: ids(2), remaining: 500 },
@@ -38,17 +38,17 @@ describe("merging", () => {
     remaining: millis(remaining),
   })
 
-  test("[L6] [Q3] reported durations count from their receipt", () => {
+  test("[L6] [Q3] reported durations are measured from their receipt", () => {
     expect(mergeOldLeases([], [reported("a", 300, [3])], at(1000))).toEqual([lease("a", 1300, [3])])
   })
 
-  test("[L6] for one ring the earliest end counts, whichever node reports it", () => {
+  test("[L6] for one ring the earliest expiry applies, whichever node reports it", () => {
     const own = [lease("a", 1200, [1, 2])]
     expect(mergeOldLeases(own, [reported("a", 300, [1, 2])], at(1000))).toEqual([lease("a", 1200, [1, 2])])
     expect(mergeOldLeases(own, [reported("a", 100, [1, 2])], at(1000))).toEqual([lease("a", 1100, [1, 2])])
   })
 
-  test("[L6] old leases with present members are kept too, because a later membership may lack these members", () => {
+  test("[L6] old leases with members that are present are kept too, because a later membership may not include these members", () => {
     const merged = mergeOldLeases(
       [lease("a", 1200, [1])],
       [reported("b", 50, [2]), reported("c", 900)],
@@ -62,7 +62,7 @@ describe("merging", () => {
     expect(activationInstant(merged, ids(1, 2), at(1000))).toBe(1000)
   })
 
-  test("[L6] old leases that ended stay ended, and the order of reports does not matter", () => {
+  test("[L6] old leases that expired stay expired, and the order of reports does not matter", () => {
     const leases = fc.array(
       fc.record({
         key: fc.constantFrom("a", "b", "c"),

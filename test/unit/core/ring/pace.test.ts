@@ -64,7 +64,7 @@ describe("[R6] thirty nodes", () => {
     expect(gatherOf(node)).toMatchObject({ lookedAt: 2000.2 + pace, lookAt: undefined })
   })
 
-  test("a join that comes later than one pace is evaluated at once", () => {
+  test("a join that comes later than one pace is evaluated immediately", () => {
     const node = nodeOf(count)
     hear(node, 2, joinOf(count), 2000)
     expect(hear(node, 3, joinOf(count), 2000 + pace).lookedAt).toBe(2000 + pace)
@@ -82,14 +82,14 @@ describe("[R6] thirty nodes", () => {
     expect(proposed(node)).toEqual(numbers(20))
   })
 
-  test("an accusation is sent at once, together with the current proposal", () => {
+  test("an accusation is sent immediately, together with the current proposal", () => {
     const node = nodeOf(count)
     for (const from of numbers(20).slice(1)) hear(node, from, joinOf(count), 2000)
     enterGather(stepAt(node, 2001), "predecessor-silent", nodeId(count))
     expect(proposed(node)).toEqual(numbers(20))
   })
 
-  test("the join of the last expected peer is evaluated at once, and a repeat of it is not", () => {
+  test("the join of the last expected peer is evaluated immediately, and a repeat of it is not", () => {
     const node = nodeOf(count)
     for (const from of numbers(count - 1).slice(1)) hear(node, from, joinOf(count), 2000)
     expect(proposed(node)).toEqual([1])
@@ -118,7 +118,7 @@ describe("[R6] thirty nodes", () => {
     expect(gatherOf(node).lookedAt).toBe(waitUntil)
   })
 
-  test("the join after which all nodes hear each other is evaluated at once", () => {
+  test("the join after which all nodes hear each other is evaluated immediately", () => {
     const node = nodeOf(count)
     const deaf = { ...joinOf(count), hears: [{ node: nodeId(1), incarnation: start }] }
     for (const from of numbers(count).slice(1)) hear(node, from, deaf, 2000)
@@ -158,7 +158,7 @@ describe("[R6] thirty nodes", () => {
     expect(nextPeerWork(node)).toBeGreaterThan(waitUntil)
   })
 
-  test("a member counts as heard for one turn of the links' probes, and other peers for three probes", () => {
+  test("a member is treated as heard for one turn of the links' probes, and other peers for three probes", () => {
     const node = nodeInView(configOf("1x3", oneSite(count)), numbers(28))
     const [current, probes] = [29 * 200 * 1.5, 3 * 580]
     for (const [id, heard] of [

@@ -33,7 +33,7 @@ test("[R8] a jump beyond what is reserved waits for its own write", () => {
   expect(noteSequence(stepAt(node, 2), 5001)).toBe(write)
 })
 
-test("[R8] a restart begins at the stored sequence, above all that were announced before", () => {
+test("[R8] a restart starts at the stored sequence, above all that were announced before", () => {
   const node = stored(257)
   expect(node.sequence).toBe(257)
   expect(noteSequence(stepAt(node, 0), 258)).toBeGreaterThan(0)

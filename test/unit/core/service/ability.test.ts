@@ -72,7 +72,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     expect(node.recent.at(-1)?.detail.length).toBe(512)
   })
 
-  test("[S23] does so as well if the obstacle ended a running service", () => {
+  test("[S23] does so as well if the obstacle stopped a running service", () => {
     const { node, operation } = starting()
     tell(node, 1030, { kind: "service-started", service: ledger, operation })
     const died = { kind: "service-died", service: ledger, resource: "address", reason: "gone" } as const
@@ -96,7 +96,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     expect(kinds(node).filter((kind) => kind === "service-unable")).toHaveLength(1)
   })
 
-  test("[S23] says that it is able once nothing is in the way", () => {
+  test("[S23] reports that it is eligible once the obstacle is gone", () => {
     const node = unable()
     // All members have received the report.
     notePhase(stepAt(node, 1050), nodeId(1), pendingOf(node).at(-1) as Message & { readonly kind: "phase" })
@@ -181,12 +181,12 @@ describe("after a failure", () => {
     expect([1, 2, 3, 7, 20].map((count) => pause(count))).toEqual([5_000, 10_000, 20_000, 300_000, 300_000])
   })
 
-  test("[S10] a service that a monitor found failed may be restarted at once, as often as its limit says", () => {
+  test("[S10] a service that a monitor found failed may be restarted immediately, as often as its limit says", () => {
     expect([1, 2, 3].map((count) => pause(count, "one"))).toEqual([0, 0, 20_000])
     expect([1, 2].map((count) => pause(count, "other"))).toEqual([0, 10_000])
   })
 
-  test("[S10] the next node is tried at once, and then the service waits", () => {
+  test("[S10] the next node is tried immediately, and then the service waits", () => {
     const until =
       (...ends: readonly number[]) =>
       (node: TestNode) => {

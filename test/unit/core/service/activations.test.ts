@@ -141,7 +141,7 @@ describe("a new membership", () => {
 })
 
 describe("ending", () => {
-  test("[S6] a right that lapsed ends the service one lease later, unless it came back", () => {
+  test("[S6] a right that lapsed stops the service one lease later, unless it came back", () => {
     const node = running()
     node.ring = undefined
     expect(kinds(tick(node, 1799))).toEqual([])
@@ -155,7 +155,7 @@ describe("ending", () => {
     expect(activation(node)?.phase).toBe("stopping")
   })
 
-  test("[S6] [S12] an activation that was given up is not taken up again, and its stop is reported with its epoch", () => {
+  test("[S6] [S12] an activation that was given up is not resumed, and its stop is reported with its epoch", () => {
     const node = running()
     tell(node, 1100, { kind: "service-died", service: ledger, resource: "daemon", reason: "gone" })
     expect(activation(node)?.phase).toBe("stopping")
@@ -266,7 +266,7 @@ describe("the control process", () => {
     expect(activation(node)?.phase).toBe(phase)
   })
 
-  test("[S12] no service is reported as stopped before it has looked", () => {
+  test("[S12] no service is reported as stopped before it has been probed", () => {
     const node = nodeInView(config, [1, 2, 3], { coordinator: nodeId(2) })
     expect(activation(node)?.phase).toBe("unknown")
     tick(node, 1100)
@@ -315,7 +315,7 @@ describe("maintenance", () => {
     expect(kinds(tell(node, 1050, died))).toEqual(["lease none", "stop-service"])
   })
 
-  test("[S17] a right that lapsed ends the service in maintenance as well", () => {
+  test("[S17] a right that lapsed stops the service in maintenance as well", () => {
     const node = running()
     leave(node, true)
     node.ring = undefined

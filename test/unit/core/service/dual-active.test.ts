@@ -187,7 +187,7 @@ describe("[S22] across sites", () => {
   const config = configOf("2x2")
   const south = siteId("south")
 
-  /** North holds the ticket at `mandate` and runs the service. South reports it at ticket epoch 5. */
+  /** North holds the ticket at the given epoch and runs the service. South reports it at ticket epoch 5. */
   function heard(mandate: number, heartbeats: number): TestNode {
     const node = nodeInView(config, [1, 2])
     const votes = ["north", "south"].map(
@@ -232,7 +232,7 @@ describe("[S22] across sites", () => {
     expect(heard(3, 2).recent.at(-1)).toMatchObject({ kind: "dual-active", cause: "e5" })
   })
 
-  test("heartbeats that arrive together after a pause of the node do not count", () => {
+  test("heartbeats that arrive together after a pause of the node are ignored", () => {
     const woken = heard(3, 0)
     if (woken.ring !== undefined) woken.ring = { ...woken.ring, lease: at(1249) }
     const lapsed = heard(3, 0)
@@ -292,7 +292,7 @@ describe("[S22] across sites", () => {
     expect(heartbeat(40)).not.toHaveProperty("bound")
   })
 
-  test("the last heartbeat of a silent site does not count", () => {
+  test("the last heartbeat of a silent site is ignored", () => {
     const node = heard(3, 2)
     const state = node.sites.get(south)
     if (state === undefined) throw new Error("there is a south")

@@ -116,7 +116,7 @@ describe("fencing", () => {
     expect(placed({ config: guarded, record, change: confirmed(4, 9) })).toBe("blocked 3")
   })
 
-  test("[S3] a quorum lease that was waited out counts from its grant", () => {
+  test("[S3] a quorum lease that was waited out is measured from its grant", () => {
     const two = configOf("1x2")
     const view = (grantedAt: number | undefined): Partial<View> => ({
       voice: {

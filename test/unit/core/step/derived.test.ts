@@ -120,7 +120,7 @@ describe("[Q5] on time, although no part was replaced since the last run", () =>
     expect(ordersAt(node, 6200)).toEqual({ before: [], due: ["revoke"] })
   })
 
-  test("[S2] [M1] nothing is assigned from the instant at which the ticket ends", () => {
+  test("[S2] [M1] nothing is assigned from the instant at which the ticket expires", () => {
     const config = configOf("2x2")
     const assignedAt = (now: number) => {
       const node = coordinator({ config, members: [1, 2] })

@@ -30,7 +30,7 @@ test("terms of two files ask for the most of either", () => {
   expect(mergedTerms([terms(1), terms(1, { fencedAfter: null })])[0]?.fencedAfter).toBeNull()
 })
 
-test("only what others count on makes terms differ", () => {
+test("only what others rely on makes terms differ", () => {
   const differs = (more: Record<string, unknown>) =>
     differing(
       termsIn(configOf("1x3", { service: [service("ledger", selfLease)] })),

@@ -129,7 +129,7 @@ describe("claiming", () => {
     expect(pendingOf(node)).toMatchObject([{ kind: "pledge", site: "north", number: 7168, epoch: 1 }])
   })
 
-  test("[M2] a vote counts from the first sending of the request that it answers, and only for its epoch", () => {
+  test("[M2] a vote is measured from the first transmission of the request that it answers, and only for its epoch", () => {
     const node = claimant()
     claimed(node)
     const [id = 0] = [...ticketOf(node).requests].find(([, { voter }]) => voter === "south") ?? []
@@ -140,7 +140,7 @@ describe("claiming", () => {
     expect(ticketOf(node).votes.get("south")).toEqual({ epoch: 1, until: 24_000, own: true })
   })
 
-  test("[M6] refused as too low a claim begins again above; a refusal of an earlier one, come late, ends nothing", () => {
+  test("[M6] a claim refused as too low restarts at a higher epoch; a late refusal of an earlier one has no effect", () => {
     const node = claimant({ heardEpoch: epoch(5) })
     claimed(node)
     const refused = (of: number) =>

@@ -75,7 +75,7 @@ describe("bound", () => {
     expect(to(node, 2001)).toBe("north")
   })
 
-  test("[M5] one number names one vote: another site under it is never believed", () => {
+  test("[M5] one number names one vote: another site under it is never trusted", () => {
     const node = bound("south", 4, 2)
     pledgeRecovered(stepAt(node, 2000), pledge("north", 4, 3))
     expect(to(node, 2001)).toBe("south")
@@ -209,7 +209,7 @@ describe("asked for", () => {
     expect(asked(nodeInView(config, [1, 2], { coordinator: nodeId(2) }), "south", 1)).toBe("nothing")
   })
 
-  test("[M9] members that lost their record do not count until TTL' is over", () => {
+  test("[M9] members that lost their record do not count until TTL' has elapsed", () => {
     const forgetful = (until: number) =>
       nodeInView(config, [1, 2], { amnesia: new Map([[nodeId(2), at(until)]]) })
     expect(asked(forgetful(9000), "south", 1, 1200)).toBe("nothing")
@@ -269,7 +269,7 @@ describe("merging", () => {
     expect(ticketOf(node).pledge).toMatchObject(expected)
   })
 
-  test("[L8] votes received while a membership forms count from this node's own leaving, numbers and epochs by their highest", () => {
+  test("[L8] votes received while a membership forms are measured from when this node left, numbers and epochs by their highest", () => {
     const node = bound("north", 4, 2)
     const told = {
       ticket: main,
@@ -300,7 +300,7 @@ describe("given up", () => {
       next: undefined,
     }) as never
 
-  test("[M11] the vote is free at once, for the epoch named and lower ones", () => {
+  test("[M11] the vote is free immediately, for the epoch named and lower ones", () => {
     for (const [of, expected] of [
       [1, "south"],
       [2, undefined],
@@ -318,7 +318,7 @@ describe("given up", () => {
     expect(to(node, 2001)).toBe("south")
   })
 
-  test("[M11] with all owners stopped the epoch counts as released; the own claim is over", () => {
+  test("[M11] with all owners stopped the epoch is treated as released; the site's own claim ends", () => {
     const node = bound("north", 4, 2)
     node.tickets = new Map([[main, { ...ticketOf(node), epoch: epoch(2), gainedAt: at(1000) }]])
     afterUnpledge(stepAt(node, 2000), unpledge("north", 2, true))

@@ -20,7 +20,7 @@ const workplace = await createWorkplace("control")
 afterAll(() => removeWorkplace(workplace))
 
 describe("the control process", { timeout: 20_000 }, () => {
-  it("[H3] reports what runs, starts services on request, and stops them when the real-time process has ended", async () => {
+  it("[H3] reports what runs, starts services on request, and stops them when the real-time process has exited", async () => {
     const { directory, control } = agentOf(quick)
     const first = control()
     expect(await first.connected()).toMatchObject([{ service: "ledger", state: "stopped" }])
@@ -44,7 +44,7 @@ describe("the control process", { timeout: 20_000 }, () => {
     expect(await control().connected()).toMatchObject([{ state: "running", epoch: "1.1.1" }])
   })
 
-  it("when killed during a start, leaves it running; the next one ends it before it reports anything", async () => {
+  it("when killed during a start, leaves it running; the next one kills it before it reports anything", async () => {
     const { directory, control } = agentOf({
       ...quick,
       // Longer than a control process needs to start.
@@ -104,7 +104,7 @@ describe("the control process", { timeout: 20_000 }, () => {
     expect((await ask(socket, "GET", "/v2", "")).status).toBe(404)
   })
 
-  it("[H21] takes a change that comes before it has looked only after its first report", async () => {
+  it("[H21] defers a change that arrives before its initial probe until after its first report", async () => {
     const { directory, control } = agentOf(quick)
     writeFileSync(join(directory, "runs"), "")
     const first = control()

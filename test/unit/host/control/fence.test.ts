@@ -111,7 +111,7 @@ it("[S15] a later level is tried when one of an earlier level fails; all of one 
   expect(logged[0]).toMatchObject({ level: "warn", event: "fence-level-failed", fence_level: 1 })
 })
 
-it("[LC10] other devices are checked at once, and a problem ends with its device", async () => {
+it("[LC10] other devices are checked immediately, and a problem ends with its device", async () => {
   const events: ControlEvent[] = []
   const checked: string[] = []
   const devices = new FenceDevices({

@@ -21,7 +21,7 @@ describe("samples", () => {
   })
 })
 
-describe("processor load", () => {
+describe("CPU load", () => {
   it("is the time that was neither idle nor spent waiting for a disk", () => {
     const before = parseProcessorTimes("cpu  100 0 100 800 0 0 0 0 0 0\ncpu0 1 2 3\n")
     const now = parseProcessorTimes("cpu  130 0 110 840 20 0 0 0 0 0\n")

@@ -123,7 +123,7 @@ describe("[H18] a hook", () => {
     await hooks.close(0)
   })
 
-  it("that does not end is ended with all its processes", async () => {
+  it("that does not exit is killed with all its processes", async () => {
     const folder = temporaryDirectory()
     const { hooks, failures, lines } = hooksOf(folder, [`sleep 77.7 & echo $! >> $log; wait`], 1_000)
     hooks.see(status(whole))
@@ -149,7 +149,7 @@ describe("[H18] a hook", () => {
     await hooks.close(0)
   })
 
-  it("still runs for waiting changes when the agent ends", async () => {
+  it("still runs for waiting changes when the agent exits", async () => {
     const { hooks, lines } = hooksOf(temporaryDirectory(), [`sleep 0.02; echo "$QUORUMBEAT_CHANGE" >> $log`])
     hooks.see(status(whole))
     await hooks.close()

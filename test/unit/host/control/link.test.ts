@@ -75,7 +75,7 @@ describe("the link to the control process", () => {
     expect(child().killed).toBe(true)
   })
 
-  it("lets each open request fail once when the control process ends", () => {
+  it("lets each open request fail once when the control process exits", () => {
     const { link, child, events } = linked()
     child().say({ kind: "event", event: { kind: "control-connected", found: [] } })
     link.effect(post(1))
@@ -162,7 +162,7 @@ describe("the link to the control process", () => {
     }
   })
 
-  it("waits at the end until the control process has ended, and kills it if that takes too long", async () => {
+  it("waits at shutdown until the control process has exited, and kills it if that takes too long", async () => {
     vi.useFakeTimers()
     try {
       const { link, child } = linked()

@@ -141,7 +141,7 @@ describe("[LN11] of the datagrams from one source", () => {
     expect(told).toEqual(["flooded", "flooded"])
   })
 
-  it("a closed socket no longer counts as shut", () => {
+  it("a closed socket is no longer treated as shut", () => {
     const floods = { shut: 0 }
     const { intake, refuse, filter, pass } = intakeOf(floods)
     refuse(1_000)

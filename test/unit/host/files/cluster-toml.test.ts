@@ -40,7 +40,7 @@ test("[LC7] the last of several changes is what stays", async () => {
 
 test("[LC7] a disk that does not answer holds up nothing but the file", async () => {
   const { path, failures, file } = fileIn(temporaryDirectory())
-  // Whoever reads a pipe waits until somebody writes to it.
+  // A reader of a pipe blocks until something is written to it.
   execFileSync("mkfifo", [path])
   file.replace(documentOf(textOf(2)))
   await file.finish(millis(50))

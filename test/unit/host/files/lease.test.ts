@@ -92,7 +92,7 @@ describe.each([
     expect(readLease(directory, ledger)?.deadline).toBe(adjustedInstant(5))
   })
 
-  it("[H21] of a service that is removed and added again at once hold its new right", async () => {
+  it("[H21] of a service that is removed and added again immediately hold its new right", async () => {
     const { directory, files } = leases(createDirectory())
     files.write(ledger, { epoch: "1", deadline: adjustedInstant(5) })
     files.configure([other])
@@ -176,7 +176,7 @@ describe.each([
     ["a right that ends", { epoch: "1", deadline: undefined }],
     ["an end that comes earlier", { epoch: "1", deadline: adjustedInstant(5) }],
     ["another epoch", { epoch: "2", deadline: adjustedInstant(10_000_000_000) }],
-  ])("are written at once for %s", async (_what, lease) => {
+  ])("are written immediately for %s", async (_what, lease) => {
     const { directory, files } = leases(createDirectory())
     files.write(ledger, { epoch: "1", deadline: adjustedInstant(10_000_000_000) })
     files.write(ledger, lease)

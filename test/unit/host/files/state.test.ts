@@ -71,7 +71,7 @@ describe("loading the durable record", () => {
 })
 
 describe("writing the durable record", () => {
-  it("[D1] of the writes requested while one runs only the newest is made, and it covers the others", async () => {
+  it("[D1] of the writes requested while one runs only the newest is performed, and it covers the others", async () => {
     const directory = temporaryDirectory()
     const { writer, persisted } = writerOf(directory)
     for (let write = 1; write <= 50; write += 1) writer.write(write, record(write))

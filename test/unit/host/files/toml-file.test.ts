@@ -38,7 +38,7 @@ describe("examples", () => {
     expect(full).toEqual(short)
   })
 
-  test("[C10] comments, white space and line ends do not change the checksum", () => {
+  test("[C10] comments, whitespace and line endings do not change the checksum", () => {
     const plain = example("two-sites.toml")
     const decorated = `\uFEFF${plain.replaceAll("\n", "   # why not\r\n")}`
     expect(accepted(read(decorated.replace("\uFEFF", ""))).checksum).toBe(accepted(read(plain)).checksum)
@@ -215,7 +215,7 @@ describe("files", () => {
     ])
   })
 
-  test("a missing file, a folder, and bytes that are not text", () => {
+  test("a missing file, a directory, and bytes that are not text", () => {
     const missing = join(folder, "missing.toml")
     const expected = "expected a cluster configuration in TOML"
     expect(errorsOf(loadConfigFile(missing))).toEqual([`${missing}: no such file, ${expected}`])
@@ -244,7 +244,7 @@ function asNobody<T>(run: () => T): T {
   }
 }
 
-describe("mistakes that people make often are named", () => {
+describe("common mistakes are named", () => {
   test.each([
     ["cluster = “plant”", 'found the typographic quote “, expected a straight one: "'],
     ["cluster = „plant“", 'found the typographic quote „, expected a straight one: "'],

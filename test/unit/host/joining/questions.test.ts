@@ -14,7 +14,7 @@ function answering(...answers: readonly string[]) {
   }
 }
 
-test("a machine with one address is asked only what nobody else can know", async () => {
+test("a machine with one address is asked only what cannot be detected", async () => {
   expect(await askFor(answering("", "", "", "", ""), [eth0])).toEqual({
     cluster: "main",
     site: "main",

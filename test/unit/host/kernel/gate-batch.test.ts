@@ -47,7 +47,7 @@ test.each([21, 40.5, 161.82, 359.6])(
   },
 )
 
-test("[G2] a lease that ends within the margin of the timeout opens nothing", () => {
+test("[G2] a lease that expires within the margin of the timeout opens nothing", () => {
   expect(intervalOf(1_800_000_000_000, 20.9)).toBeUndefined()
 })
 

@@ -30,7 +30,7 @@ it("a call that fails throws the kernel's reason", async () => {
   }
 })
 
-it("a function that the C library lacks fails at its declaration", async () => {
+it("a function missing from the C library fails at its declaration", async () => {
   const library = await native()
   expect(() => library.declare("no_such_function", "int", [])).toThrow(/no_such_function/)
 })

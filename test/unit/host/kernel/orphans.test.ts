@@ -28,7 +28,7 @@ function zombiesOf(group: number): readonly number[] {
   })
 }
 
-it("[H19] collects processes whose parent has ended, and no process that Node has started", async () => {
+it("[H19] reaps processes whose parent has exited, and no process that Node has started", async () => {
   const collector = await orphans()
   const parent = spawn("sh", ["-c", "sleep 0.05 & sleep 0.05 & exit 3"], { detached: true })
   const group = parent.pid ?? 0
@@ -40,7 +40,7 @@ it("[H19] collects processes whose parent has ended, and no process that Node ha
   expect(zombiesOf(group)).toEqual([])
 })
 
-it("[H19] leaves the exit status of its own process to Node, whenever it looks", async () => {
+it("[H19] leaves the exit status of its own process to Node, whenever it polls", async () => {
   const collector = await orphans()
   const own = spawn("sh", ["-c", "exit 3"], { detached: true })
   collector.own = own.pid

@@ -69,7 +69,7 @@ describe("the agent tells systemd", () => {
     },
   )
 
-  it("that it is ready if the node finds no ring for long, because systemd would end it", () => {
+  it("that it is ready if the node finds no ring for a long time, because systemd would kill it", () => {
     const { path, received } = manager("notify")
     const told = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
     told.see(statusIn("gather"), later(start, millis(29_000)))
@@ -78,7 +78,7 @@ describe("the agent tells systemd", () => {
     expect(received()).toMatch(/^READY=1\n/)
   })
 
-  it("[H22] to wait longer for its end", () => {
+  it("[H22] to wait longer for its shutdown", () => {
     const { path, received } = manager("notify")
     new ServiceManager(native, start, { NOTIFY_SOCKET: path }).extendTimeout(millis(60_000))
     expect(received()).toBe("EXTEND_TIMEOUT_USEC=60000000")

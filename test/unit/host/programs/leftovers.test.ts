@@ -27,7 +27,7 @@ import { adjustedInstant, millis } from "../../../../protocol/units.ts"
 import { eventually, temporaryDirectory } from "../fixtures.ts"
 
 describe("operations that a previous control process left behind", () => {
-  it("are ended with all their processes", async () => {
+  it("are killed with all their processes", async () => {
     const { directory, begin } = operations()
     begin("one", "sleep 77.7 & sleep 77.7")
     const leader = await eventually(() => leaderOf(directory, "one"))
@@ -82,7 +82,7 @@ describe("operations that a previous control process left behind", () => {
     expect(existsSync(join(directory, "ran"))).toBe(false)
   })
 
-  it("do not end another process that has their process id now", async () => {
+  it("do not kill another process that has their process id now", async () => {
     const { directory } = operations()
     const stranger = spawn("sleep", ["77.7"], { detached: true, stdio: "ignore" })
     onTestFinished(() => end(stranger))
@@ -106,7 +106,7 @@ describe("operations that a previous control process left behind", () => {
     expect(readdirSync(directory)).toEqual([])
   })
 
-  it("whose child has only created its file are not reported as ended", async () => {
+  it("whose child has only created its file are not reported as exited", async () => {
     const { directory } = operations()
     mkdirSync(directory)
     writeRecord(directory, "one")
@@ -179,7 +179,7 @@ describe("a line of /proc/<pid>/stat", () => {
     })
   })
 
-  it("of a zombie counts as ended", () => {
+  it("of a zombie is treated as exited", () => {
     expect(parseStat("12 (x) Z 1 12 12 0 -1 4 1 2 3 4 5 6 7 8 20 0 1 0 4711 rest")?.alive).toBe(false)
   })
 

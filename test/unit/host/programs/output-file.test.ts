@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from "vitest"
 import { OutputFile } from "../../../../node-agent/host/programs/output-file.ts"
 import { temporaryDirectory } from "../fixtures.ts"
 
-it("a program that ends after its output file was closed does not empty the file that has its descriptor now", () => {
+it("a program that exits after its output file was closed does not empty the file that has its descriptor now", () => {
   const directory = temporaryDirectory()
   const output = new OutputFile(join(directory, "output"), "one", () => undefined)
   output.close()

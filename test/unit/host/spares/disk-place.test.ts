@@ -28,7 +28,7 @@ function place() {
 }
 
 describe("a place on a shared disk", () => {
-  it("[SL7] each reader gets each frame once, in order, also if it looks late", () => {
+  it("[SL7] each reader gets each frame once, in order, even if it polls late", () => {
     const { write, read } = place()
     const [writer, first, second] = [new PlaceWriter(1), new PlaceReader(), new PlaceReader()]
     writer.add(frame("old"), 0)

@@ -78,7 +78,7 @@ describe("a shared disk", () => {
     open(device, 2).close()
   })
 
-  it("[SL7] that somebody else takes meanwhile is not written to any more", async () => {
+  it("[SL7] that another writer takes meanwhile is not written to any more", async () => {
     const device = emptyDisk()
     const reason = await new Promise<string>((resolve) => {
       const disk = open(device, 1, "plant", (text) => {

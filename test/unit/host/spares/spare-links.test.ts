@@ -58,7 +58,7 @@ it("[SL8] what a process does not take is dropped, and never waited for", async 
   expect(links.sendErrors).toBeGreaterThan(1_000)
 })
 
-it("[SL8] a process that has ended is started again, and the status says why the link is down", async () => {
+it("[SL8] a process that has exited is restarted, and the status says why the link is down", async () => {
   const { links, children } = started(configOf("serial:/dev/ttyS0"), "process.exit(3)")
   await vi.waitFor(() => expect(links.reports[0]?.reason).toBe("its process exited (3)"), 10_000)
   await vi.waitFor(() => expect(children.length).toBeGreaterThan(1), 10_000)

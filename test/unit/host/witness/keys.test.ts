@@ -40,7 +40,7 @@ it("those in a list that the known key has signed", async () => {
   expect(await fetchWitnessKeys(url, stranger.publicKey)).toMatchObject({ kind: "error" })
 })
 
-it("not those that somebody in between has put there", async () => {
+it("not those that a man in the middle has inserted", async () => {
   const forged = [former.publicKey, stranger.publicKey]
   const keys = [await signed(forged, stranger.privateKey), await signed(forged, former.privateKey, "other")]
   const url = await witness({ public_key: stranger.publicKey, keys })

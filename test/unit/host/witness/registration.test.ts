@@ -21,7 +21,7 @@ test("a witness that moved to another URL is followed", async () => {
   expect(answer).toEqual({ kind: "ok", value: "registered" })
 })
 
-test("a refusal is told in the words of the witness", async () => {
+test("a refusal is reported with the witness's message", async () => {
   const message = "the credential is not valid for this cluster"
   const answer = await registeredAt((_, response) => {
     response.writeHead(403).end(JSON.stringify({ error: { reason: "credential-invalid", message } }))

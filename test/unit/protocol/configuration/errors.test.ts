@@ -270,7 +270,7 @@ describe("between tables", () => {
     expect(errorsOf(parse(bound("10.9.0.1:5405", "10.9.0.2:5405")))).toEqual([])
   })
 
-  test("[C7] a site's own way to the witness needs a witness", () => {
+  test("[C7] a site's own path to the witness needs a witness", () => {
     expect(errorsOf(parse(oneSite(3, { witness_url: "https://proxy.example.net" })))).toEqual([
       {
         path: ["site", 0, "witness_url"],

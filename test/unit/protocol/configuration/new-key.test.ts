@@ -174,7 +174,7 @@ function keysOfRelease(release: string): readonly string[] {
 it.each([
   ["0.1.0", 2],
   ["0.2.0", 3],
-])("[LC8] the keys that %s lacks, and no others, have a since above %i", (release, version) => {
+])("[LC8] the keys that %s does not have, and no others, have a since above %i", (release, version) => {
   const known = keysOfRelease(release)
   const wrong = describeTables({ heading: "", groups: fileOf(kinds).groups }).flatMap(
     ({ heading, kind, since: ofKind = 2, keys }) =>

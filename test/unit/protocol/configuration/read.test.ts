@@ -167,7 +167,7 @@ describe("[C9] the completed configuration", () => {
     })
   })
 
-  test("a self-lease with its margin, a site's own way to the witness, variables", () => {
+  test("a self-lease with its margin, a site's own path to the witness, variables", () => {
     const plain = withValue(twoSites(), ["site", 0, "witness_url"], "https://proxy.example.net/to/witness/")
     const resource = withValue(plain, ["service", 0, "resource", 0, "environment"], {
       LANG: "C",

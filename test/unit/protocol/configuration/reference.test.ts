@@ -135,7 +135,7 @@ function recorded(page: string): string {
   }, withNewKinds(page))
 }
 
-/** A kind that the page lacks gets a heading and an empty table after those of the other kinds. */
+/** A kind missing from the page gets a heading and an empty table after those of the other kinds. */
 function withNewKinds(page: string): string {
   const sections = described
     .filter((table) => table.kind !== undefined && !page.includes(`\n### \`${titleOf(table)}\`\n`))

@@ -114,7 +114,7 @@ describe("serial lines and disks", () => {
     const slowed = spareTimings(timings, nodes)?.timings
     if (slowed === undefined) throw new Error("there are spare links")
     expect(slowed.lease).toBe(timings.lease)
-    // T18 stands for T1. A successor acknowledges after one hop, and not after a whole pass as T2 counts.
+    // T18 stands for T1. A successor acknowledges after one hop, and not after a whole pass as T2 assumes.
     const broken = timingProofs(slowed).filter(({ rule, holds }) => !holds && !/^T[12]$/.test(rule.id))
     expect(broken.map(({ rule, figures }) => `${rule.id} ${figures}`)).toEqual([])
   })

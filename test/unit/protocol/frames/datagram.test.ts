@@ -103,7 +103,7 @@ describe("the clear header", () => {
     expect(parseHeader(bytes, tag)).toEqual({ kind: "error", error: reason })
   })
 
-  test("[K1] the shortest datagram that may be something is looked at", () => {
+  test("[K1] the shortest datagram that could be valid is examined", () => {
     expect(parseHeader(datagram(undefined, 17), tag).kind).toBe("ok")
   })
 

@@ -78,7 +78,7 @@ describe("health entries and bytes", () => {
     expect(tokenLists.health.size(slot)).toBeLessThanOrEqual(frameLimits.healthBytes)
   })
 
-  test("[F7] measurements beyond their field are sent as its end", () => {
+  test("[F7] measurements beyond their field are sent as its maximum", () => {
     const read = decodeHealth(
       encodeHealth({
         ...calm,

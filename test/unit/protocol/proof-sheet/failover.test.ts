@@ -51,7 +51,7 @@ describe("the worst time without a service", () => {
     expect(bound?.worst).toBeCloseTo(900 * (1.001 / 0.999) + 10 + margin + 30)
   })
 
-  test("a lost site: TTL' from the last renewal that anybody saw", () => {
+  test("a lost site: TTL' from the last renewal that any voter saw", () => {
     const bound = bounds("2x2").get("the site that holds the ticket is lost")
     expect(bound?.worst).toBeCloseTo(4000 * (1.001 / 0.999) + 180 + 1060 + margin + 30)
   })

@@ -15,7 +15,7 @@ describe("the witness's cost", () => {
     })
   })
 
-  test("one site sends signs of life while its membership has quorum alone", () => {
+  test("one site sends heartbeats while its membership has quorum alone", () => {
     expect(witnessCost(configOf("1x2"))).toMatchObject({
       healthy: { posts: 2_880, rowsWritten: 960 },
       degraded: { posts: 43_200, rowsWritten: 44_160 },

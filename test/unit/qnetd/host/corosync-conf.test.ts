@@ -91,7 +91,7 @@ describe("corosync.conf", () => {
     }
   })
 
-  it("with CR LF is read and edited alike, and keeps its line ends", () => {
+  it("with CR LF is read and edited alike, and keeps its line endings", () => {
     const crlf = (text: string): string => text.replaceAll("\n", "\r\n")
     const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit", witness: "w-1" }))
     expect(readCorosyncConf(crlf(proxmox))).toEqual(readCorosyncConf(proxmox))

@@ -91,7 +91,7 @@ describe("a session", () => {
     expect(quorum[1]).toEqual({ kind: "quorum-reported", quorate: false })
   })
 
-  it("closes the connection where an error would end the client permanently", () => {
+  it("closes the connection where an error would make the client exit permanently", () => {
     const played = new Played()
     const unknown = played.receive("preinit", { clusters: new Set(["other"]) })
     expect(unknown).toEqual([{ kind: "close", reason: "unknown-cluster" }])
@@ -107,7 +107,7 @@ describe("a session", () => {
   })
 })
 
-describe("corosync-qnetd-tool is told", () => {
+describe("corosync-qnetd-tool gets the status", () => {
   const listing = () => {
     const played = Played.joined()
     played.receive("node_list_membership_4_nodes")

@@ -175,7 +175,7 @@ describe.each([
     expect(cluster.configuration.nodes.map(({ node }) => node)).toEqual([1])
   })
 
-  test("[QD11] a majority by a list that the witness lacks does not get the vote beside an absent node", () => {
+  test("[QD11] a majority by a list that the witness does not have does not get the vote beside an absent node", () => {
     const cluster = survivor()
     cluster.offline.add(1).add(3)
     cluster.reload([1], three).ring([1, 3], three).ring([2], two).pass(long)

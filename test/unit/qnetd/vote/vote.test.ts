@@ -136,7 +136,7 @@ test("[QD4] the vote ends with the lease, less the time that corosync may count 
   expect(node.now - asked).toBe(29_000)
 })
 
-test("[QD3] an answer that names an earlier claim counts from that claim", () => {
+test("[QD3] an answer that names an earlier claim is measured from that claim", () => {
   const node = new OneNode().report(partition([1], 2))
   const { post } = node.posts[0] ?? { post: 0 }
   const claimed = node.posts.at(-1)?.post ?? 0
@@ -167,7 +167,7 @@ test("[QD5] a node that was cut off says nack before its peer says ack", () => {
   expect(survivor.pass(5).votes).toEqual(["ack"])
 })
 
-test("[QD6] a node whose partition was not chosen says nack at once", () => {
+test("[QD6] a node whose partition was not chosen says nack immediately", () => {
   const node = new OneNode().report(partition([1], 2))
   node.reply([{ kind: "refused", name: "voice:main", reason: "lost-arbitration", current: undefined }])
   expect(node.votes).toEqual(["nack"])
@@ -184,7 +184,7 @@ test("[QD7] a node posts when its ring changes, and repeats a post that failed",
   expect(node.posts).toHaveLength(2)
 })
 
-test("[QD7] a service that was started again gets a lease of its own at once", () => {
+test("[QD7] a service that was started again gets a lease of its own immediately", () => {
   const node = new OneNode().report(partition([1], 2))
   const claim = { node: nodeId(1), incarnation: incarnation(0), counter: 7 }
   const tag = { epoch: epoch(3), seq: 9, ttl: millis(45_000) }
@@ -202,7 +202,7 @@ test("[QD7] a whole cluster gives back the lease of an old partition", () => {
   expect(node.posts.at(-1)?.summary.claims).toMatchObject([{ kind: "release", epoch: 3 }])
 })
 
-test("[QD8] another object than the registered one is not believed", () => {
+test("[QD8] another object than the registered one is not trusted", () => {
   const node = new OneNode().report(partition([1], 2))
   const claim = { node: nodeId(1), incarnation: incarnation(1), counter: node.posts.at(-1)?.post ?? 0 }
   const tag = { epoch: epoch(1), seq: 1, ttl: millis(45_000) }

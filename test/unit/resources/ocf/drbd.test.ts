@@ -9,7 +9,7 @@ import { temporaryDirectory } from "../../host/fixtures.ts"
 
 const settings = "resource data { disk { fencing resource-and-stonith; } net { protocol C; } }"
 
-/** DRBD's program notes what it is told, and the next state is then the first one of `later`. */
+/** DRBD's program records its arguments, and the next state is then the first one of `later`. */
 const program = `#!/bin/bash
 case $3 in
   dump) cat "$FOLDER/settings" ;;

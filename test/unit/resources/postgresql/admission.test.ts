@@ -4,7 +4,7 @@ import { verifierOf, withNodes } from "../../../../node-agent/resources/postgres
 describe("pg_hba.conf", () => {
   const people = "# mine\nhost all all 0.0.0.0/0 reject\n"
 
-  it("lets each node in before any other line counts", () => {
+  it("lets each node in before any other line applies", () => {
     const lines = withNodes(people, ["10.0.0.1", "10.0.0.1", "fd00::2"]).split("\n")
     expect(lines.slice(1, 3)).toEqual([
       "host postgres,replication quorumbeat 10.0.0.1/32 scram-sha-256",
@@ -12,7 +12,7 @@ describe("pg_hba.conf", () => {
     ])
   })
 
-  it("keeps the lines of people, however often the nodes change", () => {
+  it("keeps the operator's lines, however often the nodes change", () => {
     const once = withNodes(people, ["10.0.0.1", "10.0.0.2"])
     expect(withNodes(once, ["10.0.0.1", "10.0.0.2"])).toBe(once)
     const fewer = withNodes(once, ["10.0.0.1"])

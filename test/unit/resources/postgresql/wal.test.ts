@@ -90,7 +90,7 @@ describe("WAL files", () => {
   })
 })
 
-it("a record may go on in the next file, which the last page of its file shows", () => {
+it("a record may continue in the next file, which the last page of its file shows", () => {
   const file = "000000020000000000000003"
   expect(recordAt(onTwo, at("0/3FF0010"), segment)).toEqual({
     length: { file, offset: 0xff0010, length: 4 },

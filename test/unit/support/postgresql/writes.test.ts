@@ -29,7 +29,7 @@ it("takes no server for two that is the primary again later", () => {
   expect(doubled([write(1, "a1", "1"), write(3, "a2", "2"), write(5, "a1", "3")])).toEqual([])
 })
 
-it("takes writes that overlap for no proof, because nobody knows which was accepted first", () => {
+it("does not treat overlapping writes as proof, because their order is unknown", () => {
   const slow = { ...write(1, "a1"), acknowledged: 10 }
   expect(doubled([write(0, "a1"), write(4, "a2", "2"), slow])).toEqual([])
 })

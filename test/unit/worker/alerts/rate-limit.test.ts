@@ -156,7 +156,7 @@ describe("condition", () => {
     expect(conditionOf(limit, at(brokenAfterMs))).toMatchObject({ kind: "broken", since: now })
   })
 
-  it("one 404 changes nothing; 410 means broken at once; a success ends both", () => {
+  it("one 404 changes nothing; 410 means broken immediately; a success ends both", () => {
     expect(conditionOf(following([refused]), at(brokenAfterMs))).toEqual({ kind: "well" })
     const gone = following([{ ...refused, reason: "status 410", gone: true }])
     expect(conditionOf(gone, now)).toEqual({ kind: "broken", since: now, reason: "status 410" })
@@ -164,7 +164,7 @@ describe("condition", () => {
     expect(conditionOf(following([delivered], gone), now)).toEqual({ kind: "well" })
   })
 
-  it("a stored limit of version 0.1.0 counts as reported if its receiver was failing", () => {
+  it("a stored limit of version 0.1.0 is treated as reported if its receiver was failing", () => {
     const stored = {
       tokens: 3,
       filledAt: now,

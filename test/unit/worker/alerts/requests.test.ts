@@ -242,7 +242,7 @@ describe("Slack", () => {
     expect((await sent(receivers.slack, resolved())).json.text).toContain("after 40 s")
   })
 
-  it("names cannot mention people or become links", async () => {
+  it("names cannot mention users or become links", async () => {
     const lead = incident({ title: "<!channel> & <https://evil.example|x>", detail: "<@U123>" })
     const { body } = await sent(receivers.slack, notification({ incidents: [lead] }))
     expect(body).not.toMatch(/<!|<@|<https:/)

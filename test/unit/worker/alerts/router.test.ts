@@ -89,7 +89,7 @@ describe("[A9] groups", () => {
     ])
   })
 
-  it("later incidents are sent after the next interval with the same key, the end is sent at once", () => {
+  it("later incidents are sent after the next interval with the same key, the end is sent immediately", () => {
     const router = new Router().take(down("a1"))
     router.wait(20)
     router.take(down("a2"))
@@ -209,7 +209,7 @@ describe("[A10] an incident that is not sent has a reason", () => {
     expect(router.wait(2)).toEqual(["pager trigger: node a2 is down"])
   })
 
-  it("ending a silence early sends the incident at once", () => {
+  it("ending a silence early sends the incident immediately", () => {
     const router = new Router()
     router.circumstances = circumstances(pager, [silence("a2", 6_000, router.now)])
     router.take(down("a2"))

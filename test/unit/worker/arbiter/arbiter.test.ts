@@ -156,7 +156,7 @@ describe("memo", () => {
 })
 
 describe("rule 3: previous members", () => {
-  it("[W10] an old member's membership with a greater ring sequence gets the quorum lease at once, with epoch + 1", () => {
+  it("[W10] an old member's membership with a greater ring sequence gets the quorum lease immediately, with epoch + 1", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, voice([1, 2], 5))
     expect(arbiter.claim(2, voice([2, 3], 6))).toMatchObject({ kind: "granted", ...tag(2, 2) })

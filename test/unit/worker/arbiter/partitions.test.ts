@@ -10,7 +10,7 @@ const member = (members: readonly number[], sequence: number, more: Parameters<t
 const granted = (answers: readonly (readonly { readonly kind: string }[])[]) =>
   answers.map(([answer]) => answer?.kind)
 
-test("[QD3] every member of the partition gets the lease, and counts from its own claim", () => {
+test("[QD3] every member of the partition gets the lease, and measures it from its own claim", () => {
   const arbiter = new TestArbiter()
   expect(arbiter.claim(1, member([1, 2], 4))).toMatchObject({
     kind: "granted",

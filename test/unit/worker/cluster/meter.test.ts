@@ -62,7 +62,7 @@ describe("a cluster in a split", () => {
   })
 })
 
-test("signs of life that were not stored are counted by the time that has passed", () => {
+test("heartbeats that were not stored are counted by the time that has passed", () => {
   const configuration = registered(2_000)
   const since = { storedAt: wallTime(midnight), now: wallTime(midnight + day / 2), heard: 2 }
   const { posts } = withKeepalives(emptyMeter(since.storedAt), configuration, since)

@@ -28,7 +28,7 @@ const deed: fc.Arbitrary<Deed> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("deliver"), end, back: fc.nat(200) }) },
 )
 
-test("[K5] [K6] after any losses, delays, replays and restarts, frames are taken once and the ends get a session", () => {
+test("[K5] [K6] after any losses, delays, replays and restarts, frames are accepted once and both ends get a session", () => {
   fc.assert(
     fc.property(fc.array(deed, { maxLength: 120 }), (deeds) => {
       const world: World = { nodes: [start(a), start(b)], recorded: [], sent: new Map(), taken: new Set() }

@@ -12,7 +12,7 @@ describe("the replay window", () => {
     expect(replayWindowSize).toBe(2016)
   })
 
-  test("[K6] counter 0 is never sent and counts as seen", () => {
+  test("[K6] counter 0 is never sent and is treated as seen", () => {
     expect(isReplayed(createReplayWindow(), 0)).toBe(true)
     expect(isReplayed(createReplayWindow(), 1)).toBe(false)
   })

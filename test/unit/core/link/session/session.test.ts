@@ -257,7 +257,7 @@ describe("replays of frames", () => {
     expect(second.opens).toBe(opened)
   })
 
-  test("[K6] a frame is taken up to 2015 frames late, and counts as seen after that", () => {
+  test("[K6] a frame is accepted up to 2015 frames late, and is treated as seen after that", () => {
     const [first, second] = [start(a), start(b)]
     connect(first, second)
     const tooLate = sealed(first, second)

@@ -45,7 +45,7 @@ function clonesOf() {
   return { directory, config, clones, create, told, notes }
 }
 
-test("[S29] runs when the core wants it, and restarts what failed at once", async () => {
+test("[S29] runs when the core wants it, and restarts what failed immediately", async () => {
   const { directory, clones, told, notes } = clonesOf()
   clones.start([])
   await eventually(() => told.length > 0)

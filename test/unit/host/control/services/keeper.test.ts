@@ -130,7 +130,7 @@ test("a check that finishes after the keeper has ended does not start the instan
   expect(verbs).toEqual(["stop"])
 })
 
-test("[RS14] an instance that has nothing to prepare is prepared to end", async () => {
+test("[RS14] an instance that has nothing to prepare is ready to stop", async () => {
   const { keeper, told } = keeperOf()
   keeper.follow({ kind: "prepare" })
   await eventually(() => told.length === 1 || undefined)
@@ -177,7 +177,7 @@ test("[RS8] a replica knows whom it waits for before it is promoted", async () =
   keeper.end()
 })
 
-test("[RS4] a primary that has ended tells of no replica that it has everything", async () => {
+test("[RS4] a primary that has exited reports no replica as having everything", async () => {
   const { keeper, verbs, told, crash } = keeperOf()
   keeper.follow(waitFor("0.1.1", 2))
   expect(await failureOf(keeper.primary.start(right, signal))).toBeUndefined()
@@ -196,7 +196,7 @@ test("nothing is promoted without an order whom to wait for", async () => {
   keeper.end()
 })
 
-test("[RS6] [RS9] a promotion that waits for a lost node goes on when a newer order leaves that node out", async () => {
+test("[RS6] [RS9] a promotion that waits for a lost node continues when a newer order leaves that node out", async () => {
   const { keeper, verbs, told, hanging } = keeperOf()
   hanging.add("promote 0.0.1.2").add("wait-for n3")
   keeper.follow(waitFor("0.1.1", 2, 3))
@@ -214,7 +214,7 @@ test("[RS6] [RS9] a promotion that waits for a lost node goes on when a newer or
   keeper.end()
 })
 
-test("[RS14] a primary that is asked to end in order sends the rest before it is stopped", async () => {
+test("[RS14] a primary that is asked to stop cleanly sends the rest before it is stopped", async () => {
   const { keeper, verbs } = keeperOf()
   keeper.follow(waitFor("0.1.1"))
   await failureOf(keeper.primary.start(right, signal))

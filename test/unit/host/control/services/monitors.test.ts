@@ -55,7 +55,7 @@ describe("[S10] checks of a running resource", () => {
     await runner.shutDown()
   })
 
-  it("report a failure after two failed checks in a row, and go on reporting it", async () => {
+  it("report a failure after two failed checks in a row, and keep reporting it", async () => {
     const { runner, answer, died, printed } = await running()
     answer(1)
     await eventually(() => died().length > 1)
@@ -64,7 +64,7 @@ describe("[S10] checks of a running resource", () => {
     await runner.shutDown()
   })
 
-  it("report at once that it does not run", async () => {
+  it("report immediately that it does not run", async () => {
     const { runner, answer, died, printed } = await running({ monitorFailures: 1_000 })
     answer(7)
     await eventually(() => died().length > 0)
@@ -127,7 +127,7 @@ describe("[S23] an obstacle", () => {
     await runner.shutDown()
   })
 
-  it("is a right that has ended before the start began", async () => {
+  it("is a right that has expired before the start began", async () => {
     const { runner, outcome } = serviceOf(() => [shellResource("one", { start: "exit 0" })])
     runner.start(1, "1", inMilliseconds(-1))
     expect(await outcome(1)).toMatchObject({ obstacle: { cause: "right-ended" } })

@@ -86,7 +86,7 @@ test("[H21] a changed service is not reported as stopped until its failed stop h
   expect(runners.former.failedStops).toEqual([])
 })
 
-test("[H21] a stop that never succeeds lets the process end, and is not reported as done", async () => {
+test("[H21] a stop that never succeeds lets the process exit, and is not reported as done", async () => {
   const { options, next, kinds } = stuckService()
   const runners = new ServiceRunners(options, () => Promise.reject(new Error("no command is expected")))
   await runners.discover([])

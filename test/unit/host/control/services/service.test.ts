@@ -20,7 +20,7 @@ import { elapsed, millis } from "../../../../../protocol/units.ts"
 import { eventually, inMilliseconds, ledger, serviceOf, shellResource } from "../../fixtures.ts"
 
 describe("a service", () => {
-  it("begins eight first checks at once, and the others although these hang", async () => {
+  it("runs eight initial checks in parallel, and starts the others even if these hang", async () => {
     const names = Array.from({ length: 16 }, (_, index) => `r${index}`)
     const { runner, notes } = serviceOf((directory) => {
       const waits = `until [ "$(wc -l < ${directory}/notes)" = 16 ]; do sleep 0.1; done; exit 7`
@@ -177,7 +177,7 @@ describe("a service", () => {
     expect(note()).toBeUndefined()
   })
 
-  it("[H7] whose program this node lacks does not run here, before and after an attempt to start it", async () => {
+  it("[H7] whose program is missing on this node does not run here, before and after an attempt to start it", async () => {
     const missing = ["/no/such/program"]
     const { runner, outcome } = serviceOf(() => [
       shellResource("one", { start: "" }, { start: missing, stop: missing, monitor: missing }),
@@ -187,7 +187,7 @@ describe("a service", () => {
     expect(await outcome(1)).toMatchObject({ reason: "start of one: /no/such/program cannot be run" })
   })
 
-  it.each(["monitor", "stop"])("[S23] is not started on a node that lacks its %s program", async (action) => {
+  it.each(["monitor", "stop"])("[S23] is not started on a node that is missing its %s program", async (action) => {
     const { runner, outcome, notes } = serviceOf((directory) => [
       shellResource(
         "one",
@@ -211,7 +211,7 @@ describe("a service", () => {
     })
   })
 
-  it("[H7] that does not start within its limit is ended with all its processes, also those that ignore SIGTERM", async () => {
+  it("[H7] that does not start within its timeout is killed with all its processes, also those that ignore SIGTERM", async () => {
     const { runner, outcome, directory } = serviceOf((into) => [
       shellResource(
         "one",
@@ -356,7 +356,7 @@ describe("a service", () => {
     await eventually(() => !isAlive(daemon))
   })
 
-  it("[H3] stops when the agent has ended, unless it is known to be stopped", async () => {
+  it("[H3] stops when the agent has exited, unless it is known to be stopped", async () => {
     const { runner, outcome, notes } = serviceOf((directory) => [
       shellResource("one", { start: "exit 0", stop: noting(directory, "stop one") }),
     ])
@@ -415,8 +415,8 @@ describe("what a new control process finds", () => {
   )
 })
 
-describe("an operation of a service that does not end", () => {
-  it("[H6] [S12] prevents the report that the service has stopped; the next stop runs after it has ended", async () => {
+describe("an operation of a service that does not finish", () => {
+  it("[H6] [S12] prevents the report that the service has stopped; the next stop runs after it has finished", async () => {
     const { runner, outcome, notes, directory } = serviceOf((into) => [
       shellResource("one", { start: "exit 0", stop: noting(into, "stop one") }),
     ])

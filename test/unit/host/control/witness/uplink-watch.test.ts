@@ -30,7 +30,7 @@ describe("[W17] the watch", () => {
     vi.useRealTimers()
   })
 
-  it("reports a lost way within a minute, once, and its return", async () => {
+  it("reports a lost path within a minute, once, and its return", async () => {
     await vi.advanceTimersByTimeAsync(60_000)
     expect(reports).toEqual([undefined])
     problem = "timeout"
@@ -60,7 +60,7 @@ describe("[W17] the watch", () => {
     expect(attempts).toBe(0)
   })
 
-  it("reports the way again soon after a post failed, although it was open before", async () => {
+  it("reports the path again soon after a post failed, although it was open before", async () => {
     await vi.advanceTimersByTimeAsync(6_000)
     watch.failed()
     await vi.advanceTimersByTimeAsync(3_000)
@@ -97,7 +97,7 @@ describe("a connection without a request", () => {
     expect(received).toEqual([])
   })
 
-  it("[W17] names the fault: nobody listens, no TLS, no answer", async () => {
+  it("[W17] names the fault: connection refused, no TLS, no answer", async () => {
     const { url } = await listening()
     const secure = new URL(url.href.replace("http:", "https:"))
     expect(await client.connect(secure, millis(200))).toBe("timeout")

@@ -37,7 +37,7 @@ function heardAt(north: number, south: number): Watch {
   return { sites: { [siteId("north")]: site(north), [siteId("south")]: site(south) }, nodes: {} }
 }
 
-test("signs of life every 30 s set the alarm once in dead_man_ms at most, and it never fires", () => {
+test("heartbeats every 30 s set the alarm once in dead_man_ms at most, and it never fires", () => {
   let armed: WallTime | undefined
   let settings = 0
   for (let at = start + 123; at < start + 86_400_000; at += 30_017) {

@@ -53,7 +53,7 @@ test("[A2] a site that another site hears does not have to post", () => {
   expect(kinds(silentAfter(600, ["south"]))).toEqual([])
 })
 
-test("[A2] a site that no other site hears is silent when three signs of life are missing", () => {
+test("[A2] a site that no other site hears is silent when three heartbeats are missing", () => {
   expect(kinds(silentAfter(60, []))).toEqual([])
   expect(kinds(silentAfter(90, []))).toEqual(["site-silent south"])
 })
@@ -84,7 +84,7 @@ test("[A1] of two halves with the same ring sequence, the one with quorum says w
   expect(kinds(changed).map((kind) => kind.split(" ")[0])).toEqual(["node-up", "node-down"])
 })
 
-test("[A2] a sign of life changes nothing that is stored", () => {
+test("[A2] a heartbeat changes nothing that is stored", () => {
   const ring = { sequence: 8, representative: nodeId(1), incarnation: incarnation(1) }
   const sign = { ...summary("north", 1), view: { ring, members: [nodeId(1)] } }
   const first = noteSummary(emptyWatch, configuration, sign, wallTime(0)).watch
@@ -92,7 +92,7 @@ test("[A2] a sign of life changes nothing that is stored", () => {
   expect(fingerprintOf(second)).toBe(fingerprintOf(first))
 })
 
-test("[QD9] where every node posts, people hear of a member that does not", () => {
+test("[QD9] where every node posts, an alert is raised for a member that does not", () => {
   const post = (node: number): Summary => {
     const ring = { sequence: 8, representative: nodeId(1), incarnation: incarnation(0) }
     const plain = summary("north", node)
