@@ -43,12 +43,7 @@ async function measure({ say }: Bench, cluster: Cluster): Promise<void> {
   }
   const processor = Math.max(...costs.map(({ realtime, control }) => realtime + control))
   const memory = Math.max(...costs.map((cost) => cost.memory))
-  say(
-    verdictLine(
-      `CPU at most ${processorGoal} %: ${processor.toFixed(2)} %`,
-      processor <= processorGoal,
-    ),
-  )
+  say(verdictLine(`CPU at most ${processorGoal} %: ${processor.toFixed(2)} %`, processor <= processorGoal))
   say(verdictLine(`memory at most ${memoryGoal} MB: ${memory.toFixed(1)} MiB`, memory <= memoryGoal))
 }
 

@@ -136,7 +136,9 @@ describe("quorumbeat check", () => {
     await lab.settled()
     const { runtimeDirectory } = lab.agent("a1").node
     const { status, stdout } = check(runtimeDirectory)
-    expect(stdout).toMatch(/^QUORUMBEAT OK - 3 of 3 nodes, quorum, 1 of 1 services running \| 'nodes'=3;3:;;0;3 /)
+    expect(stdout).toMatch(
+      /^QUORUMBEAT OK - 3 of 3 nodes, quorum, 1 of 1 services running \| 'nodes'=3;3:;;0;3 /,
+    )
     expect(status).toBe(0)
     const missing = check(join(runtimeDirectory, "nowhere"))
     expect([missing.status, missing.stdout]).toEqual([

@@ -41,23 +41,26 @@ const isWhole = (world: World) => (): boolean =>
   )
 
 describe("[LC12] a file that the site has not agreed on", () => {
-  test.each([1, 2])("does not take effect on one node, with version %i, and no service notices", (version) => {
-    const world = startedWorld(3)
-    const [owner = 1] = world.active("ledger")
-    const epoch = world.epochOf(owner, "ledger")
-    const other = owner === 3 ? 2 : 3
-    restart(world, edited(3, version), other)
-    for (let time = 0; time < 10_000; time += 50) {
-      world.run(50)
-      expect(world.active("ledger")).toEqual([owner])
-    }
-    expect(world.epochOf(owner, "ledger")).toBe(epoch)
-    expect(isWhole(world)()).toBe(true)
-    expect(new Set(inUse(world))).toEqual(new Set([first(3).checksum]))
-    world.powerOff(owner)
-    expect(world.runUntil(() => world.active("ledger").some((id) => id !== owner), 3000)).toBe(true)
-    expect(world.violations).toEqual([])
-  })
+  test.each([1, 2])(
+    "does not take effect on one node, with version %i, and no service notices",
+    (version) => {
+      const world = startedWorld(3)
+      const [owner = 1] = world.active("ledger")
+      const epoch = world.epochOf(owner, "ledger")
+      const other = owner === 3 ? 2 : 3
+      restart(world, edited(3, version), other)
+      for (let time = 0; time < 10_000; time += 50) {
+        world.run(50)
+        expect(world.active("ledger")).toEqual([owner])
+      }
+      expect(world.epochOf(owner, "ledger")).toBe(epoch)
+      expect(isWhole(world)()).toBe(true)
+      expect(new Set(inUse(world))).toEqual(new Set([first(3).checksum]))
+      world.powerOff(owner)
+      expect(world.runUntil(() => world.active("ledger").some((id) => id !== owner), 3000)).toBe(true)
+      expect(world.violations).toEqual([])
+    },
+  )
 
   test.each([2, 3])(
     "never stops a cluster of %i whose agents are restarted with it one after another",

@@ -69,18 +69,21 @@ class Watched {
   }
 }
 
-test.each([1, 2])("[A15] the clock of node %i is off and comes back: one incident, which is resolved", (id) => {
-  const watched = new Watched()
-  expect(watched.run(60), "all is well").toEqual([])
-  watched.world.host(id).wallOffset = 80
-  expect(watched.next(120)).toEqual([`trigger: node n${id} has a clock out of bounds`])
-  expect(watched.router.incident("clock-out-of-bounds")).toMatchObject({
-    detail: "80.0 ms ahead of its source (ntp); limit 50 ms",
-    labels: { node: `n${id}`, site: "north" },
-  })
-  watched.world.host(id).wallOffset = 0
-  expect(watched.next(180)).toEqual([`resolve: node n${id} has a clock out of bounds`])
-})
+test.each([1, 2])(
+  "[A15] the clock of node %i is off and comes back: one incident, which is resolved",
+  (id) => {
+    const watched = new Watched()
+    expect(watched.run(60), "all is well").toEqual([])
+    watched.world.host(id).wallOffset = 80
+    expect(watched.next(120)).toEqual([`trigger: node n${id} has a clock out of bounds`])
+    expect(watched.router.incident("clock-out-of-bounds")).toMatchObject({
+      detail: "80.0 ms ahead of its source (ntp); limit 50 ms",
+      labels: { node: `n${id}`, site: "north" },
+    })
+    watched.world.host(id).wallOffset = 0
+    expect(watched.next(180)).toEqual([`resolve: node n${id} has a clock out of bounds`])
+  },
+)
 
 test("[A15] a clock that is corrected while its node is away: its next start resolves the incident", () => {
   const watched = new Watched()

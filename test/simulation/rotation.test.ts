@@ -108,12 +108,12 @@ const mutations = [
     ],
   },
   {
-    rule: "[KR3] a node accepts the former key until all nodes seal with the new one",
+    rule: "[KR3] a node accepts the old key until all nodes seal with the new one",
     schedule: "dies-with-both",
     patches: [patch(rotation, 'keys?.kind === "accepting" ? has : sends', "has")],
   },
   {
-    rule: "[KR4] a node that lacks the new key is answered under the former one",
+    rule: "[KR4] a node without the new key is answered with the old one",
     schedule: "left-out-with-its-key",
     patches: [patch(rotation, 'keys?.kind === "sending" && lacking.length > 0', "lacking.length < 0")],
   },
@@ -123,7 +123,7 @@ const mutations = [
     patches: [patch(rotation, "(sends.length > 0 || key > keys.key)", "sends.length > 0")],
   },
   {
-    rule: "[KR8] a node that names another new key lacks the one that counts",
+    rule: "[KR8] a node that names another new key is missing the valid one",
     schedule: "left-out-with-its-key",
     patches: [patch(rotation, "rotation.has.filter((id) => id !== from)", "rotation.has")],
   },

@@ -34,7 +34,7 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
     from: 3,
   },
   {
-    rule: "[QD4] corosync may count the vote of a service that stands still",
+    rule: "[QD4] corosync may count the vote of a frozen service",
     patches: [patch(posts, "millis(answer.ttl - options.unheard)", "answer.ttl")],
     cluster: pair,
     from: 156,

@@ -16,7 +16,7 @@ const config = configOf("2x1")
 const ledger = serviceName("ledger")
 const plan = { service: ledger, node: nodeId(1) }
 
-/** A node whose state was changed last at (quorum epoch, ring, seq), by wanting the service stopped or not. */
+/** A node whose state last changed at (quorum epoch, ring, seq), by wanting the service stopped or not. */
 function changed(
   voice: number,
   ring: number,

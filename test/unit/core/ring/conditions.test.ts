@@ -188,15 +188,18 @@ describe("[A15] files", () => {
   test.each([
     ["lease-file", (node: TestNode, problem?: string) => (node.unwrittenLeases = problem)],
     ["state-file", (node: TestNode, problem?: string) => (node.durable = { ...node.durable, problem })],
-  ] as const)("that cannot be written are reported immediately, and when they can be again: %s", (file, set) => {
-    const watched = new Watched(file)
-    set(watched.node, "no space")
-    expect(watched.seconds(2, "none")).toEqual([`${file}-failed n1: no space`])
-    expect(watched.seconds(60, "none")).toEqual([])
-    set(watched.node)
-    expect(watched.seconds(8, "none")).toEqual([])
-    expect(watched.seconds(6, "none")).toEqual([`${file}-written n1: `])
-  })
+  ] as const)(
+    "that cannot be written are reported immediately, and when they can be again: %s",
+    (file, set) => {
+      const watched = new Watched(file)
+      set(watched.node, "no space")
+      expect(watched.seconds(2, "none")).toEqual([`${file}-failed n1: no space`])
+      expect(watched.seconds(60, "none")).toEqual([])
+      set(watched.node)
+      expect(watched.seconds(8, "none")).toEqual([])
+      expect(watched.seconds(6, "none")).toEqual([`${file}-written n1: `])
+    },
+  )
 
   test("that can be written are reported once after the start", () => {
     expect(new Watched("state-file").seconds(600, "none")).toEqual(["state-file-written n1: "])

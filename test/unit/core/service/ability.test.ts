@@ -1,4 +1,4 @@
-/** SPEC S10, S23: what prevents a node from running a service, and how long it is left alone after a failure. */
+/** SPEC S10, S23: what stops a node from running a service, and how long it backs off after a failure. */
 import { describe, expect, test } from "vitest"
 import { step } from "../../../../node-agent/core/node.ts"
 import type { Message } from "../../../../node-agent/core/replicated/messages.ts"

@@ -1,4 +1,4 @@
-/** The bounds of the proof sheet: which faults a layout has, which nodes continue, and how the figures add up. */
+/** The bounds of the proof sheet: the faults of a layout, which nodes continue, and how the times add up. */
 import { describe, expect, test } from "vitest"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { outlasted } from "../../../../protocol/handover.ts"

@@ -187,19 +187,22 @@ describe("a service", () => {
     expect(await outcome(1)).toMatchObject({ reason: "start of one: /no/such/program cannot be run" })
   })
 
-  it.each(["monitor", "stop"])("[S23] is not started on a node that is missing its %s program", async (action) => {
-    const { runner, outcome, notes } = serviceOf((directory) => [
-      shellResource(
-        "one",
-        { start: noting(directory, "start one"), monitor: "exit 7" },
-        { [action]: ["/no/such/program"] },
-      ),
-    ])
-    expect(await runner.discover(false)).toMatchObject({ state: "stopped" })
-    runner.start(1, "1", inMilliseconds(5_000))
-    expect(await outcome(1)).toMatchObject({ obstacle: { cause: "no-program" } })
-    expect(notes()).toEqual([])
-  })
+  it.each(["monitor", "stop"])(
+    "[S23] is not started on a node that is missing its %s program",
+    async (action) => {
+      const { runner, outcome, notes } = serviceOf((directory) => [
+        shellResource(
+          "one",
+          { start: noting(directory, "start one"), monitor: "exit 7" },
+          { [action]: ["/no/such/program"] },
+        ),
+      ])
+      expect(await runner.discover(false)).toMatchObject({ state: "stopped" })
+      runner.start(1, "1", inMilliseconds(5_000))
+      expect(await outcome(1)).toMatchObject({ obstacle: { cause: "no-program" } })
+      expect(notes()).toEqual([])
+    },
+  )
 
   it("that fails to start and to stop reports that it may still run", async () => {
     const { runner, outcome } = serviceOf(() => [shellResource("one", { start: "exit 1", stop: "exit 2" })])
