@@ -48,7 +48,7 @@ async function measure({ say }: Bench, cluster: Cluster): Promise<void> {
 }
 
 interface RunTimes {
-  /** Milliseconds on a processor since the start of each process. */
+  /** Milliseconds on a CPU since the start of each process. */
   readonly realtime: number
   readonly control: number
 }

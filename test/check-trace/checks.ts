@@ -9,11 +9,11 @@ import type { Agreement, Exercise, Right, Traces } from "./trace-file.ts"
 
 export interface Findings {
   readonly violations: readonly string[]
-  /** Overlaps within the clock uncertainty: neither shown nor excluded. */
+  /** Overlaps within the clock uncertainty: neither confirmed nor ruled out. */
   readonly undecided: number
 }
 
-/** `uncertainty`: by how many milliseconds two nodes' times may be off from each other. */
+/** `uncertainty`: the maximum offset between two nodes' clocks, in milliseconds. */
 export function checkTraces({ rights, exercises, agreements }: Traces, uncertainty = 0): Findings {
   const found = [
     ...overlaps("I1", rights.map(asSpan), uncertainty),
@@ -41,7 +41,7 @@ function asSpan({ node, service, epoch, from, until }: Right): Span {
   return { what: service, by: `${node}`, node, detail: epoch, from, until }
 }
 
-/** What was exercised lasts until the node's next word, at most until its deadline. */
+/** A right in use lasts until the node's next trace line, at most until its deadline. */
 function spansOf(exercises: readonly Exercise[]): readonly Span[] {
   return [...Map.groupBy(exercises, ({ node }) => node).values()].flatMap((own) =>
     own.flatMap(({ node, site, at, voice }, index) => {
@@ -65,7 +65,7 @@ interface Overlap {
   readonly isSure: boolean
 }
 
-/** Two that act for one thing at once, once for each pair of them. */
+/** Nodes that use the same right at the same time, reported once per pair. */
 function overlaps(rule: string, spans: readonly Span[], uncertainty: number): readonly Overlap[] {
   const found = new Map<string, { readonly text: string; readonly common: number }>()
   for (const same of Map.groupBy(spans, ({ what }) => what).values()) {
@@ -86,7 +86,7 @@ function overlaps(rule: string, spans: readonly Span[], uncertainty: number): re
   return [...found.values()].map(({ text, common }) => ({ text, isSure: common > uncertainty }))
 }
 
-/** Who acts later has the higher epoch; one epoch is one node's. */
+/** A later owner has a higher epoch, and each epoch belongs to one node. */
 function fallingEpochs(rights: readonly Right[], uncertainty: number): readonly string[] {
   const violations = new Set<string>()
   for (const [service, same] of Map.groupBy(rights, (right) => right.service)) {
@@ -94,7 +94,7 @@ function fallingEpochs(rights: readonly Right[], uncertainty: number): readonly 
     let highest: Right | undefined
     let behind = 0
     for (const right of sorted) {
-      // What began surely before this one.
+      // The intervals that certainly started before this one.
       for (let next = sorted[behind]; next !== undefined && next.from < right.from - uncertainty; ) {
         if (highest === undefined || compareEpochs(next.epoch, highest.epoch) > 0) highest = next
         behind += 1
@@ -111,7 +111,7 @@ function fallingEpochs(rights: readonly Right[], uncertainty: number): readonly 
   return [...violations]
 }
 
-/** One view has one set of members, and one message makes one state of it on all of them; ring sequences rise. */
+/** A membership has one set of members, and a message yields the same state on all of them; ring sequences rise. */
 function disagreements(agreements: readonly Agreement[]): readonly string[] {
   const violations: string[] = []
   const states = new Map<string, Agreement>()

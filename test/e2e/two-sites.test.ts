@@ -64,7 +64,7 @@ describe("two sites of two nodes and a witness", () => {
     const { network } = lab.cluster
     await network.setUplink(site, "drop")
     await lab.undisturbed(before, ttlWaited + 1_000)
-    // Without news, the next sign of life may be half a minute away.
+    // Without news, the next heartbeat may be half a minute away.
     for (const agent of lab.cluster.agentsOf(site)) await lab.askWitness(agent)
     const reporter = await waitFor(
       { what: "the lost way to the witness shown", limit: patience, interval: pace },

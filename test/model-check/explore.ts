@@ -16,7 +16,7 @@ import {
   Quantum,
 } from "./model.ts"
 
-/** What may still go wrong on a path: with packets and writes, and with processes and ways. */
+/** The faults left in a run: of packets and writes, and of processes and paths. */
 export interface Budget {
   readonly packets: number
   readonly disturbances: number
@@ -28,11 +28,11 @@ export interface Bounds {
   /** The first fault happens within this many quanta. Default: at any time. */
   readonly firstWithin?: number
   readonly budget: Budget
-  /** Quanta for which a packet may be late, or a process stand still. */
+  /** Quanta for which a packet may be late, or a process be frozen. */
   readonly delays: readonly number[]
   readonly stands: readonly number[]
   readonly kinds: readonly Disturbance["kind"][]
-  /** Ways that may be cut together. */
+  /** Paths that may be cut together. */
   readonly cuts: readonly (readonly string[])[]
   readonly statesMax: number
 }
@@ -44,7 +44,7 @@ export interface Exploration {
   readonly depth: number
   /** States in which another node than before has the right to the service. */
   readonly takeovers: number
-  /** Why it ended before all was explored; `undefined`: it did not. */
+  /** Why it stopped early; `undefined` if everything was explored. */
   readonly stopped: "violation" | "states-max" | undefined
   readonly violation: { readonly what: string; readonly path: readonly string[] } | undefined
 }
@@ -55,7 +55,7 @@ interface Found {
   readonly path: Path | undefined
 }
 
-/** What went wrong until here, the latest first. */
+/** The faults so far, latest first. */
 interface Path {
   readonly what: string
   readonly before: Path | undefined
@@ -67,10 +67,10 @@ export function explore(start: Model, bounds: Bounds): Exploration {
 
 class Explorer {
   readonly #bounds: Bounds
-  /** By state: budgets with which it was met, none covered by another. */
+  /** By state: budgets with which it was reached, none covered by another. */
   readonly #seen = new Map<string, readonly Budget[]>()
   #next: Found[] = []
-  /** Quanta that led to the states that are looked at now. */
+  /** Quanta that led to the states that are examined now. */
   #depth = 0
   #states = 0
   #transitions = 0

@@ -5,7 +5,7 @@ import type { Exploration } from "./explore.ts"
 import type { Mutation } from "./mutations.ts"
 import type * as patchable from "./patchable.ts"
 
-/** Ends at the first violation; tries the two worst combinations of clocks. */
+/** Stops at the first violation; tries the two worst combinations of clocks. */
 export async function exploreMutation({
   cluster,
   budget,

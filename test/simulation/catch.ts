@@ -42,7 +42,7 @@ export async function catchMutation(
   return undefined
 }
 
-/** What broke; an assertion of the program counts, it would have stopped the node. */
+/** What broke; a failed assertion counts too, because it would have stopped the node. */
 function orAssertion(play: () => string | undefined): string | undefined {
   try {
     return play()

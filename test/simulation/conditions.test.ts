@@ -13,7 +13,7 @@ import { World } from "./world/world.ts"
 
 /**
  * Two sites with a witness whose object takes alerts, each event once, as the real one does. The profile with the fewest datagrams
- * takes the least processor time.
+ * takes the least CPU time.
  */
 class Watched {
   readonly world: World

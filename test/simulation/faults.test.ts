@@ -32,7 +32,7 @@ describe("other services and timings", () => {
     service("billing", { ...selfLease, ticket: "b" }),
   ]
   const variants = [
-    // What only an operator can vouch for may stay blocked: nothing is said about progress.
+    // A service that only an operator can fence may stay blocked, so progress is not checked.
     { what: "[S5] an operator's proof", layout: "1x3", config: { service: operator }, until: "violation" },
     { what: "[S5] an operator's proof", layout: "2x2", config: { service: operator }, until: "violation" },
     { what: "two tickets", layout: "2x2", config: { ticket: tickets, service: both }, until: "recovery" },
@@ -55,7 +55,7 @@ describe("other services and timings", () => {
   )
 })
 
-/** Once failed, never again. */
+/** Seeds that failed in the past. */
 const named = [
   { layout: "1x2", seed: 111, why: "a departed coordinator asked to be woken without end" },
   { layout: "1x2", seed: 220, why: "adopting a memo set the voice epoch back" },

@@ -9,7 +9,7 @@ import { calmVotes } from "../support/calm.ts"
 import { configOf } from "../support/layouts.ts"
 import { WitnessedWorld } from "../support/witnessed-world.ts"
 
-/** The profile with the fewest datagrams takes the least processor time. */
+/** The profile with the fewest datagrams takes the least CPU time. */
 const config = configOf("2x2", { profile: "relaxed", timings: calmVotes })
 const nodes = [1, 2, 3, 4]
 const faults = ["dead", "uplink", "gate", "clock"] as const

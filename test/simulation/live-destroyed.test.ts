@@ -22,7 +22,7 @@ type Worlds = Pick<typeof worlds, "World">
 
 const west: readonly SiteId[] = [siteId("west")]
 
-/** Sites with so many nodes, and a service that may run on the nodes of north and south, and of west if it is there. */
+/** Sites with the given sizes, and a service that may run on the nodes of north and south, and of west if it is there. */
 const cluster = (version: number, sites: Readonly<Record<string, number>>, more: Plain = {}): Plain => ({
   ...sitesOf(sites),
   version,

@@ -7,7 +7,7 @@ import { selfLease } from "../support/layouts.ts"
 import { World } from "./world/world.ts"
 
 const ledger = serviceName("ledger")
-/** So many that their memo takes two messages. */
+/** Enough that their memo takes two messages. */
 const services = ["ledger", "billing", "orders", "reports"].map((name) => service(name, selfLease))
 
 test.each([3, 4])(

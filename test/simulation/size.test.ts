@@ -26,7 +26,7 @@ function isWhole(at: World): boolean {
   return together && names.every((name) => at.active(name).length === 1)
 }
 
-/** Looks every 20 ms, because a look at so many nodes and services takes longer than most of their steps. */
+/** Polls every 20 ms, because checking this many nodes and services takes longer than most of their steps. */
 function becomesWhole(at: World, limit: number): boolean {
   for (const end = at.now + limit; at.now < end && !isWhole(at); ) at.run(20)
   return isWhole(at)

@@ -7,7 +7,7 @@ import { timeoutSeconds } from "./scenarios.ts"
 
 /** Time in seconds that the probe may need to notice that softdog fired. */
 const noticing = 0.2
-/** In ms. Timeouts end with a tick of the kernel, and the ticks of an emulated processor may be late. */
+/** In ms. Timeouts end with a tick of the kernel, and the ticks of an emulated CPU may be late. */
 const tickLate = 50
 
 export function clockFigures(lines: readonly string[]): readonly string[] {

@@ -72,7 +72,7 @@ export function makeImage(program: string, workplace: string): Image {
   return { kernel: kernelFile(), archive }
 }
 
-/** Unpacked, because an emulated processor would need some seconds for that. */
+/** Unpacked, because an emulated CPU would need some seconds for that. */
 export function kernelFile(): string {
   const file = join(unpacked, "boot/vmlinux")
   if (existsSync(file)) return file

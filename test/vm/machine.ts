@@ -25,7 +25,7 @@ export interface Outcome {
 
 /** Under software emulation on a busy machine; a scenario takes 20 to 40 s. */
 const limitSeconds = 300
-/** After a fault nothing happens for so many timeouts: it hangs. */
+/** After a fault nothing happens for this many timeouts: it hangs. */
 const hangTimeouts = 5
 
 export async function runMachine(image: Image, scenario: Scenario): Promise<Outcome> {
@@ -72,7 +72,7 @@ async function observed(image: Image, scenario: Scenario, socket: string): Promi
   }
 }
 
-/** Seconds of a processor that the process has used; 0 once it has ended. */
+/** CPU seconds that the process has used; 0 once it has exited. */
 function usedSeconds(pid: number | undefined): number {
   try {
     const [, fields = ""] = readFileSync(`/proc/${pid}/stat`, "latin1").split(") ")

@@ -23,13 +23,13 @@ export interface Scenario {
   readonly nowayout?: boolean
   /** Instead of `timeoutSeconds`. */
   readonly timeout?: number
-  /** Seconds for the whole run, megabytes and processors of the machine, if it needs more than the others. */
+  /** Seconds for the whole run, megabytes and CPUs of the machine, if it needs more than the others. */
   readonly limit?: number
   readonly memory?: number
   readonly processors?: number
   /**
    * The guest's clocks count its instructions and skip the time in which it is idle. So a busy host makes no
-   * timeout of the guest too short, and the limits are seconds of a processor.
+   * timeout of the guest too short, and the limits are CPU seconds.
    */
   readonly hasOwnTime?: true
   /** `hangs`: neither reset nor alive. */
@@ -40,7 +40,7 @@ export interface Scenario {
 }
 
 export const timeoutSeconds = 6
-/** Of the emulated hardware and the emulated processor, in seconds. */
+/** Of the emulated hardware and the emulated CPU, in seconds. */
 const slack = 2
 
 const soon = [timeoutSeconds / 2, timeoutSeconds + slack] as const
@@ -84,7 +84,7 @@ export const scenarios: readonly Scenario[] = [
   {
     watchdog: "i6300esb",
     fault: "revive",
-    // An emulated processor takes ten seconds to start the agent.
+    // An emulated CPU takes ten seconds to start the agent.
     timeout: 40,
     expected: "unharmed",
     why: "killed and started again in time",

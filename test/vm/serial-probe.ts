@@ -15,7 +15,7 @@ export interface SerialFigures {
 
 const devices = ["/dev/ttyS1", "/dev/ttyS2"]
 const frameBytes = 250
-/** In ms. An emulated processor is slow. */
+/** In ms. An emulated CPU is slow. */
 const patience = 20_000
 
 for (const [baud, count] of [

@@ -20,7 +20,7 @@ export interface QuorumbeatPlan {
   readonly profile: ProfileName
   /** Keys of `[timings]`. */
   readonly timings: Readonly<Record<string, number>>
-  /** So many of as many nodes each; 1 if left out. */
+  /** The number of equally sized sites; default 1. */
   readonly sites?: number
 }
 
@@ -75,7 +75,7 @@ export class QuorumbeatRing implements RingSystem {
     return new QuorumbeatRing(`Quorumbeat ${profile}`, cluster, services)
   }
 
-  /** One after the other: sixty processes that start at once on two processors leave those of normal priority none. */
+  /** One after the other: sixty processes that start at once on two CPUs starve those of normal priority. */
   async start(): Promise<void> {
     for (const { name } of this.cluster.agents) {
       this.startOne(name)

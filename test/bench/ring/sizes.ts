@@ -45,7 +45,7 @@ function measured(
   )
 }
 
-/** What a configuration of so many nodes at a site must say besides its profile (SPEC T17). */
+/** What a configuration of this many nodes at a site must say besides its profile (SPEC T17). */
 export function timingsFor(profile: ProfileName, count: number): Readonly<Record<string, number>> {
   return profile === "energy" && count > 15 ? { pass_ms: 10, lease_ms: 190 } : {}
 }
@@ -130,7 +130,7 @@ function spread({ count, min, median, max }: Statistics): string {
   return `${Math.round(min)} / ${Math.round(median)} / ${Math.round(max)} ms (${count} kills)`
 }
 
-/** The same core in virtual time: what the protocol takes, on nodes that have a processor each and all the time they need. */
+/** The same core in virtual time: what the protocol takes, on nodes that have a CPU each and all the time they need. */
 export async function virtualSizes(bench: Bench): Promise<void> {
   bench.say(
     "\nVirtual time: the same core, 0.3 ms per datagram, no CPU time counted; kill to last view, and running elsewhere",

@@ -271,7 +271,7 @@ const withPort = (address: string, index: number): string =>
 
 const nodesOf = ({ node }: Tables): readonly NodeTable[] => node as readonly NodeTable[]
 
-/** A machine that was set up for a change which never came. */
+/** A machine that was set up for a change that never happened. */
 const isSpare = ({ node, disk, life }: Host): boolean =>
   node === undefined && disk?.configuration?.document == null && life === 0
 
@@ -305,7 +305,7 @@ function scaled({ timings }: ClusterConfig, lease: number, ttl: number): Tables 
 
 /**
  * Sites without a witness change one after another: nothing orders what two of them change at the same time (SPEC LC6), so an
- * operator looks first whether all nodes are there and agree.
+ * operator first checks that all nodes are up and agree.
  */
 function isAdvisable({ config, hosts }: World): boolean {
   if (config.witness !== undefined || config.sites.length === 1) return true

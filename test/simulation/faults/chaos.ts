@@ -18,7 +18,7 @@ export interface ChaosOptions {
   readonly world?: WorldOptions
   /** What may go wrong; only the most usual by default. */
   readonly table?: FaultTable
-  /** Gets hold of the world before it starts, to look into it. */
+  /** Receives the world before it starts, for inspection. */
   readonly onWorld?: (world: World) => void
   /** `violation`: only invariants are of interest, not whether the service recovers. */
   readonly until?: "recovery" | "violation"

@@ -118,7 +118,7 @@ export class Edits {
   /** Some node starts again with another file: a new one, or that of the node edited last. */
   edit(world: World): void {
     const hosts = [...world.hosts.values()]
-    // A record that is lost while files differ needs an operator's word (SPEC V13).
+    // A record that is lost while files differ needs an operator's confirmation (SPEC V13).
     if (hosts.some(({ disk }) => disk === undefined || disk.forgot === true)) return
     // Machines that are set up for a live change have not started yet.
     const host = this.#pick(hosts.filter((each) => each.life > 0 && isEditable(each)))

@@ -14,7 +14,7 @@ import type { FaultKind, FaultTable } from "./tables.ts"
 const settings = ["node-standby", "node-online", "maintenance-on", "maintenance-off"] as const
 
 export class Faults {
-  /** How many of each kind were done. */
+  /** How many of each kind were injected. */
   readonly counts = new Map<FaultKind, number>()
   readonly #world: World
   readonly #random: Random
@@ -36,12 +36,12 @@ export class Faults {
     this.#total = table.reduce((sum, [weight]) => sum + weight, 0)
     this.#sites = world.config.sites.map((site) => site.name)
     if (table.some(([, kind]) => kind === "copy")) world.witness.lookForCopies()
-    // A database is to meet a witness that lost its state more often.
+    // A database should encounter a witness that lost its state more often.
     const share = table.some(([, kind]) => kind === "site-forgets") ? 0.6 : 0.25
     this.#lost = new LostState(world, { mayRollBack: draw(random) < share })
   }
 
-  /** Draws one fault, or one repair, and does it. */
+  /** Draws one fault, or one repair, and applies it. */
   next(): void {
     let left = draw(this.#random) * this.#total
     for (const [weight, kind] of this.#table) {
@@ -113,7 +113,7 @@ export class Faults {
     return this.#world.host(id).id
   }
 
-  /** Nothing begins or ends on a machine that stands still. */
+  /** Nothing begins or ends on a machine that is frozen. */
   #moving(): readonly number[] {
     return this.#ids.filter((id) => this.#world.host(id).suspendedAt === undefined)
   }

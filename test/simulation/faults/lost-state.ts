@@ -25,7 +25,7 @@ export class LostState {
     this.#world.witness.replace()
   }
 
-  /** One node of a site at a time may forget, where the others or the memo know what any view of it has done (SPEC V12). */
+  /** One node of a site at a time may forget, where the others or the memo know what any membership of it has done (SPEC V12). */
   forget(id: number): void {
     const host = this.#world.host(id)
     const config = this.#world.newest
@@ -42,7 +42,7 @@ export class LostState {
         members.map((member) => member.id),
       ).kind
     const othersRemember = others.every(({ disk }) => disk !== undefined && disk.forgot !== true)
-    // Where a change is under way an operator's word is needed: a node that it adds is in no view yet.
+    // Where a change is under way an operator's confirmation is needed: a node that it adds is in no membership yet.
     const changing = others.some(({ disk }) => (disk?.configuration?.prepared ?? null) !== null)
     const isMajority = inUse.every((each) => standing(each, others) === "majority-alone")
     const needsMemo =
@@ -52,7 +52,7 @@ export class LostState {
     if (!othersRemember || (!isMajority && !inMemo) || this.#snapshot !== undefined || isEdited) return
     this.#forgot = true
     this.#world.loseDisk(id)
-    // Who lost the record is given the newest file (SPEC LC7).
+    // A node that lost its record is given the newest file (SPEC LC7).
     host.config = config
     this.#world.start(id)
   }
@@ -62,7 +62,7 @@ export class LostState {
     const world = this.#world
     const config = world.newest
     const hosts = [...world.hosts.values()].filter((host) => host.site === site)
-    // A record that is lost while files differ or a change is under way needs an operator's word (SPEC V12.11, V13).
+    // A record that is lost while files differ or a change is under way needs an operator's confirmation (SPEC V12.11, V13).
     const isAgreed = [...world.hosts.values()].every(
       (host) =>
         host.config.checksum === config.checksum && (host.disk?.configuration?.prepared ?? null) === null,

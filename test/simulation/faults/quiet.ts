@@ -23,7 +23,7 @@ export interface QuietResult {
   readonly misses: number
   readonly changes: number
   readonly predicted: number
-  /** The prediction and three standard deviations: more would not be chance. */
+  /** The prediction and three standard deviations: more would be significant. */
   readonly allowed: number
   readonly speed: number
   readonly violations: readonly string[]
@@ -55,7 +55,7 @@ export function runQuiet({ days, profile, links, seed }: QuietOptions): QuietRes
     last = handled
     world.log.splice(0, world.log.length - 100)
   }
-  // A sending is treated as lost when its token or its acknowledgement is lost on all links.
+  // A transmission is treated as lost when its token or its acknowledgement is lost on all links.
   const sendingFails = 1 - (1 - loss ** links) ** 2
   const predicted = hops * sendingFails ** misses
   return {
@@ -74,7 +74,7 @@ function handledBy(world: World): number {
   return Math.max(...[...world.hosts.values()].map((host) => host.node?.ring?.handled ?? 0))
 }
 
-/** Every view has its own ring sequence. */
+/** Every membership has its own ring sequence. */
 function viewsOf(world: World): number {
   return Math.max(...[...world.hosts.values()].map((host) => host.node?.view?.ring.sequence ?? 0))
 }

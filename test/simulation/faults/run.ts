@@ -20,7 +20,7 @@ export interface RunOptions {
   readonly seed: number
   /** How long faults are drawn, in simulated ms. */
   readonly duration: number
-  /** Clock rates are off by this many times rho; more than 1 is beyond what anything is promised for. */
+  /** Clock rates are off by this many times rho; more than 1 is outside the guarantees. */
   readonly rateFactor?: number
   /** Time daemons change the rate of the clocks of services and timers by this share at most. Not given: there are none. */
   readonly adjustment?: number
@@ -41,7 +41,7 @@ export interface RunResult {
   readonly violations: readonly string[]
   /** Which services were not active within the bound, and where every node stood; undefined: all were. */
   readonly stuck: string | undefined
-  /** How long that took, of how long it might, in simulated ms. */
+  /** How long that took, and its bound, in simulated ms. */
   readonly recovery: number
   readonly bound: number
   /** True time simulated in all, in ms. */
@@ -74,7 +74,7 @@ export function runSeed(options: RunOptions): RunResult {
   const pace = pick(random, [300, 1000, 4000])
   const broken = whatBreaks(() => {
     world.start()
-    // Most faults are to meet replicas that are in sync, and some the first start.
+    // Most faults should hit replicas that are in sync, and some the first start.
     if (ledger === "replicas") world.run(pick(random, [0, 12_000, 12_000]))
     while (world.now < duration && world.violations.length === 0) {
       world.run(Math.min(duration, 20 + 2 * pace * draw(random)))
@@ -106,7 +106,7 @@ export function runSeed(options: RunOptions): RunResult {
   }
 }
 
-/** An assertion of the program would have stopped the node. */
+/** A failed assertion would have stopped the node. */
 function whatBreaks(play: () => void): readonly string[] {
   try {
     play()
@@ -174,11 +174,11 @@ function takeoversIn(world: World): number {
 const holdOffMax = 60_000
 /** Starts that may fail or hang, one after another, before a node is found that can. */
 const startLimits = 3 * 3000
-/** How often an operator says again what he wants. */
+/** How often an operator repeats a command. */
 const commandEvery = 3000
 
 /**
- * P1: by then the slowest of everything has happened once after another: a held-off node is let in again, amnesia and a
+ * P1: by then the slowest of everything has happened once after another: a held-off node is let in again, the wait after a lost record and
  * foreign leases have expired, quorum lease and ticket are waited out, claimants have backed off, a margin has passed.
  */
 export function recoveryBound({ timings, sites, services, witness }: ClusterConfig): number {
@@ -211,7 +211,7 @@ function recover(
 ): Pick<RunResult, "stuck" | "recovery"> {
   const from = world.now
   faults.mend()
-  // A witness that was set back is trusted again by an operator who knows that every lease has run out.
+  // A witness that was set back is trusted again by an operator who knows that every lease has expired.
   const leases = files.map(
     ({ timings: { voiceTtl, mandateTtl, rho } }) => Math.max(voiceTtl, 1.4 * mandateTtl) * (1 + 3 * rho),
   )

@@ -27,7 +27,7 @@ export const basicFaults = [
   [3, "service-fails"],
 ] as const
 
-/** Those, and clocks, disks, links, frames and everything that can happen to a post. */
+/** The above, plus clocks, disks, links, frames and everything that can happen to a post. */
 export const harshFaults = [
   ...basicFaults,
   [4, "suspend"],
@@ -50,14 +50,14 @@ export const harshFaults = [
   [2, "service-hangs"],
 ] as const
 
-/** Those, and the configuration changes, and parts of the cluster take the witness from each other. */
+/** The above, plus configuration changes, and parts of the cluster that take the witness from each other. */
 export const changingFaults = [...harshFaults, [6, "configure"], [3, "witness-flap"]] as const
 
-/** Those, and nodes lose their gates. */
+/** The above, plus nodes that lose their gates. */
 export const gateFaults = [...changingFaults, [2, "gate"]] as const
 
 /**
- * Those, and an operator edits the files of nodes by hand, adds, changes and removes services and links, gives the cluster a
+ * The above, plus an operator who edits the files of nodes by hand, adds, changes and removes services and links, gives the cluster a
  * witness or takes it away, moves it to another object of the witness, and replaces the ring key. Nodes cannot write lease files for a while, and are
  * unable to run a service for a while.
  */
@@ -74,7 +74,7 @@ export const allFaults = [
   [2, "leave-out-of-rotation"],
 ] as const
 
-/** Those, and clusters of several sites get and lose tickets, sites and their witness. */
+/** The above, plus multi-site clusters that gain and lose tickets, sites and their witness. */
 export const siteFaults = [...allFaults, [5, "change-sites"]] as const
 
 /** The harsh ones, and machines are cloned. */
@@ -95,7 +95,7 @@ export type ReplicaFaultKind = (typeof ofReplicas)[number][1]
 /** All faults, for a service with replicas. It gets time now and then for its replicas to join. */
 export const replicaFaults = [...siteFaults, ...ofReplicas, [3, "site-forgets"], [20, "calm"]] as const
 
-/** Few kinds, so that those meet often which together could lose writes. */
+/** Few kinds, so that the combinations that could lose writes occur often. */
 export const dataFaults = [
   ...ofReplicas,
   [4, "site-forgets"],

@@ -68,7 +68,7 @@ function drawTables(random: Random, further: Further, ledger: Ledger): Tables {
   const node: Tables[] = []
   const site: Tables[] = []
   for (const name of sites) {
-    // Small sites are where votes are tight; large ones are rare for their price.
+    // Small sites are where votes are tight; large ones are rare because they are slow.
     const count = isSingles
       ? 1
       : sites.length === 1
@@ -126,7 +126,7 @@ function drawTables(random: Random, further: Further, ledger: Ledger): Tables {
 
 /** What a new cluster writes into its file, so that a lost site is replaced soon: votes of sites that last no longer than needed. */
 export function briefVotes(profile: ProfileName) {
-  // A new view takes 4.3 s with `relaxed`, and must not cost the site its votes (SPEC T11).
+  // A new membership takes 4.3 s with `relaxed`, and must not cost the site its votes (SPEC T11).
   return { mandate_ttl_ms: profile === "relaxed" ? 6000 : 4000, wan_silent_ms: 3000 }
 }
 
@@ -171,7 +171,7 @@ export function programTable(name: string): Tables {
   }
 }
 
-/** What a gate is the proof of has an address of its own. */
+/** A service that is fenced by a gate has its own address. */
 function serviceTable(name: string, more: Tables): Tables {
   const program = programTable(name)
   const host = 1 + serviceNames.indexOf(name)

@@ -21,7 +21,7 @@ export function inSyncWorld(config: ClusterConfig, seed = 1): World {
   return settled(world, () => setIn(world).length === config.nodes.length, 500)
 }
 
-/** The in-sync nodes, as a node knows them whose membership may act. */
+/** The in-sync nodes, according to a node whose membership may act. */
 export function setIn(world: World): readonly number[] {
   for (const { node } of world.hosts.values()) {
     if (node?.view?.wasQuorate !== true || node.membership.kind !== "operational") continue
@@ -101,7 +101,7 @@ function joinedUnheard(config: ClusterConfig): string | undefined {
   return world.violations[0]
 }
 
-/** [RS6] An order to wait for no node outlives its control process, and comes true when the replica is in sync again. */
+/** [RS6] An order to wait for no node outlives its control process, and takes effect when the replica is in sync again. */
 function lateOrder(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
   world.replicas.lateBy = 10_000
@@ -193,7 +193,7 @@ function acceptedOnce(config: ClusterConfig): string | undefined {
   return world.violations[0] ?? (world.active(ledger)[0] === 1 ? undefined : "no in-sync node took over")
 }
 
-/** [RS11] The only replica falls out, and writes are to wait for it. */
+/** [RS11] The only replica drops out, and writes must wait for it. */
 function onlyPrimary(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(waiting(config))
   world.powerOff(2)

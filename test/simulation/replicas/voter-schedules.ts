@@ -175,7 +175,7 @@ function allForget(config: ClusterConfig): string | undefined {
   world.powerOff(1, 2)
   for (const id of [1, 2]) world.loseDisk(id)
   world.start(1, 2)
-  // The nodes read the memo before their amnesia ends.
+  // The nodes read the memo before their wait after the lost record ends.
   const hasRead = (id: number) => world.core(id).tickets.get(main)?.memo !== undefined
   for (let tries = 0; tries < 10 && !hasRead(1); tries += 1) {
     world.run(300)

@@ -12,7 +12,7 @@ import { foundServices, type Host, localTime, trueTime } from "../../../node-age
 import type { startProcess } from "../../../node-agent/simulation/process.ts"
 import type { WorldWitness } from "../../../node-agent/simulation/witness.ts"
 
-/** How its own agent can tell the copy. `identical`: it cannot, because address and firmware id are kept. */
+/** How its own agent can detect the copy. `identical`: it cannot, because address and firmware id are kept. */
 export type Likeness = StartHold["kind"] | "identical"
 
 export interface CopyOptions {

@@ -14,7 +14,7 @@ const recoveryTime = 5_000
 
 interface Disk {
   isFull: boolean
-  /** When it became full, or when it took writes again. */
+  /** When it became full, or when it accepted writes again. */
   since: number
   /** Whether the agent knows that it cannot write. */
   isKnown: boolean
@@ -35,7 +35,7 @@ export class LeaseDisks {
     if (before === undefined) this.#check(host)
   }
 
-  /** Whether the lease file of the service is written. Only a service that ends itself acts by its file. */
+  /** Whether the lease file of the service is written. Only a service that fences itself obeys its file. */
   takes(host: Host, service: ServiceName): boolean {
     return !this.#isFull(host) || !this.#selfLeased(host).includes(service)
   }

@@ -88,7 +88,7 @@ export class Pauses {
     this.thaw(host)
   }
 
-  /** Nothing in the guest can tell that it stood still. */
+  /** Nothing in the guest can tell that it was frozen. */
   resumeUnaware(host: Host): void {
     if (host.suspendedAt === undefined) return
     const now = this.#around.now()
@@ -113,13 +113,13 @@ function wakeClock(host: Host, now: number): number {
 }
 
 /**
- * How long a guest that stood still may act on old rights: L if the majority of its own site is all
- * that it needs, else what is left of the longest lease. It reports those leases to its next view.
+ * How long a guest that was frozen may act on old rights: L if the majority of its own site is all
+ * that it needs, else what is left of the longest lease. It reports those leases to its next membership.
  */
 function exposure({ node, config }: Host, hosts: readonly Host[]): number {
   // A node with another file may have asked for longer ones.
   const { lease, voiceTtl = 0, mandateTtl } = longestOf(hosts.flatMap(timingsOf))
-  // Without an agent there is only the lease file and no report to a next view.
+  // Without an agent there is only the lease file and no report to a next membership.
   const alone =
     node === undefined || (config.sites.length === 1 && node.view?.standing.kind === "majority-alone")
   return (alone ? lease : Math.max(lease, voiceTtl, mandateTtl)) / (1 - config.timings.rho)
@@ -128,7 +128,7 @@ function exposure({ node, config }: Host, hosts: readonly Host[]): number {
 const timingsOf = ({ config, node }: Host): readonly LongestTimings[] =>
   node === undefined ? [config.timings] : [config.timings, node.configuration.longest]
 
-/** The guest reports its remaining leases to the nodes of its site in its next view. */
+/** The guest reports its remaining leases to the nodes of its site in its next membership. */
 function exposeSite(host: Host, hosts: readonly Host[], now: number): void {
   const until = now + exposure(host, hosts)
   for (const other of hosts)

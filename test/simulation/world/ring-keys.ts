@@ -122,7 +122,7 @@ export class WorldRingKeys {
   }
 }
 
-/** Whether `node` may leave out `id`, which has started while `node` stood still (SPEC KR6). */
+/** Whether `node` may leave out `id`, which has started while `node` was frozen (SPEC KR6). */
 function isUnheard(node: NodeState | undefined, id: NodeId): boolean {
   const heard = node?.links.peers.get(id)?.heard
   return node !== undefined && (heard === undefined || elapsed(heard, node.steppedAt) >= 10_000)

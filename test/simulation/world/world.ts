@@ -156,7 +156,7 @@ export class World extends Simulator {
     return node
   }
 
-  /** `kill -9` of the agent. Its services continue until their lease files end. */
+  /** `kill -9` of the agent. Its services continue until their lease files expire. */
   kill(...ids: readonly number[]): void {
     for (const id of ids) this.endAgent(this.host(id))
   }
@@ -176,7 +176,7 @@ export class World extends Simulator {
     this.#standstills.thaw(this.host(id))
   }
 
-  /** The whole machine stands still, its monotonic clock included. */
+  /** The whole machine is frozen, its monotonic clock included. */
   suspend(id: number): void {
     this.#standstills.suspend(this.host(id))
   }
@@ -193,7 +193,7 @@ export class World extends Simulator {
     this.#standstills.resumeUnaware(this.host(id))
   }
 
-  /** The control process ends, and its operations with it. */
+  /** The control process exits, and its operations with it. */
   loseControl(id: number): void {
     this.services.loseControl(this.host(id))
   }
@@ -221,12 +221,12 @@ export class World extends Simulator {
     this.services.obstruct(this.host(id), serviceName(service), duration)
   }
 
-  /** From now on, the lease files of services that end themselves cannot be written, or can again. */
+  /** From now on, the lease files of services that fence themselves cannot be written, or can again. */
   fillLeaseDisk(id: number, isFull: boolean): void {
     this.#leaseDisks.set(this.host(id), isFull)
   }
 
-  /** Starts the service by hand, outside the cluster. A look of the control process finds it. */
+  /** Starts the service by hand, outside the cluster. A probe by the control process finds it. */
   startByHand(id: number, service: string): void {
     this.services.startByHand(this.host(id), serviceName(service))
   }
@@ -277,7 +277,7 @@ export class World extends Simulator {
     const others = [...this.hosts.values()]
     super.install(config, id)
     const host = this.host(id)
-    // The remaining rights of a guest that stood still belong to the views of its site, whichever nodes
+    // The remaining rights of a guest that was frozen belong to the views of its site, whichever nodes
     // join them.
     const siblings = others.filter(({ site }) => site === host.site)
     host.exposedUntil = Math.max(0, ...siblings.map(({ exposedUntil }) => exposedUntil))

@@ -1,5 +1,5 @@
 /**
- * A node's responder on the floating addresses: returns each probe with the node's name prepended. Bound to the addresses
+ * A node's responder on the virtual IPs: returns each probe with the node's name prepended. Bound to the addresses
  * whether they are assigned or not (ip_nonlocal_bind), so that replies show where they are and whether they pass.
  */
 import "../keep-compiled.ts"

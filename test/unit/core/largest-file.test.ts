@@ -4,7 +4,7 @@ import { errorsOf, parse, withValue } from "../../support/config-builder.ts"
 import { largestConfig, relations } from "../../support/largest-config.ts"
 import { realTimeWork } from "./largest-work.ts"
 
-/** Processor time, which load does not stretch. More than ten times what any of the work takes. */
+/** CPU time, which load does not stretch. More than ten times what any of the work takes. */
 const processorMsMax = 1_000
 
 test.each(relations)("the largest file in which each service names all others in %s", (relation) => {

@@ -120,7 +120,7 @@ export class Books {
     }
   }
 
-  /** No node can read a set that is on no disk any more. The acknowledged writes stay in the books. */
+  /** No node can read a set that is on no disk any more. The acknowledged writes stay in the records. */
   #dropForgotten(): void {
     const hosts = [...this.#hosts.values()]
     if (this.#sets === undefined || hosts.some(({ disk }) => disk?.inSync !== undefined)) return

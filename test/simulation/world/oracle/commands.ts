@@ -77,7 +77,7 @@ export class AcknowledgedCommands {
     else if (this.#isHeld(acknowledged)) this.#held.set(host.id, acknowledged)
   }
 
-  /** A node's process ended, and with it what only this node had. */
+  /** A node's process exited, and with it what only this node had. */
   ended(host: Host): void {
     this.#before.delete(host)
     this.#deciding.delete(host)
@@ -114,7 +114,7 @@ export class AcknowledgedCommands {
     }
   }
 
-  /** A view that lost its quorum lease and got it again starts to decide again. */
+  /** A membership that lost its quorum lease and regained it starts deciding afresh. */
   #decidesSince(host: Host, { view }: NodeState, decides: boolean, now: number): number {
     if (!decides || view === undefined) return now
     const { ring, voice } = view

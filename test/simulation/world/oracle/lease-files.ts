@@ -24,7 +24,7 @@ export class LeaseFiles {
   readonly #handled: ReadonlyMap<string, number>
   readonly #lastActivation = new Map<ServiceName, { epoch: string; node: number }>()
   /**
-   * Activations, as `service|epoch`, that a guest had when it stood still. Its next view may continue
+   * Activations, as `service|epoch`, that a guest had when it was frozen. Its next view may continue
    * them.
    */
   readonly #handedOn = new Set<string>()
@@ -117,12 +117,12 @@ export class LeaseFiles {
   #checkAlone(host: Host, service: ServiceName, now: number): void {
     const mine = host.leases.get(service)
     if (mine === undefined) return
-    // A service that ends itself has stopped when its margin after the deadline has passed, both on the
+    // A service that fences itself has stopped when its margin after the deadline has passed, both on the
     // adjusted clock.
     for (const other of this.#hosts.values()) {
       const theirs = other.leases.get(service)
       if (other === host || theirs === undefined || isPassedOver(other, now)) continue
-      // A service on a guest that stood still uses its remaining lease to the end of the margin.
+      // A service on a guest that was frozen uses its remaining lease to the end of the margin.
       if (theirs.until <= other.exposedUntil) continue
       const margin = theirs.proof?.kind === "self-lease" ? theirs.proof.margin : millis(0)
       const gone = other.running.has(service)
@@ -138,7 +138,7 @@ export class LeaseFiles {
     }
   }
 
-  /** The whole guest stood still and cannot know it. */
+  /** The whole guest was frozen and cannot know it. */
   wokeUnaware(host: Host): void {
     for (const [service, { epoch }] of host.leases) this.#handedOn.add(`${service}|${epoch}`)
   }
@@ -185,6 +185,6 @@ function configuredProof(host: Host, service: ServiceName): TakeoverProof | unde
   return host.config.services.find(({ name }) => name === service)?.proof
 }
 
-/** The machine stands still, or it continued and cannot know that it stood still. */
+/** The machine is frozen, or it continued and cannot know that it was frozen. */
 const isPassedOver = (host: Host, now: number): boolean =>
   host.suspendedAt !== undefined || host.exposedUntil > now

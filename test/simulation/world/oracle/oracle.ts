@@ -49,7 +49,7 @@ interface Seen {
   handling: RingId | undefined
   handlingKey: string
   ring: string
-  /** The ring of its view. */
+  /** The ring of its membership. */
   viewRing: RingId | undefined
   ringSequence: number
   durable: ReadonlyMap<string, number>
@@ -125,7 +125,7 @@ export class Oracle {
   }
 
   /**
-   * The process of the agent ended, so it uses no right. `lost`: its record is lost too, and numbers
+   * The process of the agent exited, so it uses no right. `lost`: its record is lost too, and numbers
    * start again.
    */
   ended(host: Host, lost: boolean): void {
@@ -144,13 +144,13 @@ export class Oracle {
   }
 
   /**
-   * Called after a step and before its effects, because the effects may rest on a token that the step
+   * Called after a step and before its effects, because the effects may depend on a token that the step
    * handled.
    */
   handled(host: Host, now: number): void {
     const { ring, tickets } = host.node ?? {}
     const seen = this.#seenOf(host)
-    // A node may announce a vote and end in one step.
+    // A node may announce a vote and exit in one step.
     if (tickets !== undefined && tickets !== seen.looked.tickets) this.grants.noteBindings(host, tickets)
     // A ring that was left in this step may have been handled in it for the last time.
     const { handling, handlingKey } = seen
@@ -190,7 +190,7 @@ export class Oracle {
     this.#checkDurable(host, seen, now)
   }
 
-  /** L7: before its time a view orders no vote, no assignment and no release. */
+  /** L7: before its time a membership orders no vote, no assignment and no release. */
   #checkActs(host: Host, { view, tickets }: NodeState, now: number): void {
     if (view === undefined || trueTime(host, view.activateAt) <= now + 0.001) return
     const acts = [...view.underWay].filter((act) => /^(assign|revoke|release):/.test(act))

@@ -14,7 +14,7 @@ export interface Right {
   readonly name: string
   readonly from: number
   readonly until: number
-  /** The user of the right: the view of a ring for its site, or a site for a ticket. */
+  /** The user of the right: the membership of a ring for its site, or a site for a ticket. */
   readonly by: RingId | string
 }
 

@@ -57,7 +57,7 @@ export class Voters {
     const ticket = config.services.find(({ name }) => name === newest.service)?.ticket
     if (ticket === undefined) return []
     const voters = mandateVoters(config, ticket)
-    // So many voters include one of each majority.
+    // This many voters intersect every majority.
     const needed = voters.length - mandateMajority(config, ticket) + 1
     const stored = voters.flatMap((voter): readonly Stored[] => {
       const site = voter.kind === "site" ? voter.site : undefined

@@ -77,7 +77,7 @@ test("[LC5] a longer TTL that was about to be adopted applies, even though the n
   expect(bindingTtl(node)).toBe(minute)
 })
 
-test("[LC5] [M9] a longer TTL that others report prolongs the amnesia", () => {
+test("[LC5] [M9] a longer TTL that others report prolongs the wait after a lost record", () => {
   const node = nodeInView(versionOf(3), [1, 2])
   node.durable = { ...node.durable, state: { ...node.durable.state, forgot: true } }
   node.amnesiaUntil = at(11_000)

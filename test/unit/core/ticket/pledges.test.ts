@@ -241,7 +241,7 @@ describe("durable", () => {
     })
   })
 
-  test("[M9] without a record: amnesia for TTL'; with the marker of `init` the absence of votes is knowledge", () => {
+  test("[M9] without a record: no vote for TTL'; with the marker of `init`, it is known that no vote was given", () => {
     expect(startedNode(config, 1, "lost").amnesiaUntil).toBe(ttl)
     expect(startedNode(config).amnesiaUntil).toBeUndefined()
   })

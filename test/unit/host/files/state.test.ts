@@ -63,7 +63,7 @@ describe("loading the durable record", () => {
     expect(loadState(directory, "other", nodeId(1))).toEqual(foreign)
   })
 
-  it("[D4] a file that cannot be read is not amnesia", () => {
+  it("[D4] a file that cannot be read is not treated as a lost record", () => {
     const directory = temporaryDirectory()
     symlinkSync(".", join(directory, stateFileName))
     expect(loadState(directory, "lab", nodeId(1)).kind).toBe("unreadable")
