@@ -173,12 +173,12 @@ async function showKeyStatus(values: Values<typeof requestOptions>): Promise<num
   const use = await fetchKeyUse(url, credential)
   if (use.kind === "error") throw new CommandFailure(exitStatus.failed, use.error)
   const { keys, clusters } = use.value
-  const [former, next] = keys
+  const [previous, next] = keys
   if (next === undefined) {
-    print(`the witness has one key, ${former}`)
+    print(`the witness has one key, ${previous}`)
     return exitStatus.done
   }
-  print(`old key  ${former}\nnext key ${next}`)
+  print(`old key  ${previous}\nnext key ${next}`)
   for (const { cluster, nodes, receivers } of clusters) {
     if (nodes.length > 0) print(`${cluster}: the old key is still needed for ${nodes.join(", ")}`)
     if (receivers)

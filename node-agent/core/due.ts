@@ -19,7 +19,7 @@ import type { ServiceStep } from "./service/state.ts"
 import { tickSites } from "./site-frames.ts"
 import type { NodeState } from "./state.ts"
 import { type Due, noWakeUp } from "./step/due.ts"
-import { trackMandates } from "./ticket/mandate.ts"
+import { trackTickets } from "./ticket/mandate.ts"
 import { nextSiteWork } from "./ticket/sites.ts"
 import { releaseDueToken } from "./token-visit.ts"
 import { nextWitnessWork } from "./witness.ts"
@@ -46,7 +46,7 @@ const table: readonly Row[] = [
   { run: tickSites, next: nextSiteWork },
   // The coordinator, below, decides what to post.
   { run: tickWitness, next: nextWitnessWork },
-  { run: trackMandates, next: noWakeUp },
+  { run: trackTickets, next: noWakeUp },
   serviceDue.replicas,
   serviceDue.rights,
   serviceDue.activations,

@@ -8,7 +8,7 @@
  */
 
 import type { ServiceConfig } from "../../protocol/configuration/cluster.ts"
-import { mandateMajority, mandateVoters } from "../../protocol/configuration/votes.ts"
+import { ticketMajority, ticketVoters } from "../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../protocol/proof-sheet/grade.ts"
 import { othersOnTicket } from "../../protocol/proof-sheet/site-loss.ts"
 import type { Instant, NodeId, ServiceName, SiteId } from "../../protocol/units.ts"
@@ -86,9 +86,9 @@ type QuorumAfterLosses = ReadonlyMap<
 function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook {
   const { service, view, owner, quorum, failover } = situation
   const { grade, takeover_ms } = safetyOf(node, service)
-  const elsewhere = siteHeir(node, situation)
+  const elsewhere = successorSite(node, situation)
   const isQuorate = quorum.get(owner)?.trouble === undefined
-  const heir = isQuorate ? failover?.to : undefined
+  const successor = isQuorate ? failover?.to : undefined
   const isLeft = !isQuorate || failover?.leavesSite === true
   const away = isLeft && "site" in elsewhere ? elsewhere : undefined
   // A site with quorum first finds that it has no node for the service, and then lets the ticket expire.
@@ -104,9 +104,9 @@ function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook
   return {
     service: service.name,
     owner: nameOf(node, owner),
-    next_node: heir === undefined ? undefined : nameOf(node, heir),
+    next_node: successor === undefined ? undefined : nameOf(node, successor),
     next_site: away?.site,
-    takeover_ms: heir !== undefined ? failover?.takeover_ms : awayIn,
+    takeover_ms: successor !== undefined ? failover?.takeover_ms : awayIn,
     fencing: grade,
     needs_witness: quorum.get(owner)?.needsWitness ?? false,
     threats,
@@ -118,7 +118,7 @@ function threatBy(
   node: NodeState,
   situation: Situation,
   member: NodeId,
-  elsewhere: ReturnType<typeof siteHeir>,
+  elsewhere: ReturnType<typeof successorSite>,
 ): readonly Threat[] {
   const { service, quorum, owner, failover } = situation
   const loss = nameOf(node, member)
@@ -232,18 +232,18 @@ function witnessThreat(node: NodeState, { service, view }: Situation): readonly 
     return [{ ...lost, reason: "the site has quorum only with its vote" }]
   if (!hasOtherSites(node, service)) return []
   const votes = 1 + otherSites(node, service).filter((site) => isHeard(node, site)).length
-  return votes >= mandateMajority(node.config, service.ticket)
+  return votes >= ticketMajority(node.config, service.ticket)
     ? []
     : [{ ...lost, reason: `the site has ticket ${service.ticket} only with its vote` }]
 }
 
-interface SiteHeir {
+interface SuccessorSite {
   readonly site: SiteId
   readonly takeover_ms: number | undefined
 }
 
 /** The site that would get the ticket if this one were lost, or the reason why none would. */
-function siteHeir(node: NodeState, { service, view, now }: Situation): SiteHeir | Trouble {
+function successorSite(node: NodeState, { service, view, now }: Situation): SuccessorSite | Trouble {
   const { config } = node
   const loss = service.otherSites === undefined ? undefined : siteLossOf(node, service, now)
   if (loss?.outcome === "survived") return { site: loss.next_site, takeover_ms: loss.takeover_ms }
@@ -253,8 +253,8 @@ function siteHeir(node: NodeState, { service, view, now }: Situation): SiteHeir 
   if (service.replicas === true && able.length > 0)
     return { reason: "its last writes would be at this site only", by_design: true }
   if (able.length === 0) return { reason: "no other site may run it", by_design: true }
-  const witnessVotes = mandateVoters(config, service.ticket).some(({ kind }) => kind === "witness")
-  const majority = mandateMajority(config, service.ticket)
+  const witnessVotes = ticketVoters(config, service.ticket).some(({ kind }) => kind === "witness")
+  const majority = ticketMajority(config, service.ticket)
   if (others.length + (witnessVotes ? 1 : 0) < majority)
     return { reason: "the other sites have no majority of the votes for its ticket", by_design: true }
   if (gradeOf(config, service).takeover.site === undefined)
@@ -265,13 +265,13 @@ function siteHeir(node: NodeState, { service, view, now }: Situation): SiteHeir 
   )
   if (site === undefined)
     return { reason: `no node of ${able.join(" or ")} that may run it is reachable`, by_design: false }
-  const heir = { site, takeover_ms: safetyOf(node, service).site_takeover_ms }
-  if (heard.length >= majority) return heir
+  const successor = { site, takeover_ms: safetyOf(node, service).site_takeover_ms }
+  if (heard.length >= majority) return successor
   if (heard.length + (witnessVotes ? 1 : 0) < majority)
     return { reason: "too few of the other sites are reachable to vote for its ticket", by_design: false }
   // It is not known here whether other sites reach the witness, so this site's uplink stands in.
   const reason = witnessTrouble(node, view.members)
-  return reason === undefined ? heir : { reason, by_design: false }
+  return reason === undefined ? successor : { reason, by_design: false }
 }
 
 function hasOtherSites(node: NodeState, service: ServiceConfig): boolean {

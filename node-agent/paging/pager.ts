@@ -149,11 +149,11 @@ export function observe(
 /** Switches to new receivers after the rules file has changed. */
 export function withReceivers(
   pager: Pager,
-  former: readonly Receiver[],
+  previous: readonly Receiver[],
   receivers: readonly Receiver[],
   { setting, now }: { readonly setting: Setting; readonly now: WallTime },
 ): Pager {
-  return changed(pager, replaceReceivers(pager.outbox, former, receivers, now), setting, now)
+  return changed(pager, replaceReceivers(pager.outbox, previous, receivers, now), setting, now)
 }
 
 /** When `observe` or `takeDue` next has work to do, even without new events. */

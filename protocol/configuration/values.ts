@@ -166,7 +166,7 @@ export function listenAddress(defaultPort: number): Value<UdpAddress> {
 }
 
 /** Not a link-local address, which differs on every link, and not a loopback address, which each host has. */
-export const floatingAddress: Value<{ readonly address: string; readonly prefix: number }> = {
+export const virtualIp: Value<{ readonly address: string; readonly prefix: number }> = {
   ...single("an IPv4 or IPv6 address with its prefix, for example 10.0.0.50/24 or fd00::50/64", (found) => {
     const [text = "", digits = "", ...more] = typeof found === "string" ? found.split("/") : []
     const address = parseAddress(text)

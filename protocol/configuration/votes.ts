@@ -111,14 +111,14 @@ export function rivalQuorums(
 }
 
 /** Voters on a ticket: each site has one vote, and the witness has one. */
-export type MandateVoter = { readonly kind: "site"; readonly site: SiteId } | { readonly kind: "witness" }
+export type TicketVoter = { readonly kind: "site"; readonly site: SiteId } | { readonly kind: "witness" }
 
 /** The ticket's sites, and the witness if the number of sites is even. The ticket must be configured. */
-export function mandateVoters(
+export function ticketVoters(
   config: Pick<ClusterConfig, "tickets" | "witness">,
   ticket: Ticket,
-): readonly MandateVoter[] {
-  const sites: readonly MandateVoter[] = sitesOf(config, ticket).map((site) => ({ kind: "site", site }))
+): readonly TicketVoter[] {
+  const sites: readonly TicketVoter[] = sitesOf(config, ticket).map((site) => ({ kind: "site", site }))
   return witnessVotes(config, sites.length) ? [...sites, { kind: "witness" }] : sites
 }
 
@@ -139,7 +139,7 @@ export function isWitnessVoter(config: Pick<ClusterConfig, "tickets" | "witness"
 }
 
 /** How many votes of `mandateVoters` a site needs to hold the ticket. */
-export function mandateMajority(config: Pick<ClusterConfig, "tickets" | "witness">, ticket: Ticket): number {
+export function ticketMajority(config: Pick<ClusterConfig, "tickets" | "witness">, ticket: Ticket): number {
   const { length } = sitesOf(config, ticket)
   return majority(witnessVotes(config, length) ? length + 1 : length)
 }

@@ -12,7 +12,7 @@ import { never } from "../assert.ts"
 import { enabledFences } from "../configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig, SiteConfig } from "../configuration/cluster.ts"
 import { defaults } from "../configuration/profiles.ts"
-import { mandateVoters, siteLayout, standingIn } from "../configuration/votes.ts"
+import { ticketVoters, siteLayout, standingIn } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
 import { resetSurelyAfter } from "../watchdog.ts"
@@ -78,9 +78,9 @@ export function faultBounds(config: ClusterConfig, service: ServiceConfig): read
 
 export function takeoverBounds(config: ClusterConfig, service: ServiceConfig): TakeoverBounds {
   const bounds = faultBounds(config, service)
-  const longest = (heir: FaultBound["heir"]): Millis | undefined => {
+  const longest = (successor: FaultBound["heir"]): Millis | undefined => {
     const times = bounds.flatMap((bound) =>
-      bound.heir === heir && bound.worst !== undefined ? [bound.worst] : [],
+      bound.heir === successor && bound.worst !== undefined ? [bound.worst] : [],
     )
     return times.length === 0 ? undefined : millis(Math.max(...times))
   }
@@ -188,15 +188,15 @@ function nodeFaults(scene: Scene, site: SiteConfig): readonly FaultBound[] {
     const group = nodes.filter((_, index) => without[index] === standing)
     if (group.length === 0) return []
     const who = nameGroup(site, nodes, group)
-    const heirs = (dead: NodeId): boolean =>
+    const successors = (dead: NodeId): boolean =>
       scene.service.nodes.some((id) => id !== dead && nodes.some((node) => node.id === id))
     const owners = group.filter(({ id }) => scene.service.nodes.includes(id))
-    const here = owners.filter(({ id }) => heirs(id))
-    const away = owners.filter(({ id }) => !heirs(id))
+    const here = owners.filter(({ id }) => successors(id))
+    const away = owners.filter(({ id }) => !successors(id))
     if (standing === "minority") return [siteStops(scene, site, `${who} dies`)]
     return [
       ...(here.length > 0 ? [ownerDies(scene, who, standing)] : []),
-      ...(away.length > 0 ? [noHeir(scene, site, who)] : []),
+      ...(away.length > 0 ? [noSuccessor(scene, site, who)] : []),
       ...(nodes.length > 1 ? [bystanderDies(scene, who, standing)] : []),
     ]
   })
@@ -254,7 +254,7 @@ function bystanderDies({ times }: Scene, who: string, standing: string): FaultBo
   }
 }
 
-function noHeir(scene: Scene, site: SiteConfig, who: string): FaultBound {
+function noSuccessor(scene: Scene, site: SiteConfig, who: string): FaultBound {
   const { config, service, times } = scene
   const fault = `${who} dies, running the service`
   // The site lets the ticket expire, once it has a membership without the node (SPEC RS21).
@@ -300,7 +300,7 @@ function siteFaults(scene: Scene): readonly FaultBound[] {
   // the witness failed.
   const last = voiceTtl > mandateTtl ? `voice_ttl ${figure(voiceTtl)}` : `mandate_ttl ${figure(mandateTtl)}`
   if (sites.length < 2) return []
-  const witnessVotes = mandateVoters(config, service.ticket).some(({ kind }) => kind === "witness")
+  const witnessVotes = ticketVoters(config, service.ticket).some(({ kind }) => kind === "witness")
   const goesOn = sites.length > 2 || witnessVotes
   const unless = (outcome: string, stays: string) =>
     goesOn ? withoutOtherSite(scene, stays) : { outcome, worst: undefined, figures: "" }
@@ -332,7 +332,7 @@ function siteFaults(scene: Scene): readonly FaultBound[] {
 
 function siteLost({ config, sites, service, times }: Scene, fault: string): FaultBound {
   const t = config.timings
-  const voters = mandateVoters(config, service.ticket)
+  const voters = ticketVoters(config, service.ticket)
   if (sites.length === 2 && voters.length === 2)
     return {
       fault,

@@ -3,7 +3,7 @@
  * `core/service/replicas/site-loss.ts` adds what a node knows.
  */
 import type { ClusterConfig, ServiceConfig } from "../configuration/cluster.ts"
-import { mandateVoters } from "../configuration/votes.ts"
+import { ticketVoters } from "../configuration/votes.ts"
 import type { SiteId } from "../units.ts"
 
 /** Why no other site takes over automatically, even if all nodes are healthy. */
@@ -18,7 +18,7 @@ export const limitTexts: Readonly<Record<SiteLossLimit, string>> = {
 
 export function siteLossLimit(config: ClusterConfig, service: ServiceConfig): SiteLossLimit | undefined {
   if (sitesWithNodes(config, service).length < 2) return "one-site"
-  if (mandateVoters(config, service.ticket).length < 3) return "two-voters"
+  if (ticketVoters(config, service.ticket).length < 3) return "two-voters"
   if (service.otherSites === undefined) return "asynchronous"
   return service.proof.kind === "operator" ? "needs-confirmation" : undefined
 }

@@ -68,8 +68,8 @@ async function killOnce(cluster: Cluster): Promise<{ readonly latency: number; r
   await victim.killRealtime()
   const after = await cluster.succession([owner], killed, takeoverLimit)
   await sleep(300)
-  const heir = cluster.agent(after.node)
-  const times = phasesSince(heir.node.traceFile, killed, after.at)
+  const successor = cluster.agent(after.node)
+  const times = phasesSince(successor.node.traceFile, killed, after.at)
   victim.start()
   await cluster.healthy(formationLimit)
   return { latency: after.at - killed, times }

@@ -126,7 +126,7 @@ function disagreements(agreements: readonly Agreement[]): readonly string[] {
     if (view.members !== each.members)
       violations.push(`[R9] ${site}: ring ${ring} has members ${view.members} and ${each.members}`)
     const last = lasts.get(node)
-    if (last !== undefined && isFormerSelf(last, each) && sequenceOf(each) < sequenceOf(last))
+    if (last !== undefined && isOldIncarnation(last, each) && sequenceOf(each) < sequenceOf(last))
       violations.push(`[R8] node ${node}: ring ${ring} after ring ${last.ring}`)
     lasts.set(node, each)
   }
@@ -134,7 +134,7 @@ function disagreements(agreements: readonly Agreement[]): readonly string[] {
 }
 
 /** The same process, or one that remembers it: a node that lost its record starts far above (SPEC D3). */
-function isFormerSelf(last: Agreement, { incarnation }: Agreement): boolean {
+function isOldIncarnation(last: Agreement, { incarnation }: Agreement): boolean {
   return incarnation === last.incarnation || incarnation === last.incarnation + 1
 }
 

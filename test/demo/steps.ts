@@ -110,15 +110,15 @@ async function startService(stage: Stage): Promise<Seen> {
 
 async function killOwner(stage: Stage): Promise<Seen> {
   const victim = stage.ownerAgent()
-  const heir = stage.neighbour(victim)
-  const killed = await stage.killAtWorst(victim, heir)
+  const successor = stage.neighbour(victim)
+  const killed = await stage.killAtWorst(victim, successor)
   const before = stage.owner()
-  const after = await stage.activeOn([heir.name], killed, takeoverLimit)
+  const after = await stage.activeOn([successor.name], killed, takeoverLimit)
   await sleep(1_000)
   const { lastWrite } = stage.assertSucceeded(before, after)
   const kept = Math.round(lastWrite - killed)
   return {
-    seen: `${victim.name} wrote for ${kept} ms more, then ${heir.name}`,
+    seen: `${victim.name} wrote for ${kept} ms more, then ${successor.name}`,
     milliseconds: after.at - killed,
   }
 }
@@ -146,11 +146,11 @@ async function cutWan(stage: Stage): Promise<Seen> {
   // Until every vote of the other site has expired, and then as long again as a claim and a start would take.
   const seen = await stage.assertUndisturbed(before, ttlWaited + siteTakeoverSlack)
   const other = stage.otherSite(stage.siteOf(before.node))
-  await assertWithoutMandate(stage, other)
+  await assertWithoutTicket(stage, other)
   return { ...seen, seen: `${seen.seen}; ${other} does not hold the ticket` }
 }
 
-async function assertWithoutMandate(stage: Stage, site: string): Promise<void> {
+async function assertWithoutTicket(stage: Stage, site: string): Promise<void> {
   for (const agent of stage.cluster.agentsOf(site)) {
     const answer = await agent.status()
     if (answer?.status.rights.mandates.some(({ held }) => held) === true) {

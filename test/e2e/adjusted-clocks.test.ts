@@ -10,7 +10,7 @@ import type { NodeLayout } from "../support/cluster/layout.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../support/cluster/workplace.ts"
 import { patch } from "../support/taken-out.ts"
-import { Lab, type LabPlan, patience, useLab } from "./lab.ts"
+import { Lab, type LabPlan, timeout, useLab } from "./lab.ts"
 
 /** In ppm. */
 const slowest = -100_000
@@ -69,7 +69,7 @@ describe("[Q2] [Q6] clocks that time daemons adjust", () => {
     const agent = lab.ownerAgent()
     clockOf(agent.node).adjust(-200_000)
     await waitFor(
-      { what: `a degraded status of ${agent.name}`, limit: patience },
+      { what: `a degraded status of ${agent.name}`, limit: timeout },
       async () =>
         (await agent.complaints()).includes(`${agent.name}: the clock was slowed too far`) || undefined,
     )
@@ -96,9 +96,9 @@ it("without [Q2], with rights on the adjusted clock, two owners write at once", 
     await lab.restore()
     const { at, node } = lab.owner()
     await loseOwner(lab)
-    await lab.cluster.succession([node], at, patience)
+    await lab.cluster.succession([node], at, timeout)
     const what = "two nodes that write at once"
-    await waitFor({ what, limit: patience }, () => lab.ledger.violations()[0])
+    await waitFor({ what, limit: timeout }, () => lab.ledger.violations()[0])
   } finally {
     await lab.close()
     removeWorkplace(workplace)

@@ -15,18 +15,18 @@ import { Child } from "../support/cluster/child.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { incident, notification } from "../unit/worker/alerts/notification-builder.ts"
 
-const patience = 20_000
+const timeout = 20_000
 /** bcrypt of "swordfish". */
 const passwordHash = "$2b$04$abcdefghijklmnopqrstuugIEnm3ZbWF6xb2GcoE3L1CoGJFMKtu."
 
-interface Told {
+interface Report {
   readonly status: string
   readonly labels: Readonly<Record<string, string>>
 }
 
 /** What Alertmanager tells its own receiver. */
 class Pager {
-  readonly told: Told[] = []
+  readonly told: Report[] = []
   readonly #server: Server = createServer(async (request, response) => {
     const chunks: Buffer[] = []
     for await (const chunk of request) chunks.push(chunk)
@@ -88,7 +88,7 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
       password: "swordfish",
     }
     await waitFor(
-      { what: "Alertmanager answers", limit: patience, instead: () => child.lastWords() },
+      { what: "Alertmanager answers", limit: timeout, instead: () => child.lastWords() },
       async () => {
         const answer = await fetch(`${receiver.url}-/ready`, { headers }).catch(() => undefined)
         return answer?.status === 200 ? true : undefined
@@ -117,15 +117,15 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
     )
   }
 
-  async function alerts(): Promise<readonly (Told & { readonly endsAt: string })[]> {
+  async function alerts(): Promise<readonly (Report & { readonly endsAt: string })[]> {
     return JSON.parse(await (await fetch(`${receiver.url}api/v2/alerts`, { headers })).text())
   }
 
   const about = (id: string, changes: Partial<Parameters<typeof incident>[0]> = {}): Notification =>
     notification({ incidents: [incident({ id, openedAt: wallTime(Date.now() - 5_000), ...changes })] })
 
-  const told = (id: string, state: string) =>
-    waitFor({ what: `${id} is told as ${state}`, limit: patience, instead: () => child.lastWords() }, () =>
+  const reported = (id: string, state: string) =>
+    waitFor({ what: `${id} is told as ${state}`, limit: timeout, instead: () => child.lastWords() }, () =>
       pager.statesOf(id).includes(state) ? true : undefined,
     )
 
@@ -133,7 +133,7 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
     const id = "a".repeat(32)
     const fired = about(id)
     expect(await deliver(fired)).toEqual({ kind: "delivered", reason: "status 200", reference: undefined })
-    await told(id, "firing")
+    await reported(id, "firing")
     expect(await deliver({ ...fired, repeat: 1 })).toMatchObject({ kind: "delivered" })
     const known = (await alerts()).filter(({ labels }) => labels.incident === id)
     expect(known).toHaveLength(1)
@@ -147,7 +147,7 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
     expect(await deliver({ ...fired, action: "resolve", incidents: [over] })).toMatchObject({
       kind: "delivered",
     })
-    await told(id, "resolved")
+    await reported(id, "resolved")
     expect((await alerts()).filter(({ labels }) => labels.incident === id)).toEqual([])
   })
 
@@ -156,7 +156,7 @@ receivers: [{name: pager, webhook_configs: [{url: 'http://127.0.0.1:${pagerPort}
     const [lead, ...others] = ids.map((id) => about(id).incidents[0])
     if (lead === undefined) throw new Error("three of them")
     expect(await deliver(notification({ incidents: [lead, ...others] }))).toMatchObject({ kind: "delivered" })
-    for (const id of ids) await told(id, "firing")
+    for (const id of ids) await reported(id, "firing")
   })
 
   it.each([

@@ -8,7 +8,7 @@ import type { Agent } from "../support/cluster/agent.ts"
 import type { NodeLayout } from "../support/cluster/layout.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { fakeTimeLibrary } from "../support/needs.ts"
-import { patience, quickSites, ttlWaited, useLab } from "./lab.ts"
+import { timeout, quickSites, ttlWaited, useLab } from "./lab.ts"
 
 const clockFile = ({ directory }: NodeLayout): string => join(directory, "clock")
 
@@ -31,7 +31,7 @@ function seesClock(agent: Agent, offset: number): Promise<boolean> {
   const what = `${agent.name}: its wall clock is ${offset} s off`
   const instead = (): string => `${deviation(agent)} s`
   return waitFor(
-    { what, limit: patience, interval: 200, instead },
+    { what, limit: timeout, interval: 200, instead },
     () => Math.abs(deviation(agent) - offset) < 10 || undefined,
   )
 }

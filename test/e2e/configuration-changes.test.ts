@@ -7,7 +7,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import type { Agent } from "../support/cluster/agent.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
-import { patience, quickSites, useLab } from "./lab.ts"
+import { timeout, quickSites, useLab } from "./lab.ts"
 
 const names = ["a1", "a2", "a3", "a4"]
 const lab = useLab({
@@ -58,7 +58,7 @@ async function apply(at: Agent, version: number, count: number): Promise<string>
 async function activated(at: Agent, version: number, count: number): Promise<void> {
   let said = ""
   await waitFor(
-    { what: `version ${version}`, limit: patience, interval: 300, instead: () => said },
+    { what: `version ${version}`, limit: timeout, interval: 300, instead: () => said },
     async () => {
       said = await apply(at, version, count).catch(String)
       return said.includes("is active") || said.includes("no differences") || undefined
@@ -72,7 +72,7 @@ function running(count: number): readonly Agent[] {
 
 /** Healthy, of this version, and the service writes. */
 async function settledAt(version: number, count: number): Promise<void> {
-  await lab.cluster.healthy(patience, running(count))
+  await lab.cluster.healthy(timeout, running(count))
   for (const agent of running(count)) {
     await lab.statusWhen(
       agent,
@@ -81,7 +81,7 @@ async function settledAt(version: number, count: number): Promise<void> {
     )
   }
   const from = now()
-  await waitFor({ what: "a write", limit: patience }, () => lab.ledger.first(from, () => true))
+  await waitFor({ what: "a write", limit: timeout }, () => lab.ledger.first(from, () => true))
 }
 
 /** The owner dies, and the service starts on another node. Resolves with the owner. */
@@ -96,7 +96,7 @@ async function loseOwner(): Promise<Agent> {
 async function changeIsNamed(agents: readonly Agent[]): Promise<void> {
   for (const agent of agents) {
     const what = `the change in the status of ${agent.name}`
-    await waitFor({ what, limit: patience, interval: pace }, async () => {
+    await waitFor({ what, limit: timeout, interval: pace }, async () => {
       const named = (await agent.complaints()).filter((text) =>
         text.includes("self_lease_margin_ms 60 in the file, 50 in the cluster"),
       )
@@ -130,7 +130,7 @@ describe("a cluster that was never changed live", () => {
   })
 
   it("[W19] all agents are stopped and get a new file: they register it, so the witness's vote is there when one dies", async () => {
-    for (const agent of running(2)) await agent.stop(patience)
+    for (const agent of running(2)) await agent.stop(timeout)
     writeFileSync(lab.cluster.layout.configFile, of(2, 2))
     for (const agent of running(2)) agent.start()
     await lab.settled(running(2))
@@ -154,7 +154,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     const asked = apply(other, 4, 4).catch(String)
     await owner.kill()
     expect(await asked).toMatch(/is active|refused/)
-    await waitFor({ what: "the service elsewhere", limit: patience }, async () => {
+    await waitFor({ what: "the service elsewhere", limit: timeout }, async () => {
       const { services, rights } = await lab.statusOf(other)
       const [{ state, owner: active } = {}] = services
       return (state === "running" && active !== owner.name && rights.voice.held) || undefined
@@ -168,7 +168,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
       [5, 3],
       [6, 2],
     ] as const) {
-      await lab.agent(names[count] ?? "").stop(patience)
+      await lab.agent(names[count] ?? "").stop(timeout)
       await lab.settled(running(count))
       await activated(lab.agent("a2"), version, count)
       await settledAt(version, count)
@@ -187,7 +187,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     const edited = of(7, 2).replace("self_lease_margin_ms = 50", "self_lease_margin_ms = 60")
     writeFileSync(file, edited)
     for (const agent of running(2)) {
-      await agent.stop(patience)
+      await agent.stop(timeout)
       agent.start()
       await lab.statusWhen(
         agent,
@@ -205,7 +205,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
 
   it("an older file is brought up to date", async () => {
     const agent = lab.agent("a2")
-    await agent.stop(patience)
+    await agent.stop(timeout)
     const file = lab.cluster.layout.configFile
     const before = readFileSync(file, "utf8")
     writeFileSync(file, of(1, 2))
@@ -240,9 +240,9 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
     await settledAt(8, 2)
 
     // [LC15] The node that has to continue alone gets another key, which the witness then trusts.
-    const heir = lab.neighbour(lab.ownerAgent())
-    const { keyFile, runtimeDirectory } = heir.node
-    const former = readFileSync(keyFile, "utf8")
+    const successor = lab.neighbour(lab.ownerAgent())
+    const { keyFile, runtimeDirectory } = successor.node
+    const previous = readFileSync(keyFile, "utf8")
     const rotated = await lab.cluster.quorumbeat(
       "key",
       "rotate-node",
@@ -251,7 +251,7 @@ describe("[LC1] [LC4] [LC5] [LC6] [LC7] a running cluster", () => {
       runtimeDirectory,
     )
     expect(rotated).toContain("configuration version 9 is active")
-    expect(readFileSync(keyFile, "utf8")).not.toBe(former)
+    expect(readFileSync(keyFile, "utf8")).not.toBe(previous)
     expect(existsSync(`${keyFile}.previous`)).toBe(false)
     await settledAt(9, 2)
 

@@ -8,7 +8,7 @@ import { machineFileName } from "../../node-agent/host/files/machine.ts"
 import { Agent } from "../support/cluster/agent.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { Namespaces } from "../support/namespaces.ts"
-import { patience, quickSites, useLab } from "./lab.ts"
+import { timeout, quickSites, useLab } from "./lab.ts"
 
 const lab = useLab({
   name: "copies",
@@ -67,14 +67,14 @@ describe("a machine with the files of a node", () => {
     machines.run("copy", "ip", ["addr", "add", `${address}/32`, "dev", "eth0"])
     await lab.statusWhen(copy, "begins", ({ membership }) => membership === "operational")
     machines.run("copy", "ip", ["addr", "del", `${address}/32`, "dev", "eth0"])
-    await copy.stop(patience)
+    await copy.stop(timeout)
     copy.start()
     await lab.statusWhen(copy, "begins again", ({ membership }) => membership === "operational")
   })
 
   it("[CP2] does nothing on other hardware until an operator moves the node there", async () => {
     const idle = lab.neighbour(lab.ownerAgent())
-    await idle.stop(patience)
+    await idle.stop(timeout)
     const other = { firmware: "4c4c4544-0051", macs: ["02:00:00:00:00:01"], machineId: "1".repeat(32) }
     writeFileSync(join(idle.node.stateDirectory, machineFileName), JSON.stringify(other))
     idle.start()
@@ -85,7 +85,7 @@ describe("a machine with the files of a node", () => {
 
     await command(idle, "node", "adopt", "--yes")
     await lab.settled()
-    await idle.stop(patience)
+    await idle.stop(timeout)
     idle.start()
     await lab.settled()
   })
@@ -119,7 +119,7 @@ describe("a machine with the files of a node", () => {
     const idle = lab.neighbour(owner)
     // The witness knows the ring once a post that was made now has been answered.
     const asked = now()
-    await waitFor({ what: "a post of the pair", limit: patience, interval: 200 }, async () => {
+    await waitFor({ what: "a post of the pair", limit: timeout, interval: 200 }, async () => {
       await lab.askWitness(owner)
       const statuses = await Promise.all([owner, idle].map((agent) => lab.presentStatusOf(agent)))
       const reporter = statuses.find(({ node, witness }) => witness.reporter === node.name)
@@ -128,7 +128,7 @@ describe("a machine with the files of a node", () => {
     const copy = copyOf(idle, "127.0.9")
     copy.start()
     await lab.statusWhen(copy, "is refused", ({ witness }) => witness.reason === "node-runs-elsewhere")
-    await waitFor({ what: "the alert", limit: patience, interval: 1_000 }, async () => {
+    await waitFor({ what: "the alert", limit: timeout, interval: 1_000 }, async () => {
       await lab.askWitness(owner)
       return lab.cluster.receiver.alerts.find(
         ({ kind, subject }) => kind === "node-copied" && subject === `node ${idle.name}`,

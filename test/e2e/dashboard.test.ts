@@ -11,7 +11,7 @@ import { addresses, type MachineName, PageMachines } from "../support/pages/mach
 const nodes = ["a1", "a2", "a3"] as const
 /** The dashboard runs on this one. */
 const [here] = nodes
-const patience = 30_000
+const timeout = 30_000
 
 let workplace: Workplace
 let machines: PageMachines
@@ -40,7 +40,7 @@ beforeAll(async () => {
   await machines.must(here, "quorumbeat dashboard >dashboard.log 2>&1 &")
   browser = await startBrowser(machines.onNetworkOf(here), workplace.directory)
   page = await browser.newPage()
-  page.setDefaultTimeout(patience)
+  page.setDefaultTimeout(timeout)
   await page.goto(await link())
 }, 240_000)
 
@@ -54,14 +54,14 @@ async function startAgents(...names: readonly MachineName[]): Promise<void> {
   for (const name of names) await machines.must(name, "quorumbeat agent >agent.log 2>&1 &")
   const ask = "curl -s --unix-socket /run/quorumbeat/agent.sock http://agent/v1/status"
   for (const name of names)
-    await waitFor({ what: `${name} has quorum`, limit: 2 * patience, interval: 200 }, async () => {
+    await waitFor({ what: `${name} has quorum`, limit: 2 * timeout, interval: 200 }, async () => {
       const { status, output } = await machines.on(name, ask)
       return (status === 0 && JSON.parse(output).status?.rights.voice.held) || undefined
     })
 }
 
 const link = (): Promise<string> =>
-  waitFor({ what: "the dashboard prints its link", limit: patience, interval: 200 }, async () => {
+  waitFor({ what: "the dashboard prints its link", limit: timeout, interval: 200 }, async () => {
     return /^http:\S+$/m.exec((await machines.on(here, "cat dashboard.log")).output)?.[0]
   })
 
@@ -143,13 +143,13 @@ describe("the dashboard of an agent", () => {
     await page.goto("http://127.0.0.1:9406/")
     await page.evaluate("document.body.dataset.same = 'yes'")
     if ((await owner()) === here) await machines.must(here, "quorumbeat service move address a2")
-    await waitFor({ what: "the service runs elsewhere", limit: patience, interval: 200 }, async () => {
+    await waitFor({ what: "the service runs elsewhere", limit: timeout, interval: 200 }, async () => {
       return ["a2", "a3"].includes(await owner()) || undefined
     })
     const lost = await owner()
     await machines.cutPower(lost as MachineName)
     await verdict().getByText("Degraded").waitFor()
-    await waitFor({ what: "another node runs the service", limit: patience, interval: 100 }, async () => {
+    await waitFor({ what: "another node runs the service", limit: timeout, interval: 100 }, async () => {
       const now = await owner()
       return (now !== "" && now !== lost) || undefined
     })
@@ -166,7 +166,7 @@ describe("the dashboard of an agent", () => {
     const credentialFile = "--credential-file ~/operator.credential"
     const list = `quorumbeat alerts list --all --json ${credentialFile}`
     const id = await waitFor(
-      { what: "the witness has the incident", limit: patience, interval: 1_000 },
+      { what: "the witness has the incident", limit: timeout, interval: 1_000 },
       async () => {
         const { incidents } = JSON.parse(await machines.must(here, list))
         return incidents.find(({ kind }: { kind: string }) => kind === "node-down")?.id
@@ -203,7 +203,7 @@ describe("the dashboard of the witness", () => {
     await page.close()
     // The browser does not know the name in the certificate.
     view = await browser.newPage({ viewport: { width: 360, height: 740 }, ignoreHTTPSErrors: true })
-    view.setDefaultTimeout(patience)
+    view.setDefaultTimeout(timeout)
   })
 
   it("opens with a credential of the cluster", async () => {

@@ -11,7 +11,7 @@ import { type Answerer, AnsweringServer } from "../support/cluster/answering-ser
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { useAlertLab } from "./alert-lab.ts"
 
-const patience = 40_000
+const timeout = 40_000
 const status =
   (code: number, headers: Record<string, string> = {}): Answerer =>
   (response) =>
@@ -89,7 +89,7 @@ describe("receivers behind a real witness", () => {
   }
 
   async function settled(name: string, state: string): Promise<Delivery> {
-    return waitFor({ what: `${name} ${state}`, limit: patience, interval: 500 }, async () => {
+    return waitFor({ what: `${name} ${state}`, limit: timeout, interval: 500 }, async () => {
       // A failing receiver becomes an incident too, and is reported to the others.
       const found = (await deliveries()).find(
         ({ receiver, incidents }) => receiver === name && incidents[0]?.title === "service pump has failed",
@@ -144,11 +144,11 @@ describe("receivers behind a real witness", () => {
     await lab.report("service-blocked", "valve")
     await lab.restartWitness()
     await lab.report("service-lapsed", "third")
-    const told = await waitFor({ what: "told after the restart", limit: patience, interval: 200 }, () => {
+    const reported = await waitFor({ what: "told after the restart", limit: timeout, interval: 200 }, () => {
       const bodies = server.of("accepts").slice(before)
       return bodies.some(({ body }) => body.includes("valve")) ? bodies : undefined
     })
-    expect(told.length).toBeGreaterThan(0)
+    expect(reported.length).toBeGreaterThan(0)
   })
 
   it("[A11] the receiver key decrypts the receivers' secrets, is reported when missing, and can be changed", {
@@ -156,12 +156,12 @@ describe("receivers behind a real witness", () => {
   }, async () => {
     const report = (subject: string): Promise<void> => lab.report("service-failed", subject)
     const witnessLog = (): string => readFileSync(join(lab.directory, "witness.log"), "utf8")
-    const isTold = (subject: string): boolean => server.of("pager").some(({ body }) => body.includes(subject))
-    const told = (subject: string): Promise<true> => {
+    const isReported = (subject: string): boolean => server.of("pager").some(({ body }) => body.includes(subject))
+    const reported = (subject: string): Promise<true> => {
       const instead = (): string => witnessLog().slice(-2_000)
       return waitFor(
-        { what: `${subject} is told`, limit: patience, instead },
-        () => isTold(subject) || undefined,
+        { what: `${subject} is told`, limit: timeout, instead },
+        () => isReported(subject) || undefined,
       )
     }
     const restartWith = async (...ids: readonly number[]): Promise<void> => {
@@ -172,21 +172,21 @@ describe("receivers behind a real witness", () => {
     const receiver = `name = "pager"\nkind = "webhook"\nurl = "${url}/pager"\nsecret = "${secret}"\n`
     await lab.apply(`group_wait = "0s"\ngroup_by = ["subject"]\n[[receiver]]\n${receiver}`)
     await report("fan")
-    await told("fan")
+    await reported("fan")
 
     await restartWith()
     await report("lamp")
-    await waitFor({ what: "the missing key in the log", limit: patience }, () => {
+    await waitFor({ what: "the missing key in the log", limit: timeout }, () => {
       return witnessLog().includes("the receivers' secrets cannot be decrypted") || undefined
     })
     await sleep(2_000)
-    expect(isTold("lamp"), "sealed with a key that is not there").toBe(false)
+    expect(isReported("lamp"), "sealed with a key that is not there").toBe(false)
 
     await restartWith(2, 1)
-    await told("lamp")
+    await reported("lamp")
     // Re-encrypted with the newest key on the next read, so the old key is no longer needed.
     await restartWith(2)
     await report("door")
-    await told("door")
+    await reported("door")
   })
 })

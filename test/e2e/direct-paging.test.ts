@@ -35,12 +35,12 @@ afterAll(() => {
 })
 
 /** The path to the witness is treated as lost after some seconds, and the wait is 15 seconds. */
-const pagingPatience = 60_000
+const pagingTimeout = 60_000
 
-function told(by: WebhookReceiver, kind: string, subject: string): Promise<Alert> {
+function reported(by: WebhookReceiver, kind: string, subject: string): Promise<Alert> {
   const what = `${kind} of ${subject} is told`
   const instead = (): string => JSON.stringify({ alerts: by.alerts, refused: by.refused })
-  return waitFor({ what, limit: pagingPatience, instead }, () =>
+  return waitFor({ what, limit: pagingTimeout, instead }, () =>
     by.alerts.find((alert) => alert.kind === kind && alert.subject === subject),
   )
 }
@@ -65,13 +65,13 @@ describe("[A14] direct paging", () => {
     })
     const away = bystander()
     await away.kill()
-    const { dedupKey, type } = await told(pager, "node-down", `node ${away.name}`)
+    const { dedupKey, type } = await reported(pager, "node-down", `node ${away.name}`)
     expect(type).toBe("incident.opened")
     expect(dedupKey).toMatch(/^[^:]+:[0-9a-f]{32}$/)
     expect(pager.refused).toEqual([])
     await lab.cluster.witness.start()
     await tells(lab.cluster.receiver, "incident.opened", dedupKey)
-    await waitFor({ what: "the witness told whoever is on call", limit: pagingPatience }, () => {
+    await waitFor({ what: "the witness told whoever is on call", limit: pagingTimeout }, () => {
       return services.asked("pagerduty", "trigger") > 1 || undefined
     })
     away.start()
@@ -79,7 +79,7 @@ describe("[A14] direct paging", () => {
     await tells(lab.cluster.receiver, "incident.resolved", dedupKey)
     const seen = () => services.incidents("pagerduty").filter(({ key }) => key === dedupKey)
     const instead = (): string => JSON.stringify(services.incidents("pagerduty"))
-    await waitFor({ what: "it is over for whoever is on call", limit: pagingPatience, instead }, () =>
+    await waitFor({ what: "it is over for whoever is on call", limit: pagingTimeout, instead }, () =>
       seen().every(({ state }) => state === "resolved") ? true : undefined,
     )
     expect(seen(), "however many told of it").toHaveLength(1)
@@ -98,7 +98,7 @@ async function witnessTells(more: string): Promise<void> {
 
 function tells(by: WebhookReceiver, type: string, dedupKey: string): Promise<Alert> {
   const instead = (): string => JSON.stringify(by.alerts)
-  return waitFor({ what: `${type} of ${dedupKey}`, limit: pagingPatience, instead }, () =>
+  return waitFor({ what: `${type} of ${dedupKey}`, limit: pagingTimeout, instead }, () =>
     by.alerts.find((alert) => alert.type === type && alert.dedupKey === dedupKey),
   )
 }

@@ -9,7 +9,7 @@ import { createWorkplace, removeWorkplace, type Workplace } from "../support/clu
 import { blocksOf } from "../support/pages/pages.ts"
 import { ReadmeCluster } from "../support/pages/readme-cluster.ts"
 
-const patience = 30_000
+const timeout = 30_000
 
 let workplace: Workplace
 let cluster: ReadmeCluster
@@ -26,7 +26,7 @@ afterAll(async () => {
 })
 
 async function addressAnswers(): Promise<void> {
-  await waitFor({ what: "the floating address answers", limit: patience }, async () => {
+  await waitFor({ what: "the floating address answers", limit: timeout }, async () => {
     const { status } = await cluster.on("own", "ping -c 1 -W 1 10.0.0.50")
     return status === 0 || undefined
   })

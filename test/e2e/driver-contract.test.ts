@@ -23,7 +23,7 @@ import { clusterConfig, inMilliseconds } from "../unit/host/fixtures.ts"
 const secret = "hunter2"
 const epoch = "0.0.1.1"
 const runtimeDirectory = "/run/quorumbeat"
-const patience = { timeout: 30_000 }
+const timeout = { timeout: 30_000 }
 
 const folder = mkdtempSync(join(tmpdir(), "quorumbeat-contract-"))
 const machines = new Machines({
@@ -113,7 +113,7 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
   it("monitor and obstacle change nothing", async () => {
     expect([await call(owner, "monitor"), await call(owner, "obstacle")]).toEqual(["stopped", "ok"])
     expect(seen(owner)).toBe("")
-    await expect.poll(programs, patience).toEqual([])
+    await expect.poll(programs, timeout).toEqual([])
     expect(await call(owner, "start")).toBe("ok")
     const before = seen(owner)
     expect([await call(owner, "monitor"), await call(owner, "obstacle")]).toEqual(["running", "ok"])
@@ -141,7 +141,7 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
       // A start that continues in the background would be complete after this time.
       await sleep((1 - share) * time)
       expect([seen(owner), await call(owner, "monitor")]).toEqual(["", "stopped"])
-      await expect.poll(programs, patience).toEqual([])
+      await expect.poll(programs, timeout).toEqual([])
     }
   })
 

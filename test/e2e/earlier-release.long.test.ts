@@ -9,7 +9,7 @@ import { createReceiverKey } from "../../node-agent/host/files/key.ts"
 import { wallNow } from "../../node-agent/host/kernel/clock.ts"
 import { serviceName } from "../support/cluster/cluster-toml.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 import { useRelease } from "./release.ts"
 
 const release = useRelease("0.1.0")
@@ -59,11 +59,11 @@ it("an agent starts with a comment in Latin-1 in its alert rules", async () => {
   const agent = lab.agent("a2")
   writeFileSync(agent.alertsFile, Buffer.from("# für die Bereitschaft\n", "latin1"), { mode: 0o600 })
   onTestFinished(() => rmSync(agent.alertsFile))
-  await agent.stop(patience)
+  await agent.stop(timeout)
   agent.install(lab.program)
   agent.start()
   await lab.settled()
-  await waitFor({ what: "a warning", limit: patience }, () =>
+  await waitFor({ what: "a warning", limit: timeout }, () =>
     /alerts-file-doubtful.*not UTF-8 \(line 1\)/.exec(readFileSync(agent.node.logFile, "utf8"))?.at(0),
   )
 })

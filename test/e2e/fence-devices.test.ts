@@ -13,7 +13,7 @@ import { millis, nodeId } from "../../protocol/units.ts"
 import type { ClusterLayout } from "../support/cluster/layout.ts"
 import { Ipmi, ipmiPassword, ipmiUser } from "../support/ipmi.ts"
 import { eventually } from "../unit/host/fixtures.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 const target = nodeId(2)
 
@@ -95,8 +95,8 @@ describe.concurrent("[S15] a fence device", () => {
     const { start, fence } = devices([device({ secrets: "password=wrong-one" })])
     start()
     const fenced = fence(1)
-    const told = await eventually(() => events.find(({ kind }) => kind === "fence-device-checked"), 30_000)
-    expect(told).toMatchObject({
+    const reported = await eventually(() => events.find(({ kind }) => kind === "fence-device-checked"), 30_000)
+    expect(reported).toMatchObject({
       device: "ipmi",
       problem: expect.stringContaining("fence_ipmilan monitor: "),
     })
@@ -211,16 +211,16 @@ describe("[S15] a cluster whose service never stops on its own", () => {
     const victim = lab.ownerAgent()
     const frozenAt = Date.now()
     victim.signal("SIGSTOP")
-    const heir = await lab.succession(before, before.at)
-    expect(heir.node).not.toBe(victim.name)
+    const successor = await lab.succession(before, before.at)
+    expect(successor.node).not.toBe(victim.name)
     const [off] = controllers.get(victim.name)?.switched ?? []
     expect(off?.to).toBe("off")
     expect(off?.at ?? 0).toBeGreaterThan(frozenAt)
-    const { services } = await lab.statusWhen(lab.agent(heir.node), "its start is done", (status) =>
+    const { services } = await lab.statusWhen(lab.agent(successor.node), "its start is done", (status) =>
       status.services.every(({ state }) => state === "running"),
     )
-    expect(services).toMatchObject([{ owner: heir.node, state: "running" }])
-    await eventually(() => !victim.isRunning, patience)
+    expect(services).toMatchObject([{ owner: successor.node, state: "running" }])
+    await eventually(() => !victim.isRunning, timeout)
     controllers.get(victim.name)?.powerOn()
   })
 
@@ -236,7 +236,7 @@ describe("[S15] a cluster whose service never stops on its own", () => {
       other,
       "is blocked, and a person is needed",
       ({ services }) => services[0]?.reason?.includes("fence confirm") === true,
-      3 * patience,
+      3 * timeout,
     )
     expect(blocked.services).toMatchObject([{ state: "blocked" }])
     expect(lab.ledger.last()?.epoch).toBe(before.epoch)

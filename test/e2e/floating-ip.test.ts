@@ -13,7 +13,7 @@ import { prepareCluster } from "../support/floating/agents.ts"
 import { Stage } from "../support/floating/stage.ts"
 import { isLongRun } from "../support/long-run.ts"
 
-const patience = 20_000
+const timeout = 20_000
 let workplace: Workplace
 
 beforeAll(async () => {
@@ -45,10 +45,10 @@ function useScene(nodes: readonly string[]): Scene {
     await stage.settled(30_000)
   })
   afterEach(async ({ task }) => {
-    const told = stage.answers.newDoubles()
-    if (told.length > 0 || task.result?.state === "fail")
-      process.stderr.write(`${[...told, await lastWords(cluster.agents)].join("\n")}\n`)
-    expect(told.join("\n"), "two nodes answered").toBe("")
+    const reported = stage.answers.newDoubles()
+    if (reported.length > 0 || task.result?.state === "fail")
+      process.stderr.write(`${[...reported, await lastWords(cluster.agents)].join("\n")}\n`)
+    expect(reported.join("\n"), "two nodes answered").toBe("")
     expect(stage.answers.newStrangers(), "an answer from another hardware address").toEqual([])
   })
   afterAll(async () => {
@@ -70,13 +70,13 @@ async function succession(
   scene: Scene,
   fault: (owner: string) => void,
 ): Promise<{ readonly victim: string; readonly heir: string }> {
-  const victim = await scene.stage.settled(patience)
+  const victim = await scene.stage.settled(timeout)
   fault(victim)
   const others = scene.stage.nodes.filter((node) => node !== victim)
-  const heir = await scene.stage.settled(patience, others)
+  const successor = await scene.stage.settled(timeout, others)
   // Long enough for a late answer of the old owner to show.
   await sleep(1_000)
-  return { victim, heir }
+  return { victim, heir: successor }
 }
 
 /** Since `from` only `owner` has answered, and it still does. */
@@ -84,7 +84,7 @@ async function undisturbed({ stage }: Scene, owner: string, from: number): Promi
   const until = now()
   for (const family of ["ipv4", "ipv6"] as const) {
     const what = `another answer by ${family}`
-    await waitFor({ what, limit: patience }, () => stage.answers.heard(family, until).length > 0 || undefined)
+    await waitFor({ what, limit: timeout }, () => stage.answers.heard(family, until).length > 0 || undefined)
     const heard = stage.answers.heard(family, from)
     expect(new Set(heard.map(({ node }) => node))).toEqual(new Set([owner]))
     expect(stage.answers.outage(family, from), "without an answer").toBeLessThan(500)
@@ -93,7 +93,7 @@ async function undisturbed({ stage }: Scene, owner: string, from: number): Promi
 
 /** For some seconds, the owner's fault moves nothing: the same activation continues. */
 async function nothingMoves(scene: Scene, fault: (owner: string) => void): Promise<void> {
-  const owner = await scene.stage.settled(patience)
+  const owner = await scene.stage.settled(timeout)
   const [other = ""] = scene.stage.nodes.filter((node) => node !== owner)
   const activation = async () => {
     const [service] = (await scene.cluster.agent(other).status())?.status.services ?? []
@@ -101,7 +101,7 @@ async function nothingMoves(scene: Scene, fault: (owner: string) => void): Promi
   }
   // A picture of a node is up to a second old.
   const before = await waitFor(
-    { what: `${other} knows of the owner`, limit: patience, interval: 100 },
+    { what: `${other} knows of the owner`, limit: timeout, interval: 100 },
     async () => {
       const seen = await activation()
       return seen.owner === owner ? seen : undefined
@@ -128,7 +128,7 @@ describe("three nodes", () => {
     expect(addressesOf(scene, victim)).toContain(scene.stage.floating.ipv4)
     // The next agent there takes it away.
     scene.cluster.agent(victim).start()
-    await waitFor({ what: "the address gone", limit: patience, interval: 100 }, () => {
+    await waitFor({ what: "the address gone", limit: timeout, interval: 100 }, () => {
       const left = addressesOf(scene, victim)
       const { ipv4, ipv6 } = scene.stage.floating
       return (!left.includes(`${ipv4}/`) && !left.includes(`${ipv6}/`)) || undefined
@@ -143,20 +143,20 @@ describe("three nodes", () => {
     const { victim, heir } = await succession(scene, (owner) => scene.cluster.agent(owner).signal("SIGSTOP"))
     const from = now()
     scene.cluster.agent(victim).signal("SIGCONT")
-    await scene.cluster.whole(patience)
+    await scene.cluster.whole(timeout)
     await sleep(1_000)
     await undisturbed(scene, heir, from)
   })
 
   it("SIGSTOP of the real-time process, woken again and again around L", async () => {
     for (const pause of isLongRun ? [200, 350, 400, 450, 600] : [350, 400, 450]) {
-      const owner = await scene.stage.settled(patience)
+      const owner = await scene.stage.settled(timeout)
       scene.cluster.agent(owner).signal("SIGSTOP")
       await sleep(pause)
       scene.cluster.agent(owner).signal("SIGCONT")
-      await scene.cluster.whole(patience)
+      await scene.cluster.whole(timeout)
     }
-    await scene.stage.settled(patience)
+    await scene.stage.settled(timeout)
   })
 
   it("SIGSTOP of the whole agent: wedged, with its address still there", async () => {
@@ -184,7 +184,7 @@ describe("three nodes", () => {
     const { victim, heir } = await succession(scene, (owner) => scene.stage.network.unplug(owner))
     const from = now()
     scene.stage.network.plug(victim)
-    await scene.cluster.whole(patience)
+    await scene.cluster.whole(timeout)
     await sleep(1_000)
     await undisturbed(scene, heir, from)
   })
@@ -194,7 +194,7 @@ describe("three nodes", () => {
       const { heir } = await succession(scene, (owner) => scene.stage.network.cut(owner, direction))
       const from = now()
       scene.stage.network.heal()
-      await scene.cluster.whole(patience)
+      await scene.cluster.whole(timeout)
       await sleep(1_000)
       await undisturbed(scene, heir, from)
     })
@@ -213,25 +213,25 @@ describe("three nodes", () => {
   })
 
   it("[G6] [S14] a node without nft reports it, and is not chosen while another can be", async () => {
-    if ((await scene.stage.settled(patience)) === "a1") {
+    if ((await scene.stage.settled(timeout)) === "a1") {
       scene.cluster.agent("a1").signal("SIGTERM")
-      await scene.stage.settled(patience, ["a2", "a3"])
+      await scene.stage.settled(timeout, ["a2", "a3"])
     } else {
       scene.cluster.agent("a1").signal("SIGTERM")
     }
     await scene.cluster.agent("a1").child?.ended
     scene.cluster.agent("a1").start({ environment: () => ({ PATH: pathWithout("nft") }) })
-    await scene.cluster.whole(patience)
+    await scene.cluster.whole(timeout)
     const status = await scene.cluster.agent("a1").status()
     expect(status?.host.gate).toMatchObject({
       kind: "missing",
       reason: expect.stringContaining("nft cannot be run"),
     })
     // It comes first in the configuration: with a gate it would be the one.
-    const owner = await scene.stage.settled(patience, ["a2", "a3"])
-    const heirs = ["a2", "a3"].filter((node) => node !== owner)
+    const owner = await scene.stage.settled(timeout, ["a2", "a3"])
+    const successors = ["a2", "a3"].filter((node) => node !== owner)
     scene.cluster.agent(owner).signalGroup("SIGKILL")
-    await scene.stage.settled(patience, heirs)
+    await scene.stage.settled(timeout, successors)
     await sleep(1_000)
     expect(addressesOf(scene, "a1")).not.toContain(`${scene.stage.floating.ipv4}/`)
   })
@@ -253,10 +253,10 @@ describe("two nodes, one of them the tie-breaker", () => {
 
   /** Puts the address on the node whose loss the other one survives. */
   async function ownedByOther(): Promise<void> {
-    if ((await scene.stage.settled(patience)) === "a2") return
+    if ((await scene.stage.settled(timeout)) === "a2") return
     const at = ["--runtime-dir", scene.cluster.agent("a2").node.runtimeDirectory]
     await scene.cluster.quorumbeat("service", "move", "address", "a2", "--once", ...at)
-    await scene.stage.settled(patience, ["a2"])
+    await scene.stage.settled(timeout, ["a2"])
   }
 
   it.each<[string, () => void]>([
@@ -267,15 +267,15 @@ describe("two nodes, one of them the tie-breaker", () => {
   ])("%s", async (_name, fault) => {
     await ownedByOther()
     fault()
-    await scene.stage.settled(patience, ["a1"])
+    await scene.stage.settled(timeout, ["a1"])
     await sleep(1_000)
   })
 
   it("the node that may not continue alone stops: after a cut there are never two owners, and it does not answer at all", async () => {
     await ownedByOther()
     scene.stage.network.cut("a2", "both")
-    await scene.stage.settled(patience, ["a1"])
-    await waitFor({ what: "the address gone from a2", limit: patience, interval: 100 }, () => {
+    await scene.stage.settled(timeout, ["a1"])
+    await waitFor({ what: "the address gone from a2", limit: timeout, interval: 100 }, () => {
       return !addressesOf(scene, "a2").includes(`${scene.stage.floating.ipv4}/`) || undefined
     })
   })

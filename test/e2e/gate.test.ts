@@ -214,10 +214,10 @@ describe("the gate", () => {
       "table inet mine {\n chain c {\n type filter hook input priority 0;\n }\n}\n",
     )
     onTestFinished(() => void network.run("near", "nft", ["delete", "table", "inet", "mine"]))
-    const former = gateOf()
-    await ready(former)
-    await former.says("open 60000")
-    await former.end()
+    const previous = gateOf()
+    await ready(previous)
+    await previous.says("open 60000")
+    await previous.end()
     expect(tables()).toContain("table inet quorumbeat")
     const driver = gateOf()
     await ready(driver)
@@ -304,65 +304,65 @@ describe("the gate", () => {
   })
 
   describe("[G10] an address that the configuration no longer has", () => {
-    const former = "10.77.1.101"
+    const previous = "10.77.1.101"
     const ip = (command: string) => network.run("near", "ip", command.split(" "))
-    const has = () => ip("-o addr").includes(former)
+    const has = () => ip("-o addr").includes(previous)
     const gated = () => network.run("near", "nft", ["list", "set", "inet", "quorumbeat", "gated4"])
     const gateWith = (addresses: readonly string[], mode: "owned" | "unowned" = "owned") =>
       new DrivenGate({ network, machine: "near", addresses, mode })
     /** With the mark of an agent, unless `how` says otherwise. */
     function add(how = "dev eth0 metric 20834"): void {
-      ip(`addr add ${former}/32 ${how}`)
+      ip(`addr add ${previous}/32 ${how}`)
       onTestFinished(() => {
-        for (const device of ["eth0", "lo"]) ip(`addr flush dev ${device} to ${former}/32`)
+        for (const device of ["eth0", "lo"]) ip(`addr flush dev ${device} to ${previous}/32`)
         network.run("near", "nft", ["flush", "ruleset"])
       })
     }
 
     it("is removed at a live change, and stays closed until the machine has it as its own", async () => {
-      const driver = gateWith([floating, former])
+      const driver = gateWith([floating, previous])
       await ready(driver)
       add()
       await driver.says(`configure ${floating}`)
       await driver.says("check")
       expect(has()).toBe(false)
-      expect(gated()).toContain(former)
+      expect(gated()).toContain(previous)
       add("dev eth0")
       await driver.says("check")
-      expect(answers(former)).toBe(true)
+      expect(answers(previous)).toBe(true)
     })
 
     it("is found by its mark if the tables were flushed", async () => {
       add()
       await ready(gateWith([floating]))
       expect(has()).toBe(false)
-      expect(gated()).toContain(former)
+      expect(gated()).toContain(previous)
     })
 
     it.each([[[floating]], [[]]])(
       "stays on `lo`, closed, if people put it there (now %j)",
       async (addresses) => {
         add("dev lo")
-        const before = gateWith([former])
+        const before = gateWith([previous])
         await ready(before)
         await before.end()
         await gateWith(addresses).line()
         expect(has()).toBe(true)
-        expect(answers(former)).toBe(false)
+        expect(answers(previous)).toBe(false)
       },
     )
 
     it.each(["owned", "unowned"] as const)(
       "is not taken from an agent that runs (%s tables)",
       async (mode) => {
-        const running = gateWith([former], mode)
+        const running = gateWith([previous], mode)
         await ready(running, mode === "owned")
         add()
         await running.says("open 60000")
         const second = gateWith([], mode)
         expect(JSON.parse(await second.line())).toEqual({ kind: "none" })
         await second.says("check")
-        expect(answers(former)).toBe(true)
+        expect(answers(previous)).toBe(true)
         if (mode === "owned") return
         // Without an owner, only the end of the lease shows that the agent is dead.
         await running.says("open 100")

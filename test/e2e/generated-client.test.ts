@@ -11,7 +11,7 @@ import { waitFor } from "../support/cluster/waiting.ts"
 import { useAlertLab } from "./alert-lab.ts"
 
 const root = join(import.meta.dirname, "../..")
-const patience = 40_000
+const timeout = 40_000
 
 /** What the test uses of the generated client: one function for each operation, and its settings. */
 interface Client {
@@ -64,16 +64,16 @@ describe("a client generated from the document", () => {
       (await ask("getIncident", { incident: id })).deliveries
         .filter(({ state }) => state === "delivered")
         .map(({ action }) => action)
-    const told = (action: string) =>
-      waitFor({ what: `${action} is delivered`, limit: patience }, async () =>
+    const reported = (action: string) =>
+      waitFor({ what: `${action} is delivered`, limit: timeout }, async () =>
         (await deliveries()).includes(action) ? true : undefined,
       )
-    await told("trigger")
+    await reported("trigger")
     const requestBody = { by: "ann" }
     const acknowledged = await ask("acknowledgeIncident", { incident: id, requestBody })
     expect(acknowledged).toMatchObject({ state: "acknowledged", acknowledged_by: "ann" })
     await ask("resolveIncident", { incident: id, requestBody })
-    await told("resolve")
+    await reported("resolve")
     const { state, history } = await ask("getIncident", { incident: id })
     expect(state).toBe("resolved")
     expect(JSON.stringify(history)).toContain("resolved by ann")

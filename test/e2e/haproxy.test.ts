@@ -9,7 +9,7 @@ import { now, waitFor } from "../support/cluster/waiting.ts"
 import { useLab } from "./lab.ts"
 
 const names = ["a1", "a2"]
-const patience = 60_000
+const timeout = 60_000
 const floating = "10.98.0.50"
 
 const folderOf = (directory: string, name: string): string => join(directory, "haproxy", name)
@@ -61,7 +61,7 @@ frontend web
 /** The machine whose haproxy answers at the virtual IP. */
 function answering(what: string, except?: string): Promise<string> {
   const ask = `exec 3<>/dev/tcp/${floating}/8080 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && tail -n 1 <&3`
-  return waitFor({ what, limit: patience, interval: 100 }, () => {
+  return waitFor({ what, limit: timeout, interval: 100 }, () => {
     try {
       const answer = lab.machines.of("client").run("timeout", "1", "bash", "-c", ask).trim()
       return names.includes(answer) && answer !== except ? answer : undefined
@@ -74,16 +74,16 @@ function answering(what: string, except?: string): Promise<string> {
 it("[S30] the address moves to the other machine when its haproxy is killed, and stays there", async () => {
   const first = await answering("haproxy answers at the address")
   const file = join(folderOf(lab.cluster.layout.directory, first), "pid")
-  const former = readFileSync(file, "utf8")
+  const previous = readFileSync(file, "utf8")
   const from = now()
-  lab.machines.of(first).run("kill", "-9", former.trim())
+  lab.machines.of(first).run("kill", "-9", previous.trim())
   const second = await answering("the other haproxy answers", first)
   process.stdout.write(`another haproxy answers ${Math.round(now() - from)} ms after the loss of the first\n`)
-  const shown = await waitFor({ what: "haproxy runs on both machines again", limit: patience }, async () => {
+  const shown = await waitFor({ what: "haproxy runs on both machines again", limit: timeout }, async () => {
     const status = (await lab.agent(second).status())?.status
     const states = status?.clones?.flatMap(({ instances }) => instances.map(({ state }) => state))
     // The status is up to half a second old: at first it may still show the killed haproxy.
-    const isNew = existsSync(file) && readFileSync(file, "utf8") !== former
+    const isNew = existsSync(file) && readFileSync(file, "utf8") !== previous
     return isNew && states?.join() === "running,running" ? status : undefined
   })
   expect(shown.services.find(({ name }) => name === "web")?.owner).toBe(second)
@@ -99,12 +99,12 @@ it("[S29] a node in standby runs no haproxy, and gets it back", async () => {
     return clones?.[0]?.instances.find((each) => each.node === owner)?.state
   }
   await waitFor(
-    { what: "haproxy stopped", limit: patience },
+    { what: "haproxy stopped", limit: timeout },
     async () => (await stateOf()) === "stopped" || undefined,
   )
   await lab.agent(other).command({ kind: "node-online", node })
   await waitFor(
-    { what: "haproxy back", limit: patience },
+    { what: "haproxy back", limit: timeout },
     async () => (await stateOf()) === "running" || undefined,
   )
 })

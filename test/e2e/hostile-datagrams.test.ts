@@ -10,7 +10,7 @@ import { promisify } from "node:util"
 import { afterAll, describe, expect, it } from "vitest"
 import type { Agent } from "../support/cluster/agent.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { patience, quickSites, useLab } from "./lab.ts"
+import { timeout, quickSites, useLab } from "./lab.ts"
 import { addressOf, sniffed, WanSniffer } from "./wan-sniffer.ts"
 
 const sniffer = new WanSniffer()
@@ -92,7 +92,7 @@ const attacks: readonly Attack[] = [
 /** Genuine frames of its current sessions. */
 function sealedFrames({ name }: Agent): Promise<readonly Buffer[]> {
   const known = new Set(sniffer.frames(name))
-  return waitFor({ what: `frames to ${name}`, limit: patience }, () => {
+  return waitFor({ what: `frames to ${name}`, limit: timeout }, () => {
     const sealed = sniffer.frames(name).filter((frame) => !known.has(frame) && frame[header.kind] === 2)
     return sealed.length >= 10 ? sealed : undefined
   })
@@ -186,7 +186,7 @@ describe("hostile datagrams", () => {
       if (whose === "a dead neighbour") await dead.kill()
       const running = lab.cluster.agents.filter(({ isRunning }) => isRunning)
       const north = running.filter(({ node }) => node.site === dead.node.site)
-      await waitFor({ what: "the ring of those who live", limit: patience }, async () => {
+      await waitFor({ what: "the ring of those who live", limit: timeout }, async () => {
         const rings = await Promise.all(north.map((agent) => lab.statusOf(agent)))
         return rings.every(({ ring }) => ring?.members.length === north.length) || undefined
       })
@@ -218,7 +218,7 @@ describe("hostile datagrams", () => {
     socket.on("message", (bytes) => recorded.push(bytes))
     const { host, port } = addressOf(victim.node.link)
     await new Promise<void>((resolve) => socket.bind(port, host, resolve))
-    await waitFor({ what: "ten frames", limit: patience }, () => recorded.length > 10 || undefined)
+    await waitFor({ what: "ten frames", limit: timeout }, () => recorded.length > 10 || undefined)
     await new Promise<void>((resolve) => socket.close(resolve))
     victim.start()
     await lab.settled()

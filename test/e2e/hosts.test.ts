@@ -17,7 +17,7 @@ import type { Agent } from "../support/cluster/agent.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
 import { inMilliseconds, temporaryDirectory } from "../unit/host/fixtures.ts"
 import { Troubles } from "./host-troubles.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 interface Case {
   readonly title: string
@@ -189,7 +189,7 @@ describe("disks for lease files", () => {
       const last = troublesOf(lab.ownerAgent())
       broken.push(last)
       last.makeReadOnly("runtime")
-      await waitFor({ what: "the service stopped", limit: patience }, () => {
+      await waitFor({ what: "the service stopped", limit: timeout }, () => {
         return now() - (lab.ledger.last()?.at ?? 0) > 1_000 || undefined
       })
     } finally {
@@ -249,7 +249,7 @@ describe("a full disk for the durable record", () => {
     writeFileSync(agent.node.logFile, "")
     agent.start()
     const instead = (): string => agent.lastWords()
-    await waitFor({ what: "the full disk in its log", limit: patience, instead }, () => {
+    await waitFor({ what: "the full disk in its log", limit: timeout, instead }, () => {
       const log = readFileSync(agent.node.logFile, "utf8")
       return /state-file-failed.*no space left/i.test(log) || undefined
     })
@@ -311,13 +311,13 @@ describe("a service that no machine is able to run", () => {
   /** The service as a1 shows it, once it is down and each machine says a reason of this kind. */
   function down(cause: string): Promise<Shown> {
     let last = ""
-    const patience = {
+    const timeout = {
       what: `${cause} on all machines`,
       limit: recovery,
       interval: pace,
       instead: () => last,
     }
-    return waitFor(patience, async () => {
+    return waitFor(timeout, async () => {
       const answer = await lab.agent("a1").status()
       const [service] = answer?.status.services ?? []
       last = JSON.stringify(service)

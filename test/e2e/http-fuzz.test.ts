@@ -7,7 +7,7 @@ import type { Duplex } from "node:stream"
 import { connect as connectTls } from "node:tls"
 import { afterAll, describe, expect, it, onTestFinished } from "vitest"
 import { apiSocketPath } from "../../node-agent/host/control/api/local-api.ts"
-import { Door, sealed, tokenIdentity } from "../../node-agent/host/joining/door.ts"
+import { JoinServer, sealed, tokenIdentity } from "../../node-agent/host/joining/door.ts"
 import { err } from "../../protocol/result.ts"
 import { apiRoutes } from "../../worker/http/api.ts"
 import { Child } from "../support/cluster/child.ts"
@@ -16,7 +16,7 @@ import { reservePorts } from "../support/cluster/layout.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { bytesOf, exchange, fuzzCases, type Sample } from "../support/http-fuzzer.ts"
 import { isLongRun } from "../support/long-run.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 const seed = Number(process.env.SEED ?? 1)
 const cases = isLongRun ? 1_000 : 200
@@ -49,7 +49,7 @@ const post = (target: string, body: unknown, headers = {}): Sample => ({
 async function fuzz(open: Connect, samples: readonly Sample[]): Promise<void> {
   const failed: string[] = []
   for (const each of fuzzCases(samples, seed, cases)) {
-    const { status, text } = await waitFor({ what: "the rate limit passes", limit: patience }, async () => {
+    const { status, text } = await waitFor({ what: "the rate limit passes", limit: timeout }, async () => {
       const answer = await exchange(open(), each)
       return answer.status === 429 ? undefined : answer
     })
@@ -123,7 +123,7 @@ describe("damaged requests do no harm to", { timeout: 300_000 }, () => {
       logFile,
     })
     onTestFinished(() => child.kill())
-    const link = await waitFor({ what: "the dashboard prints its link", limit: patience }, () =>
+    const link = await waitFor({ what: "the dashboard prints its link", limit: timeout }, () =>
       /\/\?token=\S+\n/.exec(readFileSync(logFile, "utf8"))?.[0].trim(),
     )
     const open = atPort(dashboardPort)
@@ -146,11 +146,11 @@ describe("damaged requests do no harm to", { timeout: 300_000 }, () => {
       ...{ program: "0", nodes: [], sites: [], node: "a1", site: "a" },
       ring: { host: "127.0.0.1", port: doorPort },
     })
-    const door = new Door({ welcome, arrived: async () => 0, admit: async () => err("no") }, () => undefined)
+    const joinServer = new JoinServer({ welcome, arrived: async () => 0, admit: async () => err("no") }, () => undefined)
     const psk = Buffer.alloc(32, 1)
-    door.know(tokenIdentity, psk)
-    await door.open({ host: "127.0.0.1", port: doorPort })
-    onTestFinished(() => door.close())
+    joinServer.know(tokenIdentity, psk)
+    await joinServer.open({ host: "127.0.0.1", port: doorPort })
+    onTestFinished(() => joinServer.close())
     const open = () =>
       connectTls({
         ...{ ...sealed, host: "127.0.0.1", port: doorPort, checkServerIdentity: () => undefined },

@@ -7,7 +7,7 @@ import { onTestFinished } from "vitest"
 import type { Agent } from "../support/cluster/agent.ts"
 import type { ClusterLayout } from "../support/cluster/layout.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { type Lab, patience } from "./lab.ts"
+import { type Lab, timeout } from "./lab.ts"
 
 /** Gives the service a resource whose stop lasts while the file `brake` exists. */
 export function withBrake(toml: string, { directory }: ClusterLayout): string {
@@ -65,7 +65,7 @@ export async function beginApply(lab: Lab, at: Agent): Promise<Applying> {
     release()
     command.kill("SIGKILL")
   })
-  await waitFor({ what: "the stop", limit: patience }, () => existsSync(braking) || undefined)
+  await waitFor({ what: "the stop", limit: timeout }, () => existsSync(braking) || undefined)
   return { command, ended, version, release, repeat: (agent) => lab.cluster.quorumbeat(...words(agent)) }
 }
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { describe, expect, it } from "vitest"
 import type { Agent } from "../support/cluster/agent.ts"
 import { beginApply, runsAt, withBrake } from "./interrupted-apply.ts"
-import { patience, quickSites, useLab } from "./lab.ts"
+import { timeout, quickSites, useLab } from "./lab.ts"
 import { useRelease } from "./release.ts"
 
 const release = useRelease("0.2.0")
@@ -32,7 +32,7 @@ describe.each(["a2", "a3"])("[LC24] a3 has 0.2.0, and the command runs on %s", (
   async function mixed(): Promise<Agent> {
     const old = lab.agent("a3")
     if ((await lab.statusOf(old)).configuration.stops_services !== undefined) {
-      await old.stop(patience)
+      await old.stop(timeout)
       old.install(release)
       old.start()
       await lab.settled()

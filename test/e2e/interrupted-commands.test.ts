@@ -7,7 +7,7 @@ import { createNodeKey } from "../../node-agent/host/files/key.ts"
 import type { Agent } from "../support/cluster/agent.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { beginApply, runsAt, withBrake } from "./interrupted-apply.ts"
-import { patience, quickSites, useLab } from "./lab.ts"
+import { timeout, quickSites, useLab } from "./lab.ts"
 
 const lab = useLab({
   name: "interrupted-commands",
@@ -22,7 +22,7 @@ const at = ({ node }: Agent, ...words: readonly string[]) =>
 
 async function complains(agent: Agent, text: string): Promise<void> {
   let said = ""
-  await waitFor({ what: text, limit: patience, instead: () => said }, async () => {
+  await waitFor({ what: text, limit: timeout, instead: () => said }, async () => {
     said = (await agent.complaints()).join("; ")
     return said.includes(text) || undefined
   })
@@ -65,5 +65,5 @@ it("[LC15] a node dies in the middle of key rotate-node: it starts, and its stat
   await complains(agent, "this node's key rotation is unfinished")
   await at(agent, "key", "rotate-node", keyFile)
   expect(existsSync(`${keyFile}.previous`)).toBe(false)
-  await lab.cluster.healthy(patience)
+  await lab.cluster.healthy(timeout)
 })

@@ -8,7 +8,7 @@ import { commandLine } from "../support/cluster/child.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { temporaryDirectory } from "../unit/host/fixtures.ts"
 
-const patience = 60_000
+const timeout = 60_000
 const run = join(import.meta.dirname, "../support/interrupted/run.ts")
 /** One end of a cable. The other end is in the network namespace of the run, and takes this one with it. */
 const probe = "probe"
@@ -27,19 +27,19 @@ it.each([
   const { pid = 0 } = leader
   const isReady = (): boolean =>
     readdirSync(directory).some((name) => existsSync(join(directory, name, "ready")))
-  await waitFor({ what: "the run's test has begun", limit: patience }, () => isReady() || undefined)
-  const sleeper = await waitFor({ what: "its process runs", limit: patience }, sleeperId)
+  await waitFor({ what: "the run's test has begun", limit: timeout }, () => isReady() || undefined)
+  const sleeper = await waitFor({ what: "its process runs", limit: timeout }, sleeperId)
   execFileSync("ip", ["link", "add", probe, "type", "veth", "peer", "name", "far", "netns", String(sleeper)])
   expect(isProbeThere()).toBe(true)
 
   process.kill(target === "group" ? -pid : pid, signal)
   await waitFor(
-    { what: "its process is gone", limit: patience },
+    { what: "its process is gone", limit: timeout },
     () => sleeperId() === undefined || undefined,
   )
-  await waitFor({ what: "its network is gone", limit: patience }, () => !isProbeThere() || undefined)
+  await waitFor({ what: "its network is gone", limit: timeout }, () => !isProbeThere() || undefined)
   const what = "its files are gone"
-  await waitFor({ what, limit: patience }, () => readdirSync(directory).length === 0 || undefined)
+  await waitFor({ what, limit: timeout }, () => readdirSync(directory).length === 0 || undefined)
 })
 
 function sleeperId(): number | undefined {

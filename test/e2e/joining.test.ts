@@ -48,8 +48,8 @@ async function codeOn(name: MachineName, options = ""): Promise<string> {
 
 async function hasJoined(name: MachineName): Promise<void> {
   let last = ""
-  const patience = { what: `${name} has joined`, limit: 30_000, interval: 200, instead: () => last }
-  await waitFor(patience, async () => {
+  const timeout = { what: `${name} has joined`, limit: 30_000, interval: 200, instead: () => last }
+  await waitFor(timeout, async () => {
     last = (await machines.on(name, "cat join.log")).output
     return last.includes(`${name} is a node of cluster office`) || undefined
   })
@@ -58,8 +58,8 @@ async function hasJoined(name: MachineName): Promise<void> {
 /** The owner and the epoch of the service, once a node calls its cluster healthy. */
 async function healthyService(name: MachineName, nodes: number): Promise<string> {
   let last = ""
-  const patience = { what: `${name} is healthy`, limit: 40_000, interval: pace, instead: () => last }
-  return waitFor(patience, async () => {
+  const timeout = { what: `${name} is healthy`, limit: 40_000, interval: pace, instead: () => last }
+  return waitFor(timeout, async () => {
     const answer = await machines.status(name)
     last = answer === undefined ? "no answer" : reasonsOf(judge(answer)).join("; ")
     if (answer === undefined || last !== "") return undefined
@@ -325,8 +325,8 @@ it("[C21] an agent starts with a file in which its link is a virtual IP, and the
   )
   await machines.must("own", `quorumbeat init; ${startAgent}`)
   let last = ""
-  const patience = { what: "the service is disabled", limit: 40_000, interval: pace, instead: () => last }
-  await waitFor(patience, async () => {
+  const timeout = { what: "the service is disabled", limit: 40_000, interval: pace, instead: () => last }
+  await waitFor(timeout, async () => {
     last = (await machines.status("own"))?.status.services[0]?.reason ?? ""
     return last.includes("disabled: 10.0.0.9 is the link address of node own") || undefined
   })

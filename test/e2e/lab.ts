@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, beforeEach } from "vitest"
 import { Lab, type LabPlan } from "../support/cluster/lab.ts"
 import type { SitePlan } from "../support/cluster/layout.ts"
 
-export { Lab, type LabPlan, lease, patience } from "../support/cluster/lab.ts"
+export { Lab, type LabPlan, lease, timeout } from "../support/cluster/lab.ts"
 
 /**
  * Rights between sites in tests: as short as leaves room for two lost renewals on a busy machine. Half of the

@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process"
 import { setTimeout as sleep } from "node:timers/promises"
 import { describe, expect, it } from "vitest"
 import { now, waitFor } from "../support/cluster/waiting.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 const names = ["a1", "a2", "a3"]
 
@@ -135,7 +135,7 @@ describe("cut between nodes", () => {
     lab.machines.network.drop([{ from: "a1", to: "a2" }])
     let rings: readonly string[] = []
     const instead = (): string => rings.join("; ")
-    await waitFor({ what: "two rings", limit: patience, interval: 500, instead }, async () => {
+    await waitFor({ what: "two rings", limit: timeout, interval: 500, instead }, async () => {
       rings = await ringsOf()
       return isSplit(rings) || undefined
     })

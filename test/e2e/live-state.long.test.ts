@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto"
 import { expect, it, onTestFinished } from "vitest"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { patience } from "./lab.ts"
+import { timeout } from "./lab.ts"
 import { ChangingLab } from "./live-state/changing-lab.ts"
 import { type Change, emptyPlan } from "./live-state/plan.ts"
 
@@ -60,20 +60,20 @@ it("[R13] [H22] stops that a live change made slow are waited for, also by syste
     },
   })
   const until = (what: string, holds: () => boolean) =>
-    waitFor({ what, limit: patience }, () => holds() || undefined)
+    waitFor({ what, limit: timeout }, () => holds() || undefined)
   await until("both on a2", () => changing.runsOn("job1", "a2") && changing.runsOn("clone1", "a2"))
   const agent = lab.agent("a2")
   const systemd = spawn("socat", ["-u", `UNIX-RECV:${notifySocket(agent.node)}`, "-"])
   onTestFinished(() => void systemd.kill())
-  let told = ""
+  let reported = ""
   systemd.stdout.on("data", (text) => {
-    told += text
+    reported += text
   })
   const { pid } = agent
   await agent.stop(120_000)
   await until("the exit status", () => lab.exitStatus(pid) !== undefined)
   expect(lab.exitStatus(pid)).toBe(0)
   expect(["job1", "clone1"].filter((name) => changing.runsOn(name, "a2"))).toEqual([])
-  expect(told.match(/EXTEND_TIMEOUT_USEC=60000000/g)?.length).toBeGreaterThan(5)
+  expect(reported.match(/EXTEND_TIMEOUT_USEC=60000000/g)?.length).toBeGreaterThan(5)
   await until("the service on a1", () => changing.runsOn("job1", "a1"))
 })

@@ -8,7 +8,7 @@ import { afterAll, describe, expect, it } from "vitest"
 import { nodeId } from "../../protocol/units.ts"
 import { Child } from "../support/cluster/child.ts"
 import { pace, waitFor } from "../support/cluster/waiting.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 const [metricsPort, prometheusPort] = [29_405, 29_090]
 const monitoring = resolve(import.meta.dirname, "../../node-agent/packaging/monitoring")
@@ -49,7 +49,7 @@ describe("the metrics of an agent", () => {
     const node = nodeId(owner.node.id)
     await owner.command({ kind: "node-standby", node })
     await waitFor(
-      { what: "the takeover counted", limit: patience, interval: pace },
+      { what: "the takeover counted", limit: timeout, interval: pace },
       async () => /^quorumbeat_takeovers_total\{.*cause="standby"\} 1$/m.test(await metrics()) || undefined,
     )
     await owner.command({ kind: "node-online", node })
@@ -90,7 +90,7 @@ scrape_configs: [{ job_name: quorumbeat, static_configs: [${target}] }]
     expect(queries.length).toBeGreaterThan(10)
     // A cluster without a witness has no way to one.
     const expected = queries.filter((query) => !query.includes("witness"))
-    await waitFor({ what: "an answer to each query", limit: 3 * patience, interval: 1_000 }, async () => {
+    await waitFor({ what: "an answer to each query", limit: 3 * timeout, interval: 1_000 }, async () => {
       const answers = await Promise.all(expected.map(ask))
       return answers.every((count) => count > 0) || undefined
     })

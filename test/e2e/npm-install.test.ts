@@ -20,7 +20,7 @@ import { Child, run } from "../support/cluster/child.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 
 const root = resolve(import.meta.dirname, "../..")
-const patience = { timeout: 300_000 }
+const timeout = { timeout: 300_000 }
 const workplace = mkdtempSync(join(tmpdir(), "quorumbeat-npm-"))
 const repository = join(workplace, "repository")
 /** The same without the packages of development, which npm would install before it packs the program. */
@@ -133,7 +133,7 @@ describe("npm install -g of a git URL", () => {
 
   beforeAll(() => {
     sh(`npm install -g --prefix ${folder("global")} git+file://${lean}`, workplace)
-  }, patience.timeout)
+  }, timeout.timeout)
 
   it("installs only what runs, and packages", () => {
     const installed = folder("global/lib/node_modules/quorumbeat")
@@ -159,7 +159,7 @@ describe("npm install -g of a git URL", () => {
     expect(sh(`${program} version`, workplace)).toMatch(expectedVersion)
   })
 
-  it("it runs a witness", patience, async () => {
+  it("it runs a witness", timeout, async () => {
     const [key, credential] = [folder("witness.key"), folder("operator.credential")]
     await run([program, "keygen", "--witness", key])
     await run([program, "keygen", "--credential", credential])
@@ -181,7 +181,7 @@ describe("npm install -g of a git URL", () => {
   })
 })
 
-it("npm ci --omit=dev installs a clone that runs", patience, () => {
+it("npm ci --omit=dev installs a clone that runs", timeout, () => {
   sh(`git clone -q ${repository} clone && cd clone && npm ci --omit=dev`, workplace)
   expect(sh("clone/dist/quorumbeat version", workplace)).toMatch(expectedVersion)
   const installed = readdirSync(folder("clone/node_modules"))

@@ -10,7 +10,7 @@ import type { Agent } from "../support/cluster/agent.ts"
 import { childrenOf } from "../support/cluster/child.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { prepareBeacons, withBeacon } from "./beacon.ts"
-import { lease, patience, useLab } from "./lab.ts"
+import { lease, timeout, useLab } from "./lab.ts"
 import { testIsolation } from "./one-site/isolation.ts"
 import { testPlacement } from "./one-site/placement.ts"
 import { atWorstMoment } from "./worst-moment.ts"
@@ -40,7 +40,7 @@ const lapsesIn = (logFile: string): number =>
 
 function serviceEnded(agent: Agent): Promise<unknown> {
   return waitFor(
-    { what: `the service of ${agent.name} ended`, limit: patience },
+    { what: `the service of ${agent.name} ended`, limit: timeout },
     () => !isActing(agent) || undefined,
   )
 }
@@ -101,7 +101,7 @@ describe("one site of three nodes", () => {
     await victim.killRealtime()
     await lab.succession(before, killed)
     await serviceEnded(victim)
-    await waitFor({ what: "its control process ended", limit: patience }, () => {
+    await waitFor({ what: "its control process ended", limit: timeout }, () => {
       return !existsSync(`/proc/${controlPid}`) || undefined
     })
   })
@@ -111,14 +111,14 @@ describe("one site of three nodes", () => {
     async (signal) => {
       const before = lab.owner()
       const victim = lab.ownerAgent()
-      const { controlPid: former = 0 } = victim
-      process.kill(former, signal)
+      const { controlPid: previous = 0 } = victim
+      process.kill(previous, signal)
       const isReplaced = (status: Status, { host }: StatusAnswer): boolean =>
         host.control_starts > 1 && ledgerOf(status)?.state === "running"
       // One that is stopped answers nothing.
-      const status = await lab.statusWhen(victim, "a new control process", isReplaced, 2 * patience)
+      const status = await lab.statusWhen(victim, "a new control process", isReplaced, 2 * timeout)
       expect(ledgerOf(status)).toMatchObject({ owner: victim.name, epoch: before.epoch })
-      expect(existsSync(`/proc/${former}`)).toBe(false)
+      expect(existsSync(`/proc/${previous}`)).toBe(false)
       await lab.undisturbed(before, 1_000)
     },
   )
@@ -162,7 +162,7 @@ describe("one site of three nodes", () => {
     const asked = now()
     leaving.signal("SIGTERM")
     await lab.succession(before, asked)
-    await waitFor({ what: "the agent ended", limit: patience }, () => !leaving.isRunning || undefined)
+    await waitFor({ what: "the agent ended", limit: timeout }, () => !leaving.isRunning || undefined)
     expect(lab.exitStatus(pid)).toBe(0)
     expect(isActing(leaving)).toBe(false)
     expect(childrenOf(pid)).toEqual([])

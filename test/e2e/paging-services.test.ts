@@ -6,7 +6,7 @@ import { type Mischief, PagingServices, type ServiceName } from "../support/clus
 import { waitFor } from "../support/cluster/waiting.ts"
 import { useAlertLab } from "./alert-lab.ts"
 
-const patience = 60_000
+const timeout = 60_000
 const byKey = ["pagerduty", "opsgenie", "incident-io", "alertmanager"] as const
 const withAcknowledgement = ["pagerduty", "opsgenie", "better-stack"] as const
 
@@ -50,8 +50,8 @@ describe("paging services behind a real witness", () => {
 
   /** Waits until these services have one incident in that state, and nothing else. */
   async function settled(names: readonly (ServiceName | "webhook")[], state: string): Promise<void> {
-    const picture = (): string => JSON.stringify(names.map((name) => [name, services.incidents(name)]))
-    await waitFor({ what: `one incident, ${state}, everywhere`, limit: patience, instead: picture }, () =>
+    const overview = (): string => JSON.stringify(names.map((name) => [name, services.incidents(name)]))
+    await waitFor({ what: `one incident, ${state}, everywhere`, limit: timeout, instead: overview }, () =>
       names.every((name) => services.incidents(name).at(-1)?.state === state) ? true : undefined,
     )
     for (const name of names) expect(services.incidents(name), name).toHaveLength(1)
@@ -59,7 +59,7 @@ describe("paging services behind a real witness", () => {
 
   /** Refused, lost, delivered: three times at least. */
   async function sentAgain(word: "trigger" | "resolve"): Promise<void> {
-    await waitFor({ what: `each ${word} is sent again`, limit: patience }, () =>
+    await waitFor({ what: `each ${word} is sent again`, limit: timeout }, () =>
       byKey.every((name) => services.asked(name, word) >= 3) ? true : undefined,
     )
   }
@@ -75,7 +75,7 @@ describe("paging services behind a real witness", () => {
     await settled(withAcknowledgement, "acknowledged")
     // Killed between what is sent and what is noted of it.
     await lab.report("service-started", "pump")
-    await waitFor({ what: "a resolve is on its way", limit: patience, interval: 5 }, () =>
+    await waitFor({ what: "a resolve is on its way", limit: timeout, interval: 5 }, () =>
       services.asked("pagerduty", "resolve") > 0 ? true : undefined,
     )
     await lab.restartWitness()

@@ -54,7 +54,7 @@ const lab = useLab({
 afterAll(() => removeWorkplace(workplace))
 
 /** Time in ms for a first copy on a busy machine. */
-const patience = 90_000
+const timeout = 90_000
 
 type Shown = StatusAnswer["status"]["services"][number]
 
@@ -63,7 +63,7 @@ function shown(what: string, holds: (service: Shown) => boolean): Promise<string
   const from = now()
   let last = ""
   const instead = (): string => last
-  return waitFor({ what, limit: patience, interval: 200, instead }, async () => {
+  return waitFor({ what, limit: timeout, interval: 200, instead }, async () => {
     for (const agent of lab.cluster.agents) {
       const asked = now()
       const { status, age_ms = 0 } = (await agent.status()) ?? {}
@@ -97,7 +97,7 @@ function nextNumber(): number {
 function numbersOn(machine: string): Promise<readonly number[]> {
   let refusal = ""
   const instead = (): string => refusal
-  return waitFor({ what: `an answer of ${machine}`, limit: patience, instead }, async () => {
+  return waitFor({ what: `an answer of ${machine}`, limit: timeout, instead }, async () => {
     const client = clientOf(machine)
     try {
       const rows = await client.query("SELECT number FROM written")
@@ -116,7 +116,7 @@ it("[RS3] [RS9] no acknowledged write is lost with the machine of the primary, w
   const client = clientOf(first)
   await client.query("CREATE TABLE written (number int)")
   const writer = new Writer(client, 1)
-  await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 50 || undefined)
+  await waitFor({ what: "writes", limit: timeout }, () => writer.acknowledged.length > 50 || undefined)
   const from = now()
   await lab.agent(first).kill()
   await writer.end()
@@ -137,7 +137,7 @@ it("[RS14] a switchover within the site, under load, loses nothing", async () =>
   const owner = await shown("all in sync", isInSync)
   const writer = new Writer(clientOf(owner), nextNumber())
   const target = neighbour(owner)
-  await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 50 || undefined)
+  await waitFor({ what: "writes", limit: timeout }, () => writer.acknowledged.length > 50 || undefined)
   await lab.agent(owner).command({ kind: "service-move", service: db, to: nodeId(lab.agent(target).node.id) })
   await shown("the service moved", (service) => service.state === "running" && service.owner === target)
   // Otherwise it returns there after each of the following faults.
@@ -151,7 +151,7 @@ it("[RS14] [RS21] a ticket takes all writes to another site, and back", async ()
   for (const site of ["b", "a"]) {
     const owner = await shown("all in sync", isInSync)
     const writer = new Writer(clientOf(owner), nextNumber())
-    await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 50 || undefined)
+    await waitFor({ what: "writes", limit: timeout }, () => writer.acknowledged.length > 50 || undefined)
     const from = now()
     await lab.agent(owner).command({ kind: "ticket-move", ticket: ticketName("data"), to: siteId(site) })
     const next = await shown(
@@ -165,8 +165,8 @@ it("[RS14] [RS21] a ticket takes all writes to another site, and back", async ()
 })
 
 const neighbour = (machine: string): string => (machine === "a1" ? "a2" : "a1")
-const isElsewhere = (former: string) => (service: Shown) =>
-  service.state === "running" && service.owner !== former
+const isElsewhere = (previous: string) => (service: Shown) =>
+  service.state === "running" && service.owner !== previous
 
 interface Fault {
   readonly title: string
@@ -211,7 +211,7 @@ const faults: readonly Fault[] = [
 it.each(faults)("no acknowledged write is lost when $title", async ({ done, seen, undone }) => {
   const owner = await shown("all in sync", isInSync)
   const writer = new Writer(clientOf(owner), nextNumber())
-  await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 20 || undefined)
+  await waitFor({ what: "writes", limit: timeout }, () => writer.acknowledged.length > 20 || undefined)
   await done(owner)
   await seen(owner).finally(() => undone?.(owner))
   const next = await shown("all in sync again", isInSync)
@@ -230,7 +230,7 @@ async function writeMuch(machine: string): Promise<void> {
 it("no acknowledged write is lost when the disk of the primary is full, and operators learn why it moves", async () => {
   const owner = await shown("all in sync", isInSync)
   const writer = new Writer(clientOf(owner), nextNumber())
-  await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 20 || undefined)
+  await waitFor({ what: "writes", limit: timeout }, () => writer.acknowledged.length > 20 || undefined)
   lab.machines.of(owner).disk("data").fill()
   await writeMuch(owner)
   const next = await shown("another primary", isElsewhere(owner))
@@ -254,7 +254,7 @@ it("writes continue when the disk of a replica is full", async () => {
   )
   const before = writer.acknowledged.length
   await waitFor(
-    { what: "more writes", limit: patience },
+    { what: "more writes", limit: timeout },
     () => writer.acknowledged.length > before + 20 || undefined,
   )
   await writer.end()
@@ -271,11 +271,11 @@ it("[RS3] both machines are lost, and the one that comes back first has old data
     ({ replicas = [] }) => replicas.filter((each) => each.in_sync).length === 1,
   )
   const writer = new Writer(clientOf(owner), nextNumber())
-  await waitFor({ what: "writes", limit: patience }, () => writer.acknowledged.length > 20 || undefined)
+  await waitFor({ what: "writes", limit: timeout }, () => writer.acknowledged.length > 20 || undefined)
   await lab.agent(owner).kill()
   await writer.end()
   lab.agent(replica).start()
-  await waitFor({ what: "the replica waits", limit: patience, interval: 200 }, async () => {
+  await waitFor({ what: "the replica waits", limit: timeout, interval: 200 }, async () => {
     const services = (await lab.agent(replica).status())?.status.services
     const { state, reason = "" } = services?.find(({ name }) => name === db) ?? {}
     return (state !== "running" && /acknowledged writes/.test(reason)) || undefined
@@ -293,7 +293,7 @@ it("[H3] a client stays connected to the primary while the control process is re
   await sleep(5_000)
   const before = writer.acknowledged.length
   await waitFor(
-    { what: "more writes", limit: patience },
+    { what: "more writes", limit: timeout },
     () => writer.acknowledged.length > before || undefined,
   )
   expect(await shown("all still in sync", isInSync)).toBe(owner)

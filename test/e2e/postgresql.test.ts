@@ -374,9 +374,9 @@ describe("a replica", () => {
       await a1.ask("INSERT INTO written VALUES (1)")
       await expect.poll(receiver, { timeout: 20_000 }).toEqual(["streaming"])
     }
-    const [former = ""] = a1.passwords
-    await change(former, "of the next ring key")
-    await change("of the next ring key", former)
+    const [previous = ""] = a1.passwords
+    await change(previous, "of the next ring key")
+    await change("of the next ring key", previous)
     await change("of the next ring key")
     // The server reads its changed settings a moment later.
     const connection = async () => (await a2.ask("SHOW primary_conninfo")).join()

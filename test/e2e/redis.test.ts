@@ -13,7 +13,7 @@ import { useLab } from "./lab.ts"
 
 const names = ["a1", "a2"]
 const cache = serviceName("cache")
-const patience = 60_000
+const timeout = 60_000
 const floating = "10.98.0.50"
 const password = "of-the-test"
 
@@ -57,7 +57,7 @@ type Shown = StatusAnswer["status"]["services"][number]
 function shown(what: string, holds: (service: Shown) => boolean): Promise<string> {
   let last = ""
   const instead = (): string => last
-  return waitFor({ what, limit: patience, interval: 100, instead }, async () => {
+  return waitFor({ what, limit: timeout, interval: 100, instead }, async () => {
     for (const agent of lab.cluster.agents) {
       const service = (await agent.status())?.status.services.find(({ name }) => name === cache)
       if (service === undefined) continue
@@ -112,7 +112,7 @@ it("[RD2] a move loses no write that was acknowledged", async () => {
     answers += text
   })
   const ended = once(writer, "exit")
-  await waitFor({ what: "100 writes", limit: patience }, () => answers.split("\n").length > 100 || undefined)
+  await waitFor({ what: "100 writes", limit: timeout }, () => answers.split("\n").length > 100 || undefined)
   await lab
     .agent(first)
     .command({ kind: "service-move", service: cache, to: nodeId(lab.agent(target).node.id) })

@@ -7,7 +7,7 @@ import type { StatusAnswer } from "../../node-agent/host/control/api/local-api.t
 import { nodeId, serviceName } from "../../protocol/units.ts"
 import type { Agent } from "../support/cluster/agent.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 const support = join(import.meta.dirname, "../support/replicated-store")
 const db = serviceName("db")
@@ -55,7 +55,7 @@ type Shown = StatusAnswer["status"]["services"][number]
 function shown(what: string, holds: (service: Shown) => boolean): Promise<Shown> {
   let last = ""
   const instead = (): string => last
-  return waitFor({ what, limit: 2 * patience, interval: 200, instead }, async () => {
+  return waitFor({ what, limit: 2 * timeout, interval: 200, instead }, async () => {
     for (const agent of lab.cluster.agents) {
       const service = (await agent.status())?.status.services.find(({ name }) => name === db)
       if (service !== undefined) last = JSON.stringify([service.state, service.reason, service.replicas])
@@ -79,7 +79,7 @@ async function write(node: string): Promise<void> {
   writeFileSync(join(homeOf(node), "inbox", id), "")
   const answer = join(homeOf(node), "answers", id)
   await waitFor(
-    { what: `write ${id} to ${node} answered`, limit: patience },
+    { what: `write ${id} to ${node} answered`, limit: timeout },
     () => existsSync(answer) || undefined,
   )
   acknowledged.push(id)

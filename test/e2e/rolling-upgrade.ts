@@ -8,7 +8,7 @@ import { describe, expect, it } from "vitest"
 import { createNodeKey } from "../../node-agent/host/files/key.ts"
 import { commandLine, run } from "../support/cluster/child.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
-import { patience, quickSites, ttl, ttlWaited, twoByTwo, useLab } from "./lab.ts"
+import { timeout, quickSites, ttl, ttlWaited, twoByTwo, useLab } from "./lab.ts"
 import { type Release, useRelease } from "./release.ts"
 
 /** `unknownToRelease` edits the file in a way that the release refuses. */
@@ -56,12 +56,12 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
     writeFileSync(file, toml.replace(/^version = 1$/m, `version = ${version}`))
     const at = lab.ownerAgent().node.runtimeDirectory
     const command = [process.execPath, lab.program, "config", "apply", file, "--yes", "--runtime-dir", at]
-    await waitFor({ what: "the last change has settled", limit: patience, interval: 1_000 }, () =>
+    await waitFor({ what: "the last change has settled", limit: timeout, interval: 1_000 }, () =>
       run(command).catch((cause) =>
         String(cause).includes("(settling)") ? undefined : Promise.reject(cause),
       ),
     )
-    await waitFor({ what: `version ${version} everywhere`, limit: patience, interval: pace }, async () => {
+    await waitFor({ what: `version ${version} everywhere`, limit: timeout, interval: pace }, async () => {
       const statuses = await Promise.all(lab.cluster.agents.map((agent) => lab.statusOf(agent)))
       return (
         statuses.every(({ configuration }) => configuration.version === version && configuration.agreed) ||
@@ -92,14 +92,14 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
   }
 
   async function loseSite(site: string, other: string): Promise<void> {
-    const [lost, heirs] = [lab.cluster.agentsOf(site), lab.cluster.agentsOf(other)]
+    const [lost, successors] = [lab.cluster.agentsOf(site), lab.cluster.agentsOf(other)]
     const before = lab.owner()
     const killed = now()
     await Promise.all(lost.map((agent) => agent.kill()))
     const after = await lab.succession(
       before,
       killed,
-      heirs.map(({ name }) => name),
+      successors.map(({ name }) => name),
     )
     for (const agent of lost) agent.start()
     await lab.settled()
@@ -109,7 +109,7 @@ export function describeRollingUpgrade(version: Release, unknownToRelease = (tom
   async function reinstall(names: readonly string[], program: string): Promise<void> {
     const agents = names.map((name) => lab.agent(name))
     const from = now()
-    await Promise.all(agents.map((agent) => agent.stop(patience)))
+    await Promise.all(agents.map((agent) => agent.stop(timeout)))
     for (const agent of agents) {
       agent.install(program)
       agent.start()

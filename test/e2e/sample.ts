@@ -43,7 +43,7 @@ const places = {
 } satisfies Readonly<Record<string, Place>>
 
 /** Several clusters start at once. */
-const patience = 60_000
+const timeout = 60_000
 
 export class Sample {
   readonly directory: string
@@ -99,7 +99,7 @@ export class Sample {
       ...["--credential-file", this.#key("operator.credential"), "--allow-private-receivers", ...receivers],
     ])
     const instead = (): string => witness.lastWords()
-    await waitFor({ what: "the witness answers", limit: patience, instead }, async () =>
+    await waitFor({ what: "the witness answers", limit: timeout, instead }, async () =>
       (await this.get("/v1/health")).status === 200 ? true : undefined,
     )
   }
@@ -155,7 +155,7 @@ export class Sample {
     const instead = (): string =>
       JSON.stringify(last.map(({ node, rights, services }) => ({ node, rights, services })))
     const names = agents.map(({ name }) => name).join(", ")
-    return waitFor({ what: `${names}: ${what}`, limit: patience, interval: 100, instead }, async () => {
+    return waitFor({ what: `${names}: ${what}`, limit: timeout, interval: 100, instead }, async () => {
       const answers = await Promise.all(agents.map((agent) => agent.status()))
       last = answers.flatMap((answer) => answer?.status ?? [])
       return last.length === agents.length && hold(last) ? last : undefined

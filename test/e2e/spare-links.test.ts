@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, describe, expect, it } from "vitest"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { type CableState, SerialCable } from "../support/serial-cable.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 const names = ["a1", "a2"]
 
@@ -97,7 +97,7 @@ describe("a serial line", () => {
     await lab.undisturbed(before, 100)
     await linksAre("up", "up", "up")
     // Nodes that form a ring use all links, and for two seconds more.
-    await waitFor({ what: "less than 1000 bytes a second", limit: patience }, async () => {
+    await waitFor({ what: "less than 1000 bytes a second", limit: timeout }, async () => {
       const carried = await turnCable("sound")
       await sleep(2_000)
       return (await turnCable("sound")) - carried < 2_000 || undefined

@@ -11,7 +11,7 @@ import { encodeState, stateFileName } from "../../node-agent/host/files/state.ts
 import { serviceName as brandServiceName, nodeId } from "../../protocol/units.ts"
 import { serviceName } from "../support/cluster/cluster-toml.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { patience, useLab } from "./lab.ts"
+import { timeout, useLab } from "./lab.ts"
 
 const lab = useLab({
   name: "start",
@@ -21,17 +21,17 @@ const lab = useLab({
   agentOptions: (directory) => ["--hook", hookIn(directory), "--scheduling", "none"],
   companions: ({ cluster: { layout } }) => {
     const change = "$QUORUMBEAT_CHANGE $QUORUMBEAT_SUBJECT $QUORUMBEAT_TO $QUORUMBEAT_OWNER"
-    const script = `#!/bin/sh\necho "${change}" >>${toldIn(layout.directory)}\n`
+    const script = `#!/bin/sh\necho "${change}" >>${reportedIn(layout.directory)}\n`
     writeFileSync(hookIn(layout.directory), script, { mode: 0o755 })
   },
 })
 
 const hookIn = (directory: string): string => join(directory, "hook")
 /** What the hook received. */
-const toldIn = (directory: string): string => join(directory, "told")
+const reportedIn = (directory: string): string => join(directory, "told")
 
 const ended = (): Promise<true> =>
-  waitFor({ what: "the agent ended", limit: patience }, () => !lab.agent("a1").isRunning || undefined)
+  waitFor({ what: "the agent ended", limit: timeout }, () => !lab.agent("a1").isRunning || undefined)
 
 /** Starts the agent and waits for its end: the exit status and what it printed. */
 async function failedStart(): Promise<{ readonly status: unknown; readonly message: string }> {
@@ -157,19 +157,19 @@ it("[H18] has every right on its own, runs its service, notifies its hook of eac
     services.every(({ state }) => state === "running"),
   )
   expect(status).toMatchObject({ membership: "operational", services: [{ name: serviceName, owner: "a1" }] })
-  await waitFor({ what: "a write", limit: patience }, () => lab.ledger.last())
-  const told = () => readFileSync(toldIn(lab.cluster.layout.directory), "utf8").split("\n")
+  await waitFor({ what: "a write", limit: timeout }, () => lab.ledger.last())
+  const reported = () => readFileSync(reportedIn(lab.cluster.layout.directory), "utf8").split("\n")
   await waitFor(
-    { what: "the hook is told", limit: patience },
-    () => told().includes(`service ${serviceName} running a1`) || undefined,
+    { what: "the hook is told", limit: timeout },
+    () => reported().includes(`service ${serviceName} running a1`) || undefined,
   )
-  expect(told()).toContain("voice a held ")
+  expect(reported()).toContain("voice a held ")
 
   const { pid } = agent
   agent.signal("SIGTERM")
   await ended()
   expect(lab.exitStatus(pid)).toBe(0)
-  expect(told()).toContain(`service ${serviceName} stopped `)
+  expect(reported()).toContain(`service ${serviceName} stopped `)
   const { runtimeDirectory, ledgerDirectory } = agent.node
   expect(existsSync(join(ledgerDirectory, "acting"))).toBe(false)
   expect(readLease(runtimeDirectory, brandServiceName(serviceName))?.deadline).toBeUndefined()

@@ -15,7 +15,7 @@ import { runs, type Sample, type SampleName, serviceOf, withSample } from "./sam
 import { expectStoredAnswers } from "./stored-answers.ts"
 
 const release = useRelease("0.2.0")
-const patience = 60_000
+const timeout = 60_000
 let workplace: Workplace
 
 beforeAll(async () => {
@@ -96,7 +96,7 @@ describe("data of version 0.2.0", () => {
 
       const a1 = sample.start("a1")
       await bothRun(sample, [a1, a2])
-      await waitFor({ what: "the new ring key alone", limit: patience, interval: 200 }, () => {
+      await waitFor({ what: "the new ring key alone", limit: timeout, interval: 200 }, () => {
         const keysOf = (node: string) =>
           readdirSync(join(pair, node)).filter((name) => name.startsWith("ring.key"))
         const isDone = (node: string) =>
@@ -113,7 +113,7 @@ describe("data of version 0.2.0", () => {
       let missing = stored
       const instead = () => missing.join(", ")
       await waitFor(
-        { what: "every field of the status", limit: patience, interval: 500, instead },
+        { what: "every field of the status", limit: timeout, interval: 500, instead },
         async () => {
           // The command fails while the cluster is not yet healthy.
           const printed = await sample.quorumbeat("status", "--json", ...here).catch(() => "{}")
@@ -167,7 +167,7 @@ describe("data of version 0.2.0", () => {
           at("qnetd.sock"),
         ],
       ])
-      const waiting = { limit: patience, interval: 200, instead: () => service.lastWords() }
+      const waiting = { limit: timeout, interval: 200, instead: () => service.lastWords() }
       await waitFor({ what: "qnetd listens", ...waiting }, () => existsSync(at("qnetd.sock")) || undefined)
       for (const id of ["1", "2"]) {
         sample.launch(`qdevice-${id}`, [process.execPath, at("qdevice.mjs"), "28403", id])

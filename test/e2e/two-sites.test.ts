@@ -10,7 +10,7 @@ import type { Agent } from "../support/cluster/agent.ts"
 import { serviceName } from "../support/cluster/cluster-toml.ts"
 import type { Write } from "../support/cluster/ledger.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
-import { patience, quickSites, ttl, ttlWaited, twoByTwo, useLab } from "./lab.ts"
+import { timeout, quickSites, ttl, ttlWaited, twoByTwo, useLab } from "./lab.ts"
 import { atWorstMoment } from "./worst-moment.ts"
 
 const lab = useLab({
@@ -35,7 +35,7 @@ function holder(): Holder {
   return { before, site, other: lab.otherSite(site) }
 }
 
-async function expectNoMandate(site: string): Promise<void> {
+async function expectNoTicket(site: string): Promise<void> {
   for (const agent of lab.cluster.agentsOf(site)) {
     const { rights } = await lab.presentStatusOf(agent)
     expect(rights.mandates.filter(({ held }) => held)).toEqual([])
@@ -46,7 +46,7 @@ const namesOf = (site: string): readonly string[] => lab.cluster.agentsOf(site).
 
 describe("two sites of two nodes and a witness", () => {
   it("form two rings with one ticket, and every status is healthy", async () => {
-    await lab.cluster.healthy(patience)
+    await lab.cluster.healthy(timeout)
     const { site, other } = holder()
     for (const agent of lab.cluster.agentsOf(site)) {
       // The one that writes has it: the other may hear so a moment later.
@@ -56,7 +56,7 @@ describe("two sites of two nodes and a witness", () => {
       expect(status.ring?.members).toEqual(namesOf(site))
       expect(status.rights.mandates).toMatchObject([{ ticket: "main", held: true, holder: site }])
     }
-    await expectNoMandate(other)
+    await expectNoTicket(other)
   })
 
   it("uplink of the holder's site silently dropped: nothing moves; then the WAN cut too: it stops, and only then the other site starts", async () => {
@@ -67,7 +67,7 @@ describe("two sites of two nodes and a witness", () => {
     // Without news, the next heartbeat may be half a minute away.
     for (const agent of lab.cluster.agentsOf(site)) await lab.askWitness(agent)
     const reporter = await waitFor(
-      { what: "the lost way to the witness shown", limit: patience, interval: pace },
+      { what: "the lost way to the witness shown", limit: timeout, interval: pace },
       async () => {
         const statuses = await Promise.all(lab.cluster.agentsOf(site).map((agent) => lab.statusOf(agent)))
         return statuses.find(({ witness }) => witness.state === "unreachable")
@@ -80,7 +80,7 @@ describe("two sites of two nodes and a witness", () => {
     const cut = now()
     await network.setWan("cut")
     const after = await lab.succession(before, cut, namesOf(other))
-    await expectNoMandate(site)
+    await expectNoTicket(site)
     await network.heal()
     await lab.settled()
     for (const agent of lab.cluster.agentsOf(site)) {
@@ -100,10 +100,10 @@ describe("two sites of two nodes and a witness", () => {
   it("kill -9 of the active node: its neighbour takes over with the witness's vote", async () => {
     const { before } = holder()
     const victim = lab.ownerAgent()
-    const heir = lab.neighbour(victim)
-    const killed = await atWorstMoment(victim, heir, () => victim.kill())
-    await lab.succession(before, killed, [heir.name])
-    const { rights } = await lab.presentStatusOf(heir)
+    const successor = lab.neighbour(victim)
+    const killed = await atWorstMoment(victim, successor, () => victim.kill())
+    await lab.succession(before, killed, [successor.name])
+    const { rights } = await lab.presentStatusOf(successor)
     expect(rights.voice).toMatchObject({ held: true, by: "witness" })
   })
 
@@ -149,24 +149,24 @@ describe("a node that lost its state", () => {
     for (const victim of victims) expect(logged(victim, "started")).toMatchObject({ amnesia: true })
     await lab.cluster.network.setWan("cut")
     await lab.undisturbed(before, ttlWaited + 2_000)
-    await expectNoMandate(other)
+    await expectNoTicket(other)
   })
 
   it("[M9] and whose site comes back as the holder is lost: no right before all it may have promised has expired", async () => {
     const { before, site, other } = holder()
-    const heirs = lab.cluster.agentsOf(other)
-    await Promise.all(heirs.map((agent) => agent.kill()))
-    const [forgetful] = heirs
+    const successors = lab.cluster.agentsOf(other)
+    await Promise.all(successors.map((agent) => agent.kill()))
+    const [forgetful] = successors
     if (forgetful !== undefined) loseState(forgetful)
     await lab.undisturbed(before, 1_000)
     await Promise.all(lab.cluster.agentsOf(site).map((agent) => agent.kill()))
     const started = now()
-    for (const agent of heirs) agent.start()
+    for (const agent of successors) agent.start()
     const after = await lab.succession(before, started, namesOf(other))
     expect(after.at).toBeGreaterThan(started + ttl)
     // Lines of a trace come later than what they tell of.
-    const traces = heirs.map(({ node }) => node.traceFile)
-    const granted = await waitFor({ what: "a right in the traces", limit: patience, interval: pace }, () => {
+    const traces = successors.map(({ node }) => node.traceFile)
+    const granted = await waitFor({ what: "a right in the traces", limit: timeout, interval: pace }, () => {
       const found = readTraces(traces).rights.filter(
         ({ service, from }) => service === serviceName && from > started,
       )

@@ -9,7 +9,7 @@ import { Child } from "../support/cluster/child.ts"
 import type { ClusterLayout } from "../support/cluster/layout.ts"
 import { Ledger, type Write } from "../support/cluster/ledger.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
-import { type Lab, patience, quickSites, ttlWaited, twoByTwo, useLab } from "./lab.ts"
+import { type Lab, timeout, quickSites, ttlWaited, twoByTwo, useLab } from "./lab.ts"
 
 const kit = join(import.meta.dirname, "../support/cluster")
 const second = "archive"
@@ -74,7 +74,7 @@ const ledgers = () =>
 /** The last write of each service, once both have one that is fresh. */
 function bothActive(): Promise<readonly [Write, Write]> {
   const [ledger, archive] = ledgers()
-  return waitFor({ what: "both services active", limit: patience }, () => {
+  return waitFor({ what: "both services active", limit: timeout }, () => {
     const [first, other] = [ledger.last(), archive.last()]
     const isFresh = (write: Write | undefined) => write !== undefined && now() - write.at < 500
     return first !== undefined && other !== undefined && isFresh(first) && isFresh(other)
@@ -125,7 +125,7 @@ describe("two tickets", () => {
     const killed = now()
     await Promise.all(lab.cluster.agentsOf(lost).map((agent) => agent.kill()))
     const [, archive] = ledgers()
-    await waitFor({ what: `${second} active in ${left}`, limit: patience }, () =>
+    await waitFor({ what: `${second} active in ${left}`, limit: timeout }, () =>
       archive.first(killed, (write) => siteOf(write) === left),
     )
     const both = await bothActive()
@@ -161,7 +161,7 @@ describe("two tickets", () => {
     const ordered = now()
     await move()
     const [, archive] = ledgers()
-    await waitFor({ what: `${second} active in ${to}`, limit: patience }, () =>
+    await waitFor({ what: `${second} active in ${to}`, limit: timeout }, () =>
       archive.first(ordered, (write) => siteOf(write) === to),
     )
     const after = await bothActive()
@@ -187,7 +187,7 @@ describe("two tickets", () => {
     expect(said).toContain("the change takes 2 steps")
     expect(said).toContain("configuration version 3 is active")
     const [, archive] = ledgers()
-    await waitFor({ what: `${second} active again`, limit: patience }, () =>
+    await waitFor({ what: `${second} active again`, limit: timeout }, () =>
       archive.first(ordered + 3_000, () => true),
     )
     const after = await bothActive()

@@ -7,7 +7,7 @@ import { describe, expect, it } from "vitest"
 import type { Agent } from "../support/cluster/agent.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
 import { beaconFile, prepareBeacons, withBeacon } from "./beacon.ts"
-import { patience, quickSites, ttlWaited, useLab } from "./lab.ts"
+import { timeout, quickSites, ttlWaited, useLab } from "./lab.ts"
 
 const lab = useLab({
   name: "witness",
@@ -29,7 +29,7 @@ const lab = useLab({
 /** Waits until the sites need the witness's vote, or do not need it any more. */
 function voteIs(state: "resting" | "needed"): Promise<true> {
   const what = `the witness's vote is ${state}`
-  return waitFor({ what, limit: 2 * patience, interval: 500 }, async () => {
+  return waitFor({ what, limit: 2 * timeout, interval: 500 }, async () => {
     if ((await lab.cluster.voteRests()) === (state === "resting")) return true
     // A site that needs nothing asks twice a minute at most.
     if (state === "resting") await lab.askWitness(lab.ownerAgent())
@@ -73,7 +73,7 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
       await witness.kill()
       await witness.start()
     }
-    const needsFormerKey = () => {
+    const needsOldKey = () => {
       const files = ["--config", configFile, "--credential-file", credentialFile]
       return lab.cluster.quorumbeat("witness", "key-status", ...files).catch(String)
     }
@@ -98,11 +98,11 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
     witness.nextKeyFile = next
     await restart()
     const [other] = lab.others(owner)
-    await other?.stop(patience)
+    await other?.stop(timeout)
     await voteIs("needed")
     expect(await rotate()).toContain(`this cluster uses ${publicKey}`)
     await lab.undisturbed(before, ttlWaited + 1_000)
-    const needs = await needsFormerKey()
+    const needs = await needsOldKey()
     expect(needs).toContain(`the old key is still needed for ${other?.name}`)
     expect(needs).toContain("set a RECEIVER_KEY")
     const receiverKey = join(directory, "receivers.key")
@@ -125,8 +125,8 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
     expect(await rotate()).toMatch(/the next key of the witness$/)
     let said = ""
     const what = "no cluster needs the old key"
-    await waitFor({ what, limit: patience, interval: 500, instead: () => said }, async () => {
-      said = await needsFormerKey()
+    await waitFor({ what, limit: timeout, interval: 500, instead: () => said }, async () => {
+      said = await needsOldKey()
       return said.includes("replace it with the next key") || undefined
     })
     witness.keyFile = next
@@ -143,10 +143,10 @@ describe("[LC20] [W20] a cluster whose witness gets another key", () => {
 describe("[S22] a service started by hand at the other site", () => {
   const hasFile = ({ name }: Agent): boolean => existsSync(beaconFile(lab.cluster.layout, name))
   /** The witness's alerts about services that run twice, oldest first. */
-  const told = (): readonly string[] =>
+  const reported = (): readonly string[] =>
     lab.cluster.receiver.alerts.filter(({ kind }) => kind === "dual-active").map(({ type }) => type)
   /** Stopped resources are looked at each ten seconds; then alerts wait for their group, and the stop takes its time. */
-  const limit = 3 * patience
+  const limit = 3 * timeout
 
   it("is detected in the heartbeats, reported and stopped, and the rightful one continues", async () => {
     const running = await waitFor({ what: "the beacon runs", limit, interval: pace }, async () => {
@@ -158,14 +158,14 @@ describe("[S22] a service started by hand at the other site", () => {
     })
     const owner = lab.agent(running.owner ?? "")
     const [intruder = owner] = lab.others(owner)
-    const before = told().length
+    const before = reported().length
     writeFileSync(beaconFile(lab.cluster.layout, intruder.name), "")
-    const isTold = (type: string): Promise<true> =>
-      waitFor({ what: type, limit }, () => told().slice(before).includes(type) || undefined)
-    await isTold("incident.opened")
+    const isReported = (type: string): Promise<true> =>
+      waitFor({ what: type, limit }, () => reported().slice(before).includes(type) || undefined)
+    await isReported("incident.opened")
     await waitFor({ what: "it is stopped", limit }, () => !hasFile(intruder) || undefined)
     expect(hasFile(owner)).toBe(true)
-    await isTold("incident.resolved")
+    await isReported("incident.resolved")
     const { services } = await lab.presentStatusOf(owner)
     expect(services.find(({ name }) => name === "beacon")).toMatchObject({
       state: "running",

@@ -160,12 +160,12 @@ describe("[LC12] where sites have different files, one site's file wins", () => 
       timings: { ...calmRing, ...timings },
       service: [service("ledger", { proof: "self-lease", self_lease_margin_ms: margin })],
     })
-  const former = threeSites({ mandate_ttl_ms: 8000 })
+  const previous = threeSites({ mandate_ttl_ms: 8000 })
   const shorter = threeSites({ mandate_ttl_ms: 5000 }, 200)
 
   /** All agents were stopped, and one site was forgotten when the file was edited. */
   function forgotten(engine: Worlds = { World }): World {
-    const world = new engine.World(former, {
+    const world = new engine.World(previous, {
       seed: 5,
       readConfiguration: readDocument,
       documentOf: documentOfFile,
@@ -189,7 +189,7 @@ describe("[LC12] where sites have different files, one site's file wins", () => 
   })
 
   test("which is that of the site that runs the service, and nothing interrupts it", () => {
-    const world = new World(former, { seed: 6, readConfiguration: readDocument, documentOf: documentOfFile })
+    const world = new World(previous, { seed: 6, readConfiguration: readDocument, documentOf: documentOfFile })
     world.start()
     world.run(20_000)
     const [owner = 1] = world.active("ledger")
@@ -199,7 +199,7 @@ describe("[LC12] where sites have different files, one site's file wins", () => 
       restart(world, shorter, ...ids)
       world.run(20_000)
     }
-    expect(new Set(inUse(world))).toEqual(new Set([former.checksum]))
+    expect(new Set(inUse(world))).toEqual(new Set([previous.checksum]))
     expect(world.epochOf(owner, "ledger")).toBe(epoch)
     expect(world.violations).toEqual([])
   })

@@ -32,8 +32,8 @@ const pairs = (more: Plain): Plain => ({
 })
 
 /** A cluster with this file, and where its service runs since when. */
-function started(former: string) {
-  const world = new World(read(former), {
+function started(previous: string) {
+  const world = new World(read(previous), {
     seed: 5,
     readConfiguration: (document) => readDocument(document)?.config,
   })
@@ -46,10 +46,10 @@ function started(former: string) {
 }
 
 /** Runs the command with the next file at one node after the other. Returns the versions that each made active. */
-function applied(world: World, former: string, next: string, at: readonly number[]): readonly string[] {
+function applied(world: World, previous: string, next: string, at: readonly number[]): readonly string[] {
   return at.map((id) => {
     const { config, configuration, self } = world.core(id)
-    const present = readDocument(configuration.document ?? "")?.text ?? former
+    const present = readDocument(configuration.document ?? "")?.text ?? previous
     const text = withVersion(next, config.version + 1)
     const own = siteId(self.site)
     const steps = stepsAt(stepsTo(config, read(text), text, present, { own }), own)
@@ -93,9 +93,9 @@ test.each([
     versions: ["2", "3"],
   },
 ])("[LC1] [LC14] the witness of several sites $what, by one command at each site", ({ next, versions }) => {
-  const former = tomlOf(pairs({ witness }))
-  const { world, owner, epoch } = started(former)
-  expect(applied(world, former, tomlOf(next), [1, 3])).toEqual(versions)
+  const previous = tomlOf(pairs({ witness }))
+  const { world, owner, epoch } = started(previous)
+  expect(applied(world, previous, tomlOf(next), [1, 3])).toEqual(versions)
   const last = Number(versions.join(" ").split(" ").at(-1))
   expect([1, 2, 3, 4].map((id) => world.core(id).config.version)).toEqual([last, last, last, last])
   expect(world.epochOf(owner, "ledger")).toBe(epoch)
@@ -113,9 +113,9 @@ test("[LC9] one of two nodes gets another address on their only link, and no ser
     ],
     service: [ledger],
   })
-  const former = tomlOf(of("10.0.0.2"))
-  const { world, owner, epoch } = started(former)
-  expect(applied(world, former, tomlOf(of("10.0.0.9")), [1])).toEqual(["2 3 4"])
+  const previous = tomlOf(of("10.0.0.2"))
+  const { world, owner, epoch } = started(previous)
+  expect(applied(world, previous, tomlOf(of("10.0.0.9")), [1])).toEqual(["2 3 4"])
   expect(world.core(1).config.nodes.map(({ links }) => links)).toEqual([
     [{ host: "10.0.0.1", port: 5405 }],
     [{ host: "10.0.0.9", port: 5405 }],
@@ -132,9 +132,9 @@ test("[LC1] [LC3] a pair with a tie-breaker gets a third node in two steps, and 
     site: [{ name: "north", ...site }],
     service: [ledger],
   })
-  const former = tomlOf(of(2, { tie_breaker: "n1" }))
-  const { world, owner, epoch } = started(former)
-  expect(applied(world, former, tomlOf(of(3, {})), [1])).toEqual(["2 3"])
+  const previous = tomlOf(of(2, { tie_breaker: "n1" }))
+  const { world, owner, epoch } = started(previous)
+  expect(applied(world, previous, tomlOf(of(3, {})), [1])).toEqual(["2 3"])
   expect(world.epochOf(owner, "ledger")).toBe(epoch)
   expect(world.violations).toEqual([])
 })

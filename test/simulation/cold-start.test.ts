@@ -4,7 +4,7 @@
  */
 import { expect, test } from "vitest"
 import { ticketName } from "../../protocol/units.ts"
-import { mandateLease } from "../../protocol/witness/lease.ts"
+import { ticketLease } from "../../protocol/witness/lease.ts"
 import { entryOf } from "../../worker/arbiter/arbiter.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { World } from "./world/world.ts"
@@ -37,7 +37,7 @@ test.each([
   world.run(20_000)
   const holder = world.core(world.active("ledger")[0] ?? 0).self.site
   for (const id of [1, 3]) expect(world.core(id).tickets.get(main)?.pledge).toMatchObject({ site: holder })
-  expect(entryOf(world.arbiter, mandateLease(main))).toMatchObject({
+  expect(entryOf(world.arbiter, ticketLease(main))).toMatchObject({
     ttl: 1,
     grant: { holder: { site: holder } },
   })

@@ -50,8 +50,8 @@ class Watched {
   /** The first notification within the given number of seconds. */
   next(seconds: number): readonly string[] {
     for (let second = 0; second < seconds; second += 1) {
-      const told = this.run(1)
-      if (told.length > 0) return told
+      const reported = this.run(1)
+      if (reported.length > 0) return reported
     }
     return []
   }

@@ -66,9 +66,9 @@ function started(plain: Plain, { engine = worlds, serviceDelay = 300, prepare }:
 }
 
 /** Hands the first step to a node, as `config apply` does. Returns the answer if it comes at once. */
-function hand(world: World, at: number, former: Plain, next: Plain): string {
+function hand(world: World, at: number, previous: Plain, next: Plain): string {
   const own = siteId(world.core(at).self.site)
-  const steps = stepsTo(read(former), read(next), tomlOf(next), tomlOf(former), { own })
+  const steps = stepsTo(read(previous), read(next), tomlOf(next), tomlOf(previous), { own })
   const [first] = ordersOf(steps, own, { runtimeDirectory: "", destroyed: [], checksum: "" })
   const document = documentOf(first?.step.text ?? "", first?.nextStep)
   const request = world.command(at, { kind: "configure", document, stopsServices: true })
@@ -236,9 +236,9 @@ describe("[LC24] a service that has to stop for a change", () => {
 })
 
 /** Times after the command at which a node may die: most of them just before a version becomes active. */
-function moments(former: Plain, next: Plain, at: number): readonly number[] {
-  const world = started(former)
-  hand(world, at, former, next)
+function moments(previous: Plain, next: Plain, at: number): readonly number[] {
+  const world = started(previous)
+  hand(world, at, previous, next)
   let active = 0
   for (; world.core(at).config.version === 1 && active < 20_000; active += 5) world.run(5)
   return [0, 150, ...[80, 60, 45, 30, 20, 10, 0, -20, -500].map((before) => active - before)]

@@ -303,7 +303,7 @@ test("[LC8] a service does not come back with a shorter margin while a node is a
   ])
   const anyNode: Patch = {
     file: "node-agent/core/configuration/change.ts",
-    find: "refusalOfFormerOwners(node, next, destroyed) ??",
+    find: "refusalOfOldOwners(node, next, destroyed) ??",
     replace: "",
   }
   const broken = (await importPatched("test/simulation/world/world.ts", [anyNode])) as Worlds

@@ -176,8 +176,8 @@ test("a longer timeout waits until no other site relies on the old one", async (
   expect(lengthenedAlone(worlds).violations).toEqual([])
   const atOnce: Patch = {
     file: "node-agent/core/service/watchdog.ts",
-    find: "(hasVoice(node, now) && haveOtherSites(node))",
-    replace: "hasVoice(node, now)",
+    find: "(hasQuorum(node, now) && haveOtherSites(node))",
+    replace: "hasQuorum(node, now)",
   }
   expect(lengthenedAlone(await worldsWith(atOnce)).violations).not.toEqual([])
 })

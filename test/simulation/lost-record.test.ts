@@ -1,6 +1,6 @@
 /** What nodes store about their peers, and nodes that lost their record (SPEC S8, V12, W6). */
 import { describe, expect, test } from "vitest"
-import { hasVoice } from "../../node-agent/core/quorum/rights.ts"
+import { hasQuorum } from "../../node-agent/core/quorum/rights.ts"
 import { localTime } from "../../node-agent/simulation/machine.ts"
 import { siteId, ticketName } from "../../protocol/units.ts"
 import { calmConfigOf, calmRing } from "../support/calm.ts"
@@ -85,7 +85,7 @@ test("[M9] [V12] a node that lost its record does not vote with one that never k
   world.start(2, 3)
   world.run(25_000)
   for (const id of [2, 3])
-    expect(hasVoice(world.core(id), localTime(world.host(id), world.now)), `node ${id}`).toBe(false)
+    expect(hasQuorum(world.core(id), localTime(world.host(id), world.now)), `node ${id}`).toBe(false)
   world.start(4)
   expect(world.runUntil(() => world.active("ledger").some((id) => id > 1), 60_000)).toBe(true)
   expect(world.violations).toEqual([])
@@ -251,8 +251,8 @@ describe("[V12] a whole site asks the witness for what none of its nodes remembe
     world.cuts.delete("2>@witness")
     world.cuts.delete("@witness>2")
     expect(world.runUntil(() => world.active("ledger")[0] === 2, 30_000)).toBe(true)
-    const voiceOf = (id: number) => Number(world.epochOf(id, "ledger")?.split(".")[1])
-    const before = voiceOf(2)
+    const quorumOf = (id: number) => Number(world.epochOf(id, "ledger")?.split(".")[1])
+    const before = quorumOf(2)
     world.kill(2)
     world.loseDisk(2)
     world.cut(2, "@witness")
@@ -263,7 +263,7 @@ describe("[V12] a whole site asks the witness for what none of its nodes remembe
     expect(world.runUntil(() => world.core(3).view?.asksWitness === true, 5000)).toBe(true)
     expect(world.runUntil(() => world.active("ledger").length === 1, 30_000)).toBe(true)
     const [owner = 0] = world.active("ledger")
-    expect(voiceOf(owner)).toBeGreaterThan(before)
+    expect(quorumOf(owner)).toBeGreaterThan(before)
     expect(world.violations).toEqual([])
   })
 

@@ -1,7 +1,7 @@
 /** What a coordinator knows about the quorum lease when the role has moved from one member to another (SPEC S3, W11, VL8). */
 import { expect, test } from "vitest"
 import { nodeId } from "../../protocol/units.ts"
-import { voiceLease } from "../../protocol/witness/lease.ts"
+import { quorumLease } from "../../protocol/witness/lease.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
 import { World } from "./world/world.ts"
@@ -34,7 +34,7 @@ function letTo(world: World, ...ids: number[]): void {
 /** As the witness has it. */
 function grantedTo(world: World, ...members: number[]): boolean {
   const { site } = world.core(1).self
-  const holder = world.witness.state.leases[voiceLease(site)]?.grant?.holder
+  const holder = world.witness.state.leases[quorumLease(site)]?.grant?.holder
   return holder?.kind === "view" && holder.members.join() === members.join()
 }
 
@@ -92,7 +92,7 @@ test("[VL6] [R14] a grant comes when the role was given away: nothing is decided
   const other = nodeId(7 - first)
   const seenFor = (): number => {
     const { witness, self, steppedAt } = world.core(first)
-    return steppedAt - (witness.watches.get(voiceLease(self.site))?.since ?? steppedAt)
+    return steppedAt - (witness.watches.get(quorumLease(self.site))?.since ?? steppedAt)
   }
   expect(world.runUntil(() => seenFor() > 10_000, 30_000)).toBe(true)
   // The answer to the next claim takes longer than two posts are waited for.
@@ -121,16 +121,16 @@ test("[R14] [VL6] a grant comes when the ring is left: the next membership, whic
   const request = world.command(1, { kind: "node-standby", node: nodeId(4) })
   const tell = world.event.bind(world)
   const held: Parameters<typeof tell>[] = []
-  world.event = (...told) => {
-    if (told[0] === 1 && told[1].kind === "witness-replied") held.push(told)
-    else tell(...told)
+  world.event = (...reported) => {
+    if (reported[0] === 1 && reported[1].kind === "witness-replied") held.push(reported)
+    else tell(...reported)
   }
   expect(world.runUntil(() => grantedTo(world, 1, 2), 3000)).toBe(true)
   world.cut(1, 2)
   expect(world.runUntil(() => world.core(1).membership.kind === "recovery" && held.length > 0, 3000)).toBe(
     true,
   )
-  for (const told of held) tell(...told)
+  for (const reported of held) tell(...reported)
   expect(world.runUntil(() => world.core(1).view?.members.length === 1, 1000)).toBe(true)
   expect(world.core(1).view?.standing.kind).toBe("minority")
   world.run(1000)

@@ -51,9 +51,9 @@ test.each(layoutNames)(
     world.powerOff(owner)
     const isTakenOver = (): boolean => world.active(ledger).some((id) => id !== owner)
     expect(world.runUntil(isTakenOver, outlook?.takeover_ms ?? 0)).toBe(true)
-    const heir = world.config.nodes.find(({ id }) => world.active(ledger).includes(id))
+    const successor = world.config.nodes.find(({ id }) => world.active(ledger).includes(id))
     expect(outlook?.next_node ?? outlook?.next_site).toBe(
-      outlook?.next_node === undefined ? heir?.site : heir?.name,
+      outlook?.next_node === undefined ? successor?.site : successor?.name,
     )
   },
 )

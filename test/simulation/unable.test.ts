@@ -6,7 +6,7 @@ import { expect, test } from "vitest"
 import { createRandom, draw } from "../../node-agent/core/step/random.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { layoutsOr } from "../support/layouts.ts"
-import { pictureOf } from "./faults/chaos.ts"
+import { overviewOf } from "./faults/chaos.ts"
 import { Faults } from "./faults/faults.ts"
 import { World } from "./world/world.ts"
 
@@ -25,7 +25,7 @@ const seeds = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, seed) =
 const runs = layouts.flatMap((layout) => seeds.map((seed) => ({ layout, seed })))
 
 function comesBack(world: World): string {
-  return world.runUntil(() => world.active("ledger").length === 1, bound) ? "it is back" : pictureOf(world)
+  return world.runUntil(() => world.active("ledger").length === 1, bound) ? "it is back" : overviewOf(world)
 }
 
 test.each(runs)("[S23] [P1] $layout, seed $seed: the service recovers automatically", ({ layout, seed }) => {

@@ -1,6 +1,6 @@
 /** What an accepted witness object grants, while the one before it had granted the quorum lease to others (SPEC W6, S3). */
 import { expect, test } from "vitest"
-import { voiceLease } from "../../protocol/witness/lease.ts"
+import { quorumLease } from "../../protocol/witness/lease.ts"
 import { calmConfigOf } from "../support/calm.ts"
 import { service } from "../support/config-builder.ts"
 import { World } from "./world/world.ts"
@@ -16,7 +16,7 @@ test.each([
   const letTo = (id: number) => {
     for (const way of [`${id}>@witness`, `@witness>${id}`]) world.cuts.delete(way)
   }
-  const epoch = () => world.witness.state.leases[voiceLease(world.core(1).self.site)]?.epoch ?? 0
+  const epoch = () => world.witness.state.leases[quorumLease(world.core(1).self.site)]?.epoch ?? 0
   world.start()
   expect(world.runUntil(() => world.active("ledger")[0] === 1, 10_000)).toBe(true)
   world.run(3000)

@@ -46,8 +46,8 @@ class SharedWorker implements PoolWorker {
   }
 
   #answer(type: "started" | "stopped"): void {
-    const told = this.#listeners.filter(({ event }) => event === "message")
-    for (const { callback } of told) callback({ type, __vitest_worker_response__: true })
+    const reported = this.#listeners.filter(({ event }) => event === "message")
+    for (const { callback } of reported) callback({ type, __vitest_worker_response__: true })
   }
 
   async stop(): Promise<void> {

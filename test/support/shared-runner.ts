@@ -8,7 +8,7 @@ import { type RunnerTestSuite, vi } from "vitest"
 import NativeRunner from "./native-runner.ts"
 
 /** Milliseconds allowed for whatever the last test asked to stop. */
-const patience = 2_000
+const timeout = 2_000
 
 // biome-ignore lint/style/noDefaultExport: Vitest takes the runner from there.
 export default class SharedRunner extends NativeRunner {
@@ -41,7 +41,7 @@ export default class SharedRunner extends NativeRunner {
     // Vitest would do this later, before the next file.
     vi.restoreAllMocks()
     const stillOpen = () => [...open()].filter((each) => !this.#open.has(each))
-    for (let waited = 0; waited < patience && stillOpen().length > 0; waited += 10) await sleep(10)
+    for (let waited = 0; waited < timeout && stillOpen().length > 0; waited += 10) await sleep(10)
     const now = settings()
     const names = new Set([...this.#settings.keys(), ...now.keys()])
     const changed = [...names].filter((name) => !Object.is(this.#settings.get(name), now.get(name)))

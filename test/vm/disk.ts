@@ -25,10 +25,10 @@ const startAgent = `quorumbeat agent ${key} --scheduling none 2>>/var/lib/agent.
 export async function replicateDisk(
   workplace: string,
   say: (text: string) => void,
-  told: (text: string) => void,
+  reported: (text: string) => void,
 ): Promise<void> {
   const image = await makePairImage(workplace, filesIn(workplace))
-  const machines = [1, 2].map((number) => new PairedMachine(number === 1 ? 1 : 2, image, workplace, told))
+  const machines = [1, 2].map((number) => new PairedMachine(number === 1 ? 1 : 2, image, workplace, reported))
   const [a1, a2] = machines
   if (a1 === undefined || a2 === undefined) return
   try {

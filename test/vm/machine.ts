@@ -140,7 +140,7 @@ function joinedPorts(path: string): readonly string[] {
 /** QEMU's machine protocol: lines of JSON; events come once it was greeted. */
 async function watchEvents(
   path: string,
-  told: (name: string, reason: string | undefined) => void,
+  reported: (name: string, reason: string | undefined) => void,
 ): Promise<void> {
   for (let attempt = 0; attempt < 100; attempt += 1) {
     const connection = createConnection(path)
@@ -155,7 +155,7 @@ async function watchEvents(
     connection.write('{"execute":"qmp_capabilities"}\n')
     createInterface({ input: connection }).on("line", (line) => {
       const { event, data } = JSON.parse(line)
-      if (event !== undefined) told(event, data?.reason)
+      if (event !== undefined) reported(event, data?.reason)
     })
     return
   }

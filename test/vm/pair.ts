@@ -11,7 +11,7 @@ import { waitFor } from "../support/cluster/waiting.ts"
 import type { Image } from "./image.ts"
 
 /** Time in ms for one command, in software emulation on a busy machine. */
-const patience = 900_000
+const timeout = 900_000
 /** The agent keeps its records only where more than 16 MiB are left. */
 const diskBytes = { state: 96 << 20, data: 16 << 20 }
 
@@ -23,11 +23,11 @@ export class PairedMachine {
   #process: Child | undefined
   #serial: Socket | undefined
   #printed = ""
-  readonly #told: (text: string) => void
+  readonly #reported: (text: string) => void
 
   /** The callback gets each command with its output. */
-  constructor(number: 1 | 2, image: Image, folder: string, told: (text: string) => void) {
-    this.#told = told
+  constructor(number: 1 | 2, image: Image, folder: string, reported: (text: string) => void) {
+    this.#reported = reported
     this.name = `a${number}`
     this.#number = number
     this.#image = image
@@ -83,7 +83,7 @@ export class PairedMachine {
   async until(what: string, command: string): Promise<void> {
     let log = ""
     const instead = (): string => log
-    await waitFor({ what: `${this.name}: ${what}`, limit: patience, interval: 3_000, instead }, async () => {
+    await waitFor({ what: `${this.name}: ${what}`, limit: timeout, interval: 3_000, instead }, async () => {
       this.#printed = ""
       this.#serial?.write(`{ ${command}; } || { tail -n 8 /var/lib/agent.log; false; }\n`)
       const { text, status } = await this.#answer(command)
@@ -110,7 +110,7 @@ export class PairedMachine {
   }
 
   #connect(name: string): Promise<Socket> {
-    return waitFor({ what: `${this.name}: ${name}`, limit: patience }, async () => {
+    return waitFor({ what: `${this.name}: ${name}`, limit: timeout }, async () => {
       const socket = createConnection(this.#path(`${name}${this.#number}`))
       const isOpen = await new Promise<boolean>((resolve) => {
         socket.on("connect", () => resolve(true))
@@ -122,10 +122,10 @@ export class PairedMachine {
 
   async #answer(command: string): Promise<{ readonly text: string; readonly status: number }> {
     const instead = () => this.#printed.slice(-2_000)
-    return await waitFor({ what: `${this.name}: ${command}`, limit: patience, instead }, () => {
+    return await waitFor({ what: `${this.name}: ${command}`, limit: timeout, instead }, () => {
       const [, text = "", status] = /([\s\S]*?)^END (\d+)\r?\n/m.exec(this.#printed) ?? []
       if (status === undefined) return undefined
-      this.#told(`${this.name}: ${command}: ${status}\n${text}`)
+      this.#reported(`${this.name}: ${command}: ${status}\n${text}`)
       return { text, status: Number(status) }
     })
   }

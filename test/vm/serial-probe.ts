@@ -16,7 +16,7 @@ export interface SerialFigures {
 const devices = ["/dev/ttyS1", "/dev/ttyS2"]
 const frameBytes = 250
 /** In ms. An emulated CPU is slow. */
-const patience = 20_000
+const timeout = 20_000
 
 for (const [baud, count] of [
   [115_200, 100],
@@ -44,7 +44,7 @@ for (const [baud, count] of [
     frame.writeUInt16BE(number)
     for (const port of [first, second]) port?.send(frame, 1)
     const isThere = () => devices.every((device) => arrived.has(`${device} ${number}`))
-    while (!isThere() && performance.now() < began + patience) await sleep(1)
+    while (!isThere() && performance.now() < began + timeout) await sleep(1)
   }
   const figures: SerialFigures = {
     ...{ baud, sent: 2 * count, arrived: arrived.size },

@@ -338,8 +338,8 @@ describe("answers of receivers", () => {
     await report(cluster, "service-failed", "one")
     const alarm = runAlarm(cluster)
     await asked.promise
-    const isTold = ({ receiver, state }: Delivery): boolean => receiver === "fast" && state === "delivered"
-    while (!(await deliveries(cluster)).some(isTold)) await scheduler.wait(5)
+    const isReported = ({ receiver, state }: Delivery): boolean => receiver === "fast" && state === "delivered"
+    while (!(await deliveries(cluster)).some(isReported)) await scheduler.wait(5)
     await report(cluster, "service-failed", "two")
     released.resolve()
     await alarm

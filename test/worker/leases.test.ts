@@ -5,8 +5,8 @@ import { describe, expect, it } from "vitest"
 import { millis, stretched } from "../../protocol/units.ts"
 import {
   mandate,
-  releaseOfMandate,
-  releaseOfVoice,
+  releaseOfTicket,
+  releaseOfQuorum,
   tag,
   voice,
   waited,
@@ -104,7 +104,7 @@ describe("a cluster", () => {
   it("[W13] leases can be released", async () => {
     const cluster = await TestCluster.create()
     await cluster.node(1).post([voice([1, 2], 5), mandate("a", 4)])
-    const reply = await cluster.node(2).post([releaseOfVoice([1, 2], 6, 1, true), releaseOfMandate("a", 4)])
+    const reply = await cluster.node(2).post([releaseOfQuorum([1, 2], 6, 1, true), releaseOfTicket("a", 4)])
     expect(reply.answers).toMatchObject([{ kind: "released" }, { kind: "released" }])
     expect(reply.leases).toMatchObject([
       { name: "voice:a", holder: undefined, ...tag(1, 2) },

@@ -263,7 +263,7 @@ describe("separate clusters", () => {
   it("[A13] a deleted cluster keeps its epochs; if it is created again, it has a new incarnation and grants higher epochs", async () => {
     const cluster = await created()
     await cluster.node(1).claim(mandate("a", 7))
-    const former = cluster.witness
+    const previous = cluster.witness
     await cluster.ask("DELETE", "")
     expect(await environment.CLUSTER.getByName(registryName).registeredClusters()).not.toContain(cluster.name)
     const document = await cluster.node(1).sign(cluster.node(1).summary())
@@ -271,7 +271,7 @@ describe("separate clusters", () => {
     await cluster.ask("GET", "", undefined, 404)
     const again: { witness: string; created: boolean } = await (await cluster.configure()).json()
     expect(again.created).toBe(true)
-    expect(again.witness, "nodes put it into quarantine until an operator accepts it").not.toBe(former)
+    expect(again.witness, "nodes put it into quarantine until an operator accepts it").not.toBe(previous)
     const reply = await cluster.node(1).post([], { challenge: again.witness })
     expect(reply.witness).toBe(again.witness)
     expect(reply.leases.find(({ name }) => name === "mandate:main")).toMatchObject({ epoch: 7 })

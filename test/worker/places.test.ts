@@ -121,18 +121,18 @@ describe("[W18] a cluster that moves to another object", () => {
 
   it("leaves an object behind that has nothing and never begins again", async () => {
     const cluster = await TestCluster.create()
-    const former = cluster.stub
+    const previous = cluster.stub
     await cluster.node(1).claim(mandate("a", 7))
     await cluster.ask("POST", "/move")
     for (const _ of [1, 2]) {
-      expect(await former.describe()).toBeUndefined()
-      expect(await former.post([])).toEqual({ kind: "unknown-cluster" })
+      expect(await previous.describe()).toBeUndefined()
+      expect(await previous.post([])).toEqual({ kind: "unknown-cluster" })
       // Another request may have looked for the object just before it was sealed.
-      const late = await former.configure(cluster.name, JSON.stringify(cluster.configuration()))
+      const late = await previous.configure(cluster.name, JSON.stringify(cluster.configuration()))
       expect(late).toMatchObject({ kind: "refused", detail: "the cluster has moved" })
-      await evictDurableObject(former)
+      await evictDurableObject(previous)
     }
-    const rows = await runInDurableObject(former, (_instance, { storage }) =>
+    const rows = await runInDurableObject(previous, (_instance, { storage }) =>
       handedOver(storage).flatMap((table) => storage.sql.exec(`SELECT * FROM ${table}`).toArray()),
     )
     expect(rows).toEqual([])

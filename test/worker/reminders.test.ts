@@ -58,7 +58,7 @@ it("[A18] an alert stays open at Alertmanager as long as its incident, but only 
   await report("service-started")
   await time.run(10_000, stepMs)
   expect(isFiring(), "it ends with its incident").toBe(false)
-  const former = sent.length
+  const previous = sent.length
   await time.run(5 * minute, stepMs)
-  expect(sent, "no reminders after the end").toHaveLength(former)
+  expect(sent, "no reminders after the end").toHaveLength(previous)
 })

@@ -4,7 +4,7 @@ import { evictDurableObject } from "cloudflare:test"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
 import { epoch, millis, stretched } from "../../protocol/units.ts"
 import { Tables } from "../../worker/storage/schema.ts"
-import { mandate, releaseOfMandate, tag, voice, waited } from "../unit/worker/arbiter/builder.ts"
+import { mandate, releaseOfTicket, tag, voice, waited } from "../unit/worker/arbiter/builder.ts"
 import { dump, readRecord, restoreRecord } from "./stored.ts"
 import { readReply, TestCluster, tagIn } from "./witness-client.ts"
 
@@ -29,7 +29,7 @@ describe("an outdated instance", () => {
       [voice([1, 2], 5)],
       [mandate("a", 4, { seen: tag(4, 1) })],
       [mandate("a", 4)],
-      [releaseOfMandate("a", 4)],
+      [releaseOfTicket("a", 4)],
     ]
     for (const claims of positives) {
       const document = await node.sign(node.summary(claims))
@@ -129,13 +129,13 @@ describe("the wall clock", () => {
       vi.setSystemTime(start + (steps[post % steps.length] ?? 0))
       post += 1
     }
-    const told: object[] = []
+    const reported: object[] = []
     const say = async (
       id: number,
       claim: Parameters<ReturnType<TestCluster["node"]>["claim"]>[0],
     ): Promise<void> => {
       step()
-      told.push(await cluster.node(id).claim(claim))
+      reported.push(await cluster.node(id).claim(claim))
     }
     vi.useFakeTimers({ toFake: ["Date"] })
     await say(1, voice([1, 2], 5, { memo: { base: 0, text: "m" } }))
@@ -150,7 +150,7 @@ describe("the wall clock", () => {
     await evictDurableObject(cluster.stub)
     await say(11, mandate("b", 5, { seen: tag(5, 3) }))
     vi.useRealTimers()
-    return told
+    return reported
   }
 
   it("[W3] changes no decision, whether it jumps by 20 s or a day or stands still", async () => {

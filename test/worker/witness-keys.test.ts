@@ -12,14 +12,14 @@ import {
   type TestKey,
 } from "./witness-client.ts"
 
-let former = ""
+let previous = ""
 let next: TestKey
 let changing = environment
 
 beforeAll(async () => {
   next = await generateKey()
   changing = { ...environment, WITNESS_KEY_NEXT: JSON.stringify(await jose.exportJWK(next.privateKey)) }
-  former = (await (await send("/v1/witness")).json<{ public_key: string }>()).public_key
+  previous = (await (await send("/v1/witness")).json<{ public_key: string }>()).public_key
 })
 
 afterAll(() => {
@@ -72,16 +72,16 @@ async function keyUse(cluster: TestCluster, secrets = changing): Promise<Use | u
 it("signs each reply with the key that the sender knows, and with the old one for older agents", async () => {
   const cluster = await TestCluster.create()
   expect(await opens(await post(cluster, 1, next.publicKey), next.publicKey)).toBe(true)
-  for (const known of [former, undefined, "unknown"])
-    expect(await opens(await post(cluster, 1, known), former)).toBe(true)
+  for (const known of [previous, undefined, "unknown"])
+    expect(await opens(await post(cluster, 1, known), previous)).toBe(true)
 })
 
 it("signs the list of its keys with each of them, so that a cluster can take the next one", async () => {
   const answer = await send("/v1/witness", {}, changing)
   const { public_key, keys } = await answer.json<{ public_key: string; keys: readonly string[] }>()
-  expect(public_key, "older agents and new clusters of them know this one").toBe(former)
-  const both = { public_keys: [former, next.publicKey] }
-  for (const [index, key] of [former, next.publicKey].entries()) {
+  expect(public_key, "older agents and new clusters of them know this one").toBe(previous)
+  const both = { public_keys: [previous, next.publicKey] }
+  for (const [index, key] of [previous, next.publicKey].entries()) {
     expect(await opens(keys[index] ?? "", key)).toBe(true)
     expect(JSON.parse(atob((keys[index] ?? "").split(".")[1] ?? ""))).toEqual(both)
   }
@@ -91,7 +91,7 @@ it("continues with the current key if the next one cannot be used, or is the sam
   const cluster = await TestCluster.create()
   for (const WITNESS_KEY_NEXT of ["no key", environment.WITNESS_KEY ?? ""]) {
     const secrets = { ...environment, WITNESS_KEY_NEXT }
-    expect(await opens(await post(cluster, 1, former, secrets), former)).toBe(true)
+    expect(await opens(await post(cluster, 1, previous, secrets), previous)).toBe(true)
     const { keys } = await (await send("/v1/witness", {}, secrets)).json<{ keys: readonly string[] }>()
     expect(keys).toHaveLength(1)
   }
@@ -99,13 +99,13 @@ it("continues with the current key if the next one cannot be used, or is the sam
 
 it("knows which nodes still need the old key", async () => {
   const cluster = await TestCluster.create()
-  await post(cluster, 1, former)
+  await post(cluster, 1, previous)
   expect((await keyUse(cluster))?.nodes).toEqual(["1", "2", "11", "12"])
   for (const node of [1, 2, 11]) await post(cluster, node, next.publicKey)
   expect((await keyUse(cluster))?.nodes, "this one is away").toEqual(["12"])
   await post(cluster, 12, next.publicKey)
   expect(await keyUse(cluster)).toBeUndefined()
-  await post(cluster, 2, former)
+  await post(cluster, 2, previous)
   expect((await keyUse(cluster))?.nodes, "an old file was restored").toEqual(["2"])
   expect(await keyUse(cluster, environment), "there is one key only").toBeUndefined()
   expect((await send("/v1/witness/clusters", {}, changing)).status).toBe(401)

@@ -14,11 +14,11 @@ export async function attempt(
   const target = webhookTarget(request.url, policy)
   if (target.kind === "error") return { kind: "failed", reason: target.error }
   // `AbortSignal.timeout` would keep its timer after the response and prevent the object from hibernating.
-  const patience = new AbortController()
-  const timer = setTimeout(() => patience.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
+  const timeout = new AbortController()
+  const timer = setTimeout(() => timeout.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
   try {
     const { url, ...init } = request
-    const response = await fetch(url, { ...init, redirect: "manual", signal: patience.signal })
+    const response = await fetch(url, { ...init, redirect: "manual", signal: timeout.signal })
     return {
       kind: "answered",
       status: response.status,

@@ -108,20 +108,20 @@ export class StoredOutbox {
     this.#wake()
   }
 
-  replay(former: QueuedNotification, now: WallTime): void {
-    this.#store(replay(this.#outbox, former, now))
+  replay(previous: QueuedNotification, now: WallTime): void {
+    this.#store(replay(this.#outbox, previous, now))
     this.#wake()
   }
 
   /** Switches to new receivers, within the transaction that stores them. Returns the events to store. */
   replaceReceivers(
     receivers: readonly Receiver[],
-    former: readonly Receiver[],
+    previous: readonly Receiver[],
     now: WallTime,
   ): readonly PlacedEvent[] {
     this.#receivers = new Map(receivers.map((receiver) => [receiver.name, traitsOf(receiver)]))
     this.#tables.storeSetting("traits", JSON.stringify(Object.fromEntries(this.#receivers)))
-    return this.#store(replaceReceivers(this.#outbox, former, receivers, now))
+    return this.#store(replaceReceivers(this.#outbox, previous, receivers, now))
   }
 
   /** Why a receiver is failing; `undefined` if it works. */

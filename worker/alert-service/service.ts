@@ -277,13 +277,13 @@ export class AlertService {
     const { rules, secrets, warnings } = parsed.value
     if (kind === "replace-rules") {
       // Without their key, the old receivers cannot be compared, so all are treated as changed.
-      const { receivers: former } = await this.#secrets.read().catch(() => noSecrets)
+      const { receivers: previous } = await this.#secrets.read().catch(() => noSecrets)
       const sealed = await this.#secrets.seal(secrets)
       const now = readClock()
       this.#dependencies.commit(now, () => {
         this.#secrets.store(sealed)
         this.tables.storeSetting("heartbeat_every_ms", String(secrets.heartbeat?.every ?? ""))
-        const events = this.#outbox.replaceReceivers(secrets.receivers, former, now)
+        const events = this.#outbox.replaceReceivers(secrets.receivers, previous, now)
         this.incidents.replaceRules(rules, now)
         return events
       })

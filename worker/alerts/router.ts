@@ -126,8 +126,8 @@ function settle(state: AlertState, before: Incidents, circumstances: Circumstanc
   const changedIds = new Set(changed.map(([, { id }]) => id))
   // An incident that began or ended can change which others are suppressed, in any group.
   const shifted = changed.some(([symptom, incident]) => {
-    const former = before.get(symptom)
-    return (former !== undefined && isFiring(former)) !== isFiring(incident)
+    const previous = before.get(symptom)
+    return (previous !== undefined && isFiring(previous)) !== isFiring(incident)
   })
   const { groups: enrolled, remarks: unrouted } = enrol(state, changed, circumstances, now)
   const byId = new Map([...state.incidents.values()].map((incident) => [incident.id, incident]))

@@ -32,8 +32,8 @@ const arbitrationWindowDefault = millis(50)
 /** Three keepalives, 30 s apart. Other sites report a silent site within seconds (SPEC A2). */
 const deadManDefault = millis(90_000)
 const intervalDefault = millis(2_000)
-const voiceTtlDefault = millis(10_000)
-const mandateTtlDefault = millis(10_000)
+const quorumTtlDefault = millis(10_000)
+const ticketTtlDefault = millis(10_000)
 
 const duration = (min: number, max: number) =>
   v.pipe(v.number(), v.minValue(min), v.maxValue(max), v.transform(millis))
@@ -55,8 +55,8 @@ const configurationSchema = v.object({
   nodes: v.pipe(listOf(nodeEntrySchema, nodesMax), v.minLength(1)),
   preferred_nodes: v.optional(listOf(nodeSchema, nodesMax), () => []),
   rho: v.optional(v.pipe(v.number(), v.minValue(0), v.maxValue(0.1)), 0.001),
-  voice_ttl_ms: v.optional(ttlSchema, voiceTtlDefault),
-  mandate_ttl_ms: v.optional(ttlSchema, mandateTtlDefault),
+  voice_ttl_ms: v.optional(ttlSchema, quorumTtlDefault),
+  mandate_ttl_ms: v.optional(ttlSchema, ticketTtlDefault),
   interval_ms: v.optional(duration(100, 60_000), intervalDefault),
   arbitration_window_ms: v.optional(duration(0, 1_000), arbitrationWindowDefault),
   dead_man_ms: v.optional(duration(5_000, 3_600_000), deadManDefault),

@@ -137,11 +137,11 @@ function seen(
 function withSuspect(
   all: readonly Suspect[],
   others: readonly Suspect[],
-  former: Suspect | undefined,
+  previous: Suspect | undefined,
   suspect: Suspect,
 ): readonly Suspect[] {
-  if (former !== undefined)
-    return all.flatMap((each) => (each === former ? [suspect] : others.includes(each) ? [each] : []))
+  if (previous !== undefined)
+    return all.flatMap((each) => (each === previous ? [suspect] : others.includes(each) ? [each] : []))
   return [...others.toSorted((a, b) => a.lastSeenAt - b.lastSeenAt).slice(1 - suspectsMax), suspect]
 }
 
@@ -183,21 +183,21 @@ type Known = Omit<Screened, "barred">
 /** Records what a coordinator reports about its members. */
 function noteRing(state: ArbiterState, watch: CopyWatch, summary: Summary, at: Screening): Known {
   const { view, site } = summary
-  const { [site]: former = {}, ...otherRings } = watch.rings
+  const { [site]: previous = {}, ...otherRings } = watch.rings
   if (view === undefined) return { state, watch }
   // The last member of a ring still vouches for itself against a suspect that appeared before the ring ended.
   const isContested =
-    former[summary.node] === summary.incarnation &&
+    previous[summary.node] === summary.incarnation &&
     watch.suspects.some((each) => each.node === summary.node && !isSameStart(each, summary))
   if (view.members.length === 1 && !isContested)
-    return { state, watch: summary.node in former ? { ...watch, rings: otherRings } : watch }
+    return { state, watch: summary.node in previous ? { ...watch, rings: otherRings } : watch }
   const members = summary.state.nodes.flatMap(({ node, incarnation }) =>
     incarnation !== undefined && view.members.includes(node) ? [[node, incarnation] as const] : [],
   )
   const ring = Object.fromEntries(members)
   // A suspect that has joined the ring was a restart.
   const suspects = watch.suspects.filter(
-    ({ node, incarnation }) => ring[node] !== incarnation || former[node] === incarnation,
+    ({ node, incarnation }) => ring[node] !== incarnation || previous[node] === incarnation,
   )
   let known: Known = { state, watch: { rings: { ...watch.rings, [site]: ring }, suspects } }
   for (const [node, incarnation] of members) known = noteMember(known, { node, site }, incarnation, at)

@@ -31,8 +31,8 @@ export function nextRenewals(
   renewal: MemberRenewal,
 ): LeaseEntry["renewals"] {
   if (!isMember(claim)) return undefined
-  const former = sameHolder(grant?.holder, holder) ? renewals : undefined
-  return { ...former, [renewal.claim.node]: renewal }
+  const previous = sameHolder(grant?.holder, holder) ? renewals : undefined
+  return { ...previous, [renewal.claim.node]: renewal }
 }
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import { sameRing } from "../../protocol/units.ts"
-import { voiceLease } from "../../protocol/witness/lease.ts"
+import { quorumLease } from "../../protocol/witness/lease.ts"
 import type { Registration, Reply, Summary } from "../../protocol/witness/summaries.ts"
 import { isOtherProposal, submissionOf } from "./arbiter.ts"
 import { parseConfiguration, type WitnessConfiguration } from "./configuration.ts"
@@ -36,7 +36,7 @@ function mayRegister(
   { majorityAlone }: Registration,
 ): boolean {
   if (view === undefined) return false
-  const holder = leases[voiceLease(site)]?.grant?.holder
+  const holder = leases[quorumLease(site)]?.grant?.holder
   return majorityAlone || (holder?.kind === "view" && sameRing(holder.ring, view.ring))
 }
 

@@ -218,10 +218,10 @@ export class ClusterStore {
   #createRecord(): void {
     const { tables } = this.#dependencies
     const fresh = newRecord(crypto.randomUUID(), readClock())
-    const former = tables.record()
-    if (former === undefined) return tables.createRecord(JSON.stringify(fresh))
-    const { leases }: WitnessRecord = JSON.parse(former.text)
-    tables.replaceRecord(former.revision, JSON.stringify({ ...fresh, leases }))
+    const previous = tables.record()
+    if (previous === undefined) return tables.createRecord(JSON.stringify(fresh))
+    const { leases }: WitnessRecord = JSON.parse(previous.text)
+    tables.replaceRecord(previous.revision, JSON.stringify({ ...fresh, leases }))
   }
 
   #load(): void {

@@ -1,5 +1,5 @@
 /** The lanes of the timeline: the state of each subject over time. */
-import type { Happening, Tone } from "./picture.ts"
+import type { TimelineEntry, Tone } from "./picture.ts"
 
 export interface Span {
   readonly from: number
@@ -14,9 +14,9 @@ export interface Lane {
 }
 
 /** Entries must be sorted by time. A lane starts at its first entry, because nothing earlier is known. */
-export function lanesOf(happenings: readonly Happening[], until: number): readonly Lane[] {
+export function lanesOf(timeline: readonly TimelineEntry[], until: number): readonly Lane[] {
   const lanes = new Map<string, Span[]>()
-  for (const { at, lane } of happenings) {
+  for (const { at, lane } of timeline) {
     if (lane === undefined) continue
     // Ignore the end of an incident that never opened.
     if (lane.state === "ended" && !lanes.has(lane.name)) continue

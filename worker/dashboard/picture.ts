@@ -6,7 +6,7 @@ import type { LaneChange } from "../../protocol/events/display.ts"
 
 export type { Tone } from "../../protocol/events/entry.ts"
 
-export interface Picture {
+export interface Overview {
   readonly cluster: string
   /** The source of the data: a node name, or `the witness`. */
   readonly from: string
@@ -95,7 +95,7 @@ export interface LinkRow {
 }
 
 /** An entry of the timeline. */
-export interface Happening {
+export interface TimelineEntry {
   readonly at: number
   readonly text: string
   readonly severity: "info" | "warning" | "critical"

@@ -9,7 +9,7 @@ export function json(text: string, status = 200): Response {
 /** Longer responses are sent in chunks of this length, in UTF-16 units. */
 const partUnits = 32_768
 /** A client that takes longer for one chunk is disconnected, because the rest waits in memory. */
-const patienceMs = 15_000
+const timeoutMs = 15_000
 
 function inParts(text: string): ReadableStream<Uint8Array> {
   const encoder = new TextEncoder()
@@ -23,7 +23,7 @@ function inParts(text: string): ReadableStream<Uint8Array> {
       controller.enqueue(encoder.encode(text.slice(at, end)))
       at = end
       if (at >= text.length) controller.close()
-      else late = setTimeout(() => controller.error(new Error("the client is too slow")), patienceMs)
+      else late = setTimeout(() => controller.error(new Error("the client is too slow")), timeoutMs)
     },
     cancel: () => clearTimeout(late),
   })

@@ -48,7 +48,7 @@ export async function readTextBody(
 }
 
 /** Timeout for a whole body of at most 64 KB. */
-const patienceMs = 15_000
+const timeoutMs = 15_000
 
 /** The whole stream, unless it is longer than `bytesMax`, even if its Content-Length claims less. */
 async function readAtMost(
@@ -63,7 +63,7 @@ async function readAtMost(
   const timer = setTimeout(() => {
     isLate = true
     void reader.cancel().catch(() => undefined)
-  }, patienceMs)
+  }, timeoutMs)
   try {
     for (;;) {
       const read = await reader.read()

@@ -9,14 +9,14 @@ import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 
 /** Time in ms for the status to reflect the last command. */
-const patience = 2_000
+const timeout = 2_000
 
 /** Fails if an absent node may still run one of the services. Agents of 0.1.0 do not report this. */
 export async function refuseAbsentOwners(
   runtimeDirectory: string,
   services: readonly ServiceName[],
 ): Promise<void> {
-  const deadline = performance.now() + patience
+  const deadline = performance.now() + timeout
   while (services.length > 0) {
     const { unproved_stops = [] } = await fetchStatus(runtimeDirectory, "often")
     const open = unproved_stops.filter(({ service }) => services.some((name) => name === service))
@@ -39,7 +39,7 @@ function obstacle({ service, nodes }: UnprovedStop): string {
 
 /** Lists blocked services. A confirmation is valid for one membership, and the change starts a new one. */
 export async function nameBlocked(runtimeDirectory: string, services: readonly ServiceName[]): Promise<void> {
-  const deadline = performance.now() + patience
+  const deadline = performance.now() + timeout
   while (services.length > 0 && performance.now() < deadline) {
     const { status } = await fetchStatus(runtimeDirectory, "often")
     const started = status.services.filter(({ name }) => services.some((each) => each === name))

@@ -58,10 +58,10 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   let { destroyed = [] } = consent
   const unknown = destroyed.find((site) => !active.sites.some(({ name }) => name === site))
   if (unknown !== undefined) throw usageFailure(`--destroyed ${unknown}: the cluster has no such site`)
-  const former = await fetchConfigurationText(runtimeDirectory)
+  const previous = await fetchConfigurationText(runtimeDirectory)
   const own = siteId((await fetchStatus(runtimeDirectory)).status.node.site)
   if (destroyed.includes(own)) throw usageFailure(`--destroyed ${own}: this node belongs to that site`)
-  const plan = (next: ClusterConfig, file: string) => stepsTo(active, next, file, former, { destroyed, own })
+  const plan = (next: ClusterConfig, file: string) => stepsTo(active, next, file, previous, { destroyed, own })
   const left = stepsOfRepetition(active, change, read.value, plan)
   if (left !== undefined) destroyed = active.nextStep?.destroyed ?? destroyed
   else if (active.nextStep !== undefined) print("this replaces the remaining steps of an unfinished change")

@@ -19,7 +19,7 @@ const startTimeout = 15_000
 const newLinksTimeout = 20_000
 const knownLinksTimeout = 10_000
 
-export interface Making {
+export interface StepOptions {
   readonly runtimeDirectory: string
   readonly destroyed: readonly SiteId[]
   /** Checksum of the applied file. It identifies a repeated command. */
@@ -27,13 +27,13 @@ export interface Making {
 }
 
 /** Resolves when the last step is active. Without steps, it cleans up after an interrupted command. */
-export async function makeSteps(steps: readonly Step[], making: Making): Promise<void> {
-  const { runtimeDirectory, checksum, destroyed } = making
+export async function makeSteps(steps: readonly Step[], options: StepOptions): Promise<void> {
+  const { runtimeDirectory, checksum, destroyed } = options
   const status = await awaitQuorum(runtimeDirectory, steps.length === 0 ? 0 : startTimeout)
   const own = siteId(status.node.site)
   const [first] = steps
   if (first !== undefined && stepsAt(steps, own).length === 0) throw orderedElsewhere(first)
-  const orders = ordersOf(steps, own, making)
+  const orders = ordersOf(steps, own, options)
   const stopped = steps.flatMap((step) => stoppable(step, destroyed))
   const isSimple = steps.length <= 1 && stopped.length === 0
   if (status.configuration.stops_services === true || isSimple) {
@@ -54,7 +54,7 @@ export async function makeSteps(steps: readonly Step[], making: Making): Promise
 }
 
 /** Each step with those that follow it. */
-export function ordersOf(steps: readonly Step[], own: SiteId, making: Making): readonly Order[] {
+export function ordersOf(steps: readonly Step[], own: SiteId, options: StepOptions): readonly Order[] {
   const { version: lastVersion = 0, newestKey } = steps.at(-1)?.to ?? {}
   const orders: Order[] = []
   let nextStep: NextStep | undefined
@@ -66,9 +66,9 @@ export function ordersOf(steps: readonly Step[], own: SiteId, making: Making): r
       )
       nextStep = undefined
     }
-    const destroyed = making.destroyed.filter((site) => from.sites.some(({ name }) => name === site))
+    const destroyed = options.destroyed.filter((site) => from.sites.some(({ name }) => name === site))
     const timeout = Math.max(from.timings.wanSilent + knownLinksTimeout, newLinksTimeout)
-    orders.unshift({ step, nextStep, runtimeDirectory: making.runtimeDirectory, destroyed, timeout })
+    orders.unshift({ step, nextStep, runtimeDirectory: options.runtimeDirectory, destroyed, timeout })
     nextStep = {
       document: documentOf(text, nextStep),
       site: change.site ?? own,

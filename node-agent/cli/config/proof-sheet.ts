@@ -8,8 +8,8 @@ import { figure, timingProofs } from "../../../protocol/configuration/checks/tim
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import {
   expectedVotes,
-  mandateMajority,
-  mandateVoters,
+  ticketMajority,
+  ticketVoters,
   siteLayout,
 } from "../../../protocol/configuration/votes.ts"
 import { assumed, type FaultBound, faultBounds } from "../../../protocol/proof-sheet/failover.ts"
@@ -68,8 +68,8 @@ function siteVotes(config: ClusterConfig): readonly string[] {
 function ticketVotes(config: ClusterConfig): readonly string[] {
   if (config.sites.length < 2) return []
   return config.tickets.map(({ name }) => {
-    const voters = mandateVoters(config, name).map((each) => (each.kind === "site" ? each.site : "witness"))
-    return `V10  ticket ${name}: ${mandateMajority(config, name)} of ${voters.length}: ${voters.join(", ")}`
+    const voters = ticketVoters(config, name).map((each) => (each.kind === "site" ? each.site : "witness"))
+    return `V10  ticket ${name}: ${ticketMajority(config, name)} of ${voters.length}: ${voters.join(", ")}`
   })
 }
 

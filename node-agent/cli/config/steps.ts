@@ -53,17 +53,17 @@ export function stepsTo(
   active: ClusterConfig,
   next: ClusterConfig,
   text: string,
-  former: string,
+  previous: string,
   { destroyed = [], own }: StepContext = {},
 ): readonly Step[] {
   const direct = stepTo(active, next, text, destroyed)
   if (isPossible(direct)) return [direct]
-  const reduced = withoutReplaced(active, next, former, destroyed)
+  const reduced = withoutReplaced(active, next, previous, destroyed)
   const ways = [
-    ...besideFormerLinks(active, next, text, former),
+    ...besideOldLinks(active, next, text, previous),
     ...(reduced === undefined ? [] : [[reduced]]),
-    ...filesWithoutWitness(active, next, former, own),
-    filesOneByOne(active, next, { former, text, own }),
+    ...filesWithoutWitness(active, next, previous, own),
+    filesOneByOne(active, next, { former: previous, text, own }),
   ]
   for (const between of ways) {
     const steps = chained(active, next.version, [...between, text], destroyed)
@@ -134,7 +134,7 @@ function isPossible({ from, to, change }: Step): boolean {
 function withoutReplaced(
   active: ClusterConfig,
   next: ClusterConfig,
-  former: string,
+  previous: string,
   destroyed: readonly SiteId[],
 ): string | undefined {
   const tickets = ticketsWithOtherSites(active, next, destroyed)
@@ -148,23 +148,23 @@ function withoutReplaced(
   )
   const isExchanged = exchangesWitness(active, next)
   if (isReplicated || (tickets.length === 0 && services.length === 0 && !isExchanged)) return undefined
-  const others = services.reduce((text, name) => withoutService(text, name, next.version), former)
+  const others = services.reduce((text, name) => withoutService(text, name, next.version), previous)
   const rest = tickets.length === 0 ? others : withoutTickets(others, active, tickets)
   return isExchanged ? withoutWitness(rest, active) : rest
 }
 
 /** Alternative sequences of intermediate files for nodes that would lose all paths, in order of trial. */
-function besideFormerLinks(
+function besideOldLinks(
   active: ClusterConfig,
   next: ClusterConfig,
   text: string,
-  former: string,
+  previous: string,
 ): readonly (readonly string[])[] {
   if (!next.sites.some(({ name }) => severedPairs(active, next, name).length > 0)) return []
   const inTwoSteps = [...(active.nodes[0]?.links.keys() ?? [])].map((link) => [
-    withLinks(text, next, besideFormer(active, next, link), next.version),
+    withLinks(text, next, besideOld(active, next, link), next.version),
   ])
-  return [...inTwoSteps, besideOneMoreLink(active, next, text, former)]
+  return [...inTwoSteps, besideOneMoreLink(active, next, text, previous)]
 }
 
 function stepTo(from: ClusterConfig, to: ClusterConfig, text: string, destroyed: readonly SiteId[]): Step {
@@ -177,7 +177,7 @@ function read(text: string): { readonly text: string; readonly config: ClusterCo
 }
 
 /** Each node's new links, then its old link with this index. */
-function besideFormer(active: ClusterConfig, next: ClusterConfig, link: number): NodeLinks {
+function besideOld(active: ClusterConfig, next: ClusterConfig, link: number): NodeLinks {
   return new Map(
     severedNodes(active, next, next).map((node) => {
       const kept = active.nodes.find(({ id }) => id === node.id)?.links[link]
@@ -194,7 +194,7 @@ function besideOneMoreLink(
   active: ClusterConfig,
   next: ClusterConfig,
   text: string,
-  former: string,
+  previous: string,
 ): readonly string[] {
   const port = freePort([active, next])
   const withOneMore = (config: ClusterConfig): NodeLinks =>
@@ -205,7 +205,7 @@ function besideOneMoreLink(
       }),
     )
   return [
-    withLinks(former, active, withOneMore(active), next.version),
+    withLinks(previous, active, withOneMore(active), next.version),
     withLinks(text, next, withOneMore(next), next.version),
   ]
 }

@@ -16,7 +16,7 @@ import { withoutWitness, withVotes } from "./text/cluster-text.ts"
 export function filesWithoutWitness(
   active: ClusterConfig,
   next: ClusterConfig,
-  former: string,
+  previous: string,
   own: SiteId | undefined,
 ): readonly (readonly string[])[] {
   const goes = active.witness !== undefined && (next.witness === undefined || exchangesWitness(active, next))
@@ -30,10 +30,10 @@ export function filesWithoutWitness(
     const breaker = next.sites.find(({ name }) => name === site)?.tieBreaker
     const nodes = active.nodes.filter((node) => node.site === site)
     const chosen = nodes.find(({ id }) => id === breaker) ?? nodes[0]
-    if (chosen !== undefined) files.push(withVotes(files.at(-1) ?? former, chosen, chosen.votes + 1))
+    if (chosen !== undefined) files.push(withVotes(files.at(-1) ?? previous, chosen, chosen.votes + 1))
   }
   // A next file without a witness may follow directly. Otherwise a version without one comes in between. No
   // site needs a tie-breaker there, because all vote totals are odd.
-  const without = withoutWitness(files.at(-1) ?? former, { ...active, nodes: [] })
+  const without = withoutWitness(files.at(-1) ?? previous, { ...active, nodes: [] })
   return [files, [...files, without]]
 }

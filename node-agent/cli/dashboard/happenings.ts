@@ -1,16 +1,16 @@
 /** The history of a cluster as the timeline shows it. */
 import { incidentLanes } from "../../../protocol/events/display.ts"
-import type { Happening, Tone } from "../../../worker/dashboard/picture.ts"
+import type { TimelineEntry, Tone } from "../../../worker/dashboard/picture.ts"
 import type { Transition } from "../../host/control/transitions.ts"
 import type { Source } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
 
 /** Lanes show this node's view. The text entries come from all nodes. */
-export function happeningsOf(own: string, sources: readonly Source[]): readonly Happening[] {
+export function timelineOf(own: string, sources: readonly Source[]): readonly TimelineEntry[] {
   const lanes = sources
     .filter(({ name }) => name === own)
     .flatMap(({ entries }) =>
-      entries.flatMap((entry): Happening[] =>
+      entries.flatMap((entry): TimelineEntry[] =>
         entry.kind === "change"
           ? [{ at: entry.at_ms, text: "", severity: "info", lane: laneOf(entry.change) }]
           : [],
@@ -20,18 +20,18 @@ export function happeningsOf(own: string, sources: readonly Source[]): readonly 
     entries.flatMap((entry) =>
       entry.kind === "event"
         ? incidentLanes(entry.event).map(
-            (lane): Happening => ({ at: entry.at_ms, text: "", severity: "info", lane }),
+            (lane): TimelineEntry => ({ at: entry.at_ms, text: "", severity: "info", lane }),
           )
         : [],
     ),
   )
-  const told = mergeHistories(sources).map(
-    ({ at_ms, text, severity }): Happening => ({ at: at_ms, text, severity }),
+  const reported = mergeHistories(sources).map(
+    ({ at_ms, text, severity }): TimelineEntry => ({ at: at_ms, text, severity }),
   )
-  return [...lanes, ...incidents, ...told].toSorted((a, b) => a.at - b.at)
+  return [...lanes, ...incidents, ...reported].toSorted((a, b) => a.at - b.at)
 }
 
-function laneOf({ what, subject, to, more }: Transition): Happening["lane"] {
+function laneOf({ what, subject, to, more }: Transition): TimelineEntry["lane"] {
   switch (what) {
     case "view":
       return {

@@ -2,7 +2,7 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { formatLink, linksOf } from "../../../protocol/configuration/spare-links.ts"
-import type { LinkRow, NodeRow, Picture, ServiceRow, TicketRow } from "../../../worker/dashboard/picture.ts"
+import type { LinkRow, NodeRow, Overview, ServiceRow, TicketRow } from "../../../worker/dashboard/picture.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { nextFailureLines } from "../status/headline.ts"
@@ -10,7 +10,7 @@ import { siteLossWords } from "../status/site-loss.ts"
 import { judge } from "../status/verdict.ts"
 
 /** `now` is this machine's wall-clock time. */
-export function pictureOf(answer: StatusAnswer, config: ClusterConfig, now: number): Picture {
+export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: number): Overview {
   const { status } = answer
   const verdict = judge(answer)
   const { witness, node } = status

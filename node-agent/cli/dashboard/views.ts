@@ -8,8 +8,8 @@ import type { HistoryEntry } from "../../host/control/history/history.ts"
 import { fetchConfiguration, fetchHistory, fetchStatus } from "../agent-client.ts"
 import { gatherHistory } from "../history/gather.ts"
 import { readPastTime } from "../time.ts"
-import { happeningsOf } from "./happenings.ts"
-import { pictureOf } from "./picture.ts"
+import { timelineOf } from "./happenings.ts"
+import { overviewOf } from "./picture.ts"
 
 export type PageName = "overview" | "heartbeats" | "timeline" | "what-if" | "changes"
 
@@ -49,9 +49,9 @@ export class Views {
     if (this.#config?.checksum !== checksum) await this.#configuration()
     const config = this.#config ?? (await this.#configuration())
     const now = this.#now()
-    const picture = pictureOf(answer, config, now)
+    const overview = overviewOf(answer, config, now)
     return {
-      page: { kind: name, picture, canOperate: true },
+      page: { kind: name, picture: overview, canOperate: true },
       ...{ now, age: answer.age_ms, staleAfter },
       live: { kind: "stream", path: `live?page=${name}` },
     }
@@ -69,8 +69,8 @@ export class Views {
     const until = this.#now()
     const from = readPastTime("since", since)
     const { sources, gaps } = await gatherHistory(this.#runtimeDirectory, from, undefined)
-    const happenings = happeningsOf(sources[0]?.name ?? "", sources)
-    return { kind: "timeline", data: { from, until, happenings, gaps } }
+    const timeline = timelineOf(sources[0]?.name ?? "", sources)
+    return { kind: "timeline", data: { from, until, happenings: timeline, gaps } }
   }
 
   /** Commands that this node's agent received, newest first. */

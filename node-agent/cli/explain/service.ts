@@ -25,8 +25,8 @@ export async function explainService(
   { runtimeDirectory, stateDirectory }: Where,
   at: number | undefined,
 ): Promise<readonly string[]> {
-  const lines = at === undefined ? presentLines(service, outlook) : []
-  const record = at === undefined ? await presentRecord(runtimeDirectory) : recordOf(stateDirectory, at)
+  const lines = at === undefined ? currentLines(service, outlook) : []
+  const record = at === undefined ? await currentRecord(runtimeDirectory) : recordOf(stateDirectory, at)
   const until = instant(
     at === undefined ? Number.MAX_VALUE : record.heading.monotonic - (record.heading.wall - at),
   )
@@ -42,7 +42,7 @@ export async function explainService(
   return [...lines, ...(lines.length === 0 ? [] : [""]), ...takeoverLines(service.name, takeover, timeOf)]
 }
 
-function presentLines(
+function currentLines(
   { name, state, owner, reason, unable = [], preferred }: Service,
   outlook: NonNullable<NodeStatus["outlook"]>,
 ): readonly string[] {
@@ -164,7 +164,7 @@ const quorumWords = {
 } as const
 
 /** The agent's in-memory flight record, which it writes to a temporary file. */
-async function presentRecord(runtimeDirectory: string): Promise<FlightRecord> {
+async function currentRecord(runtimeDirectory: string): Promise<FlightRecord> {
   const path = await keepRecordAt(runtimeDirectory)
   try {
     return readRecord(path)

@@ -42,10 +42,10 @@ export const history = command("history", {
     const { sources, gaps } = await gatherHistory(runtimeDirectory, since, witness)
     const { service } = values
     const all = mergeHistories(sources, service)
-    const told = all.some(({ subject }) => service === undefined || subject === service) ? all : []
-    if (told.length === 0 && !isJson)
+    const reported = all.some(({ subject }) => service === undefined || subject === service) ? all : []
+    if (reported.length === 0 && !isJson)
       print(`nothing happened${service === undefined ? "" : ` to ${service}`} since ${timeText(since)}`)
-    for (const each of told)
+    for (const each of reported)
       show(each, () => `${timeText(each.at_ms)}  ${oneLine(each.text)}  [${each.by.join(" ")}]`)
     for (const gap of gaps) process.stderr.write(`incomplete: ${oneLine(gap)}\n`)
     return exitStatus.done

@@ -9,7 +9,7 @@ import type { HistoryEntry } from "../../host/control/history/history.ts"
 import type { Source } from "./gather.ts"
 import { sentenceOf } from "./sentences.ts"
 
-export interface Told {
+export interface HistoryLine {
   readonly at_ms: WallTime
   readonly text: string
   /** The name of a service, node, site, ticket or link. */
@@ -26,24 +26,24 @@ const sameWithinMs = 10_000
  * Entries of one node keep their order. Others are ordered by the nodes' clocks. With `service`, only its
  * entries and new memberships are kept.
  */
-export function mergeHistories(sources: readonly Source[], service?: string): readonly Told[] {
+export function mergeHistories(sources: readonly Source[], service?: string): readonly HistoryLine[] {
   const repeated = new Set(sources.flatMap(({ entries }) => repeatedAfterStart(entries)))
   const all = sources
-    .flatMap(({ name, entries }) => entries.flatMap((entry) => toldBy(name, entry, service)))
+    .flatMap(({ name, entries }) => entries.flatMap((entry) => reportedBy(name, entry, service)))
     .filter(({ key }) => !repeated.has(key))
     .toSorted((a, b) => a.at_ms - b.at_ms)
-  const latest = new Map<string, { told: Told; index: number }>()
-  const merged: Told[] = []
-  for (const { key, ...told } of all) {
+  const latest = new Map<string, { told: HistoryLine; index: number }>()
+  const merged: HistoryLine[] = []
+  for (const { key, ...reported } of all) {
     const known = latest.get(key)
-    if (known !== undefined && told.at_ms - known.told.at_ms <= sameWithinMs) {
-      const by = [...new Set([...known.told.by, ...told.by])].toSorted()
+    if (known !== undefined && reported.at_ms - known.told.at_ms <= sameWithinMs) {
+      const by = [...new Set([...known.told.by, ...reported.by])].toSorted()
       known.told = { ...known.told, by }
       merged[known.index] = known.told
       continue
     }
-    latest.set(key, { told, index: merged.length })
-    merged.push(told)
+    latest.set(key, { told: reported, index: merged.length })
+    merged.push(reported)
   }
   return merged
 }
@@ -68,11 +68,11 @@ function repeatedAfterStart(entries: readonly HistoryEntry[]): readonly string[]
   return [...together.values()].filter((ids) => ids.length >= reportsOfStartMin).flat()
 }
 
-function toldBy(
+function reportedBy(
   name: string,
   entry: HistoryEntry,
   service?: string,
-): readonly (Told & { readonly key: string })[] {
+): readonly (HistoryLine & { readonly key: string })[] {
   const sentence = sentenceOf(entry)
   if (sentence === undefined) return []
   const subject =

@@ -5,7 +5,7 @@ import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { type CodeKeys, readCode } from "../../host/joining/code.ts"
 import { discoveryPort } from "../../host/joining/discovery/messages.ts"
 import { Responder } from "../../host/joining/discovery/responder.ts"
-import type { Door } from "../../host/joining/door.ts"
+import type { JoinServer } from "../../host/joining/door.ts"
 import { print } from "../command.ts"
 
 /** Whether the user can type here. The kernel stops a background job that reads from the terminal. */
@@ -17,14 +17,14 @@ export function canType(): boolean {
 }
 
 export class CodeEntry {
-  readonly #door: Door
+  readonly #joinServer: JoinServer
   readonly #place: UdpAddress
   readonly #terminal: { close(): void } | undefined
   #responder: Responder | undefined
 
   /** `place` is the address of the join server. The user can enter a code at any time. */
-  constructor(door: Door, place: UdpAddress) {
-    this.#door = door
+  constructor(joinServer: JoinServer, place: UdpAddress) {
+    this.#joinServer = joinServer
     this.#place = place
     if (!canType()) return
     const terminal = createInterface({ input: process.stdin })
@@ -35,7 +35,7 @@ export class CodeEntry {
   /** Lets the machine with this code find the join server. Replaces any previous code. */
   admit({ search, secret }: CodeKeys): void {
     const { host, port } = this.#place
-    this.#door.know(search, secret)
+    this.#joinServer.know(search, secret)
     this.#responder?.close()
     this.#responder = new Responder({
       answer: ({ code }) => (code === search ? { is: "inviting", host, port } : undefined),

@@ -5,7 +5,7 @@ import packageJson from "../../../package.json" with { type: "json" }
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type CodeKeys, readCode } from "../../host/joining/code.ts"
-import { Door, tokenIdentity } from "../../host/joining/door.ts"
+import { JoinServer, tokenIdentity } from "../../host/joining/door.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
 import { writeToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
@@ -118,7 +118,7 @@ export async function admitOne(invite: Invite): Promise<number> {
       clearTimeout(timer)
       cluster.close()
       entry?.close()
-      door.close()
+      joinServer.close()
       finish()
     }
     const host = {
@@ -141,7 +141,7 @@ export async function admitOne(invite: Invite): Promise<number> {
       admit: (node: NewNode) => cluster.admit(node),
     }
     let entry: CodeEntry | undefined
-    const door = new Door(host, (name) =>
+    const joinServer = new JoinServer(host, (name) =>
       end(() => {
         print(`${name} has joined`)
         resolve(exitStatus.done)
@@ -151,11 +151,11 @@ export async function admitOne(invite: Invite): Promise<number> {
       const message = `no node has joined in time; run \`${again}\` for another token`
       end(() => reject(new CommandFailure(exitStatus.failed, message)))
     }, minutes * 60_000)
-    door.open({ host: link.host, port }).then(
+    joinServer.open({ host: link.host, port }).then(
       () => {
-        entry = new CodeEntry(door, { host: link.host, port })
+        entry = new CodeEntry(joinServer, { host: link.host, port })
         if (code !== undefined) return entry.admit(code)
-        door.know(tokenIdentity, secret)
+        joinServer.know(tokenIdentity, secret)
         print(`\nrun this on ${place}, within ${minutes} minutes:\n\n  quorumbeat join ${token}\n`)
         if (canType()) print("or run `quorumbeat join` there, and enter the code that it shows here\n")
         print(`waiting for it; press Ctrl-C to cancel, and run \`${again}\` for another token`)

@@ -57,7 +57,7 @@ Before anything changes, the command checks versions, names and clocks, that thi
   exitStatus: "0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 usage error.",
   async run({ words: [token], values }) {
     const invitation = token === undefined ? undefined : invitationOf(token)
-    refuseFormerFiles([
+    refuseOldFiles([
       values.config,
       ...["", ...ringKeyCompanions.map((name) => `.${name}`)].map((end) => `${values["ring-key"]}${end}`),
       resolve(values["state-dir"], stateFileName),
@@ -92,7 +92,7 @@ Before anything changes, the command checks versions, names and clocks, that thi
 })
 
 /** With a previous node's state, this node would inherit its votes or fail to start. */
-function refuseFormerFiles(paths: readonly string[]): void {
+function refuseOldFiles(paths: readonly string[]): void {
   const found = paths.filter((path) => existsSync(path))
   if (found.length === 0) return
   throw failure(

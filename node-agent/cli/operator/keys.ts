@@ -55,7 +55,7 @@ run it again. While a node is down, the others keep the old key, and the node ge
 
 /** Times in ms. A step takes a second or two. */
 const pollInterval = 300
-const patience = 15_000
+const timeout = 15_000
 
 async function rotate(_words: readonly string[], runtimeDirectory: string): Promise<number> {
   print((await commandAgent(runtimeDirectory, { kind: "key-rotate" })).message)
@@ -71,7 +71,7 @@ async function rotate(_words: readonly string[], runtimeDirectory: string): Prom
       changedAt = performance.now()
     }
     if (status.step === "settled") return exitStatus.done
-    if (performance.now() - changedAt > patience)
+    if (performance.now() - changedAt > timeout)
       throw new CommandFailure(
         exitStatus.failed,
         `waiting for ${status.waits_for.join(", ")}; the rotation continues automatically once all nodes are back. ` +

@@ -10,16 +10,16 @@ export async function rotateWitnessKey(_words: readonly string[], runtimeDirecto
   const active = await fetchConfiguration(runtimeDirectory)
   const { status } = await fetchStatus(runtimeDirectory)
   refuseUnfinished(active)
-  const former = active.witness?.publicKey
-  if (former === undefined) throw new CommandFailure(exitStatus.failed, "this cluster has no witness")
+  const previous = active.witness?.publicKey
+  if (previous === undefined) throw new CommandFailure(exitStatus.failed, "this cluster has no witness")
   const { all, newest: next } = await witnessKeysOf(active, status.node.site)
   if (all.length === 1)
     throw new CommandFailure(
       exitStatus.failed,
-      `the witness has only the key ${former}, which this cluster already uses. Generate a new one with \`quorumbeat keygen --witness FILE\`. ` +
+      `the witness has only the key ${previous}, which this cluster already uses. Generate a new one with \`quorumbeat keygen --witness FILE\`. ` +
         "On Cloudflare, set it as the secret WITNESS_KEY_NEXT; start a self-hosted witness with --next-key FILE",
     )
-  if (next !== former) {
+  if (next !== previous) {
     const text = await fetchConfigurationText(runtimeDirectory)
     await applyFile(withWitnessKey(text, next, active.version + 1), runtimeDirectory)
   }

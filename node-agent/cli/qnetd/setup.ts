@@ -38,11 +38,11 @@ export async function register(values: RegisterValues): Promise<number> {
   const corosync = read.value
   const directory = values["config-dir"]
   const enrolments = needed(readEnrolments(directory))
-  const former = enrolments.find((each) => each.corosync_cluster === corosync.cluster)
-  const api = { url, cluster: values.name ?? former?.cluster ?? corosync.cluster, credential }
+  const previous = enrolments.find((each) => each.corosync_cluster === corosync.cluster)
+  const api = { url, cluster: values.name ?? previous?.cluster ?? corosync.cluster, credential }
   const present = needed(await lookUp(api))
   const known = enrolments.find((each) => each.cluster === api.cluster && each.witness === present?.witness)
-  if (known === undefined) checkReplacement(path, corosync, former, values)
+  if (known === undefined) checkReplacement(path, corosync, previous, values)
   if (present !== undefined && isAhead(present, corosync) && !values.replace)
     throw failure(
       `${path} is older than what the witness has (${present.configuration.checksum}); run the command on a ` +
@@ -50,7 +50,7 @@ export async function register(values: RegisterValues): Promise<number> {
     )
   const version = Math.floor(wallNow() / 1_000)
   const enrolment = needed(await registerCorosync({ api, corosync, version, present, known }))
-  needed(writeEnrolment(directory, enrolment, former))
+  needed(writeEnrolment(directory, enrolment, previous))
   const names = corosync.nodes.map(({ name }) => name).join(", ")
   print(`registered cluster ${api.cluster} with the nodes ${names}; the witness's id is ${enrolment.witness}
 ${deviceStep(corosync, enrolment)}
@@ -65,10 +65,10 @@ Start the service on every node, including this one. The token is secret:
 function checkReplacement(
   path: string,
   { device }: CorosyncConfiguration,
-  former: Enrolment | undefined,
+  previous: Enrolment | undefined,
   { replace }: RegisterValues,
 ): void {
-  const witness = former === undefined ? device?.witness : `${former.witness} at ${former.url}`
+  const witness = previous === undefined ? device?.witness : `${previous.witness} at ${previous.url}`
   if (witness === undefined) return
   if (!replace)
     throw failure(
@@ -108,14 +108,14 @@ export function install(token: string, values: InstallValues): number {
   const directory = values["config-dir"]
   // This command is also how a damaged file is repaired.
   const enrolments = readEnrolments(directory)
-  const former = (enrolments.kind === "ok" ? enrolments.value : []).find(
+  const previous = (enrolments.kind === "ok" ? enrolments.value : []).find(
     (each) => each.corosync_cluster === enrolment.corosync_cluster,
   )
-  checkWitness(corosyncFileOf(values["corosync-conf"]).path, enrolment, former)
+  checkWitness(corosyncFileOf(values["corosync-conf"]).path, enrolment, previous)
   checkReloaded(enrolment)
-  print(`${needed(writeEnrolment(directory, enrolment, former))}: written`)
-  if (former !== undefined && former.witness !== enrolment.witness)
-    print(`the witness at ${enrolment.url} replaces ${former.witness} at ${former.url}`)
+  print(`${needed(writeEnrolment(directory, enrolment, previous))}: written`)
+  if (previous !== undefined && previous.witness !== enrolment.witness)
+    print(`the witness at ${enrolment.url} replaces ${previous.witness} at ${previous.url}`)
   if (!existsSync("/run/systemd/system")) {
     print(`systemd is not running here; start ${services.join(" and ")} manually`)
     return exitStatus.done
@@ -136,13 +136,13 @@ export function install(token: string, values: InstallValues): number {
 }
 
 /** corosync.conf is authoritative for the cluster's witness, because all nodes share it (SPEC QD13). */
-function checkWitness(path: string, enrolment: Enrolment, former: Enrolment | undefined): void {
+function checkWitness(path: string, enrolment: Enrolment, previous: Enrolment | undefined): void {
   const found = corosyncConfAt(path)
   const corosync = found?.cluster === enrolment.corosync_cluster ? found : undefined
   if (corosync !== undefined && corosync.device === undefined) return
   const named = corosync?.device?.witness
-  if ((named ?? former?.witness ?? enrolment.witness) === enrolment.witness) return
-  const holder = named === undefined ? `this node has ${former?.witness}` : `${path} names ${named}`
+  if ((named ?? previous?.witness ?? enrolment.witness) === enrolment.witness) return
+  const holder = named === undefined ? `this node has ${previous?.witness}` : `${path} names ${named}`
   throw failure(
     `the token is for the witness ${enrolment.witness}, but ${holder}. Nothing was changed. To move the cluster, ` +
       "first run `quorumbeat qnetd device update --replace` where the token was created, and copy its " +

@@ -1,7 +1,7 @@
 /** Writes the report of an incident as Markdown. Text from users and nodes is escaped. */
 
 import { oneLine } from "../../../protocol/printable.ts"
-import type { Told } from "../history/merge.ts"
+import type { HistoryLine } from "../history/merge.ts"
 import { secondText } from "../time.ts"
 
 /** An incident as the witness's API returns it. */
@@ -31,7 +31,7 @@ export interface Report {
   readonly cluster: string
   readonly incident: ReportedIncident
   /** What happened around it, in order. */
-  readonly told: readonly Told[]
+  readonly told: readonly HistoryLine[]
   /** Messages about sources that are missing or incomplete. */
   readonly gaps: readonly string[]
 }

@@ -141,7 +141,7 @@ function servicesTable({ services, outlook = [] }: NodeStatus): readonly string[
     service.state,
     service.owner ?? "-",
     service.epoch ?? "-",
-    heirOf(outlook.find((each) => each.service === service.name)),
+    successorOf(outlook.find((each) => each.service === service.name)),
     proofWord(service.safety),
     takeoverTimes(service.safety),
     remarksOn(service).join("; "),
@@ -173,7 +173,7 @@ function clonesTable({ clones = [] }: NodeStatus): readonly string[] {
 }
 
 /** The node or site that would take over if the owner were lost now. */
-function heirOf(outlook: ServiceOutlook | undefined): string {
+function successorOf(outlook: ServiceOutlook | undefined): string {
   return outlook?.next_node ?? outlook?.next_site ?? "-"
 }
 

@@ -3,15 +3,15 @@
  * change waits for them, and tickets continue without them.
  */
 import { after, elapsed, type Instant, type SiteId, type Ticket } from "../../../protocol/units.ts"
-import { mandateLease } from "../../../protocol/witness/lease.ts"
+import { ticketLease } from "../../../protocol/witness/lease.ts"
 import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
-import { hasMandate, pledgeDuration } from "../ticket/votes.ts"
+import { holdsTicket, voteDuration } from "../ticket/votes.ts"
 import type { ChangeState } from "./state.ts"
 
 /** By then no site holds a ticket by the vote of a destroyed one. */
 export function votesEnded(node: ChangeState, destroyed: readonly SiteId[], confirmed: Instant): Instant {
-  return destroyed.length === 0 ? confirmed : after(confirmed, pledgeDuration(node))
+  return destroyed.length === 0 ? confirmed : after(confirmed, voteDuration(node))
 }
 
 export function refusalOfDestroyed(
@@ -76,10 +76,10 @@ function isRenewedAtWitness(
   destroyed: readonly SiteId[],
   now: Instant,
 ): boolean {
-  const seen = node.witness.watches.get(mandateLease(ticket))
+  const seen = node.witness.watches.get(ticketLease(ticket))
   const state = node.tickets.get(ticket)
-  if (seen === undefined || elapsed(seen.since, now) >= pledgeDuration(node)) return false
-  if (state === undefined || hasMandate(node, state, now)) return false
+  if (seen === undefined || elapsed(seen.since, now) >= voteDuration(node)) return false
+  if (state === undefined || holdsTicket(node, state, now)) return false
   const { holder } = seen.lease ?? {}
   if (holder?.kind === "site") return destroyed.includes(holder.site)
   return [...node.sites.keys()].every((site) => destroyed.includes(site))

@@ -69,11 +69,11 @@ function keepsWorkingPath(node: ChangeState, next: ClusterConfig, peer: NodeConf
 }
 
 function linksThatStay(node: ChangeState, next: ClusterConfig, peer: NodeConfig): readonly Link[] {
-  const [self, former] = [next.nodes.find(({ id }) => id === node.self.id), node.peers.get(peer.id)?.node]
-  if (self === undefined || former === undefined) return []
+  const [self, previous] = [next.nodes.find(({ id }) => id === node.self.id), node.peers.get(peer.id)?.node]
+  if (self === undefined || previous === undefined) return []
   const after = linksBetween(self, peer)
   const known = node.links.peers.get(peer.id)?.links ?? []
-  return linksBetween(node.self, former).flatMap((path, index) => {
+  return linksBetween(node.self, previous).flatMap((path, index) => {
     const link = known[index]
     return link !== undefined && path !== undefined && after.includes(path) ? [link] : []
   })

@@ -3,7 +3,7 @@
  * has a step has the rest of the change, also on its disk. The coordinator proposes it as an operator would.
  */
 import { after, type Instant, millis } from "../../../protocol/units.ts"
-import { hasVoice } from "../quorum/rights.ts"
+import { hasQuorum } from "../quorum/rights.ts"
 import { beginAct, isDriving } from "../quorum/view.ts"
 import { onConfigure } from "./request.ts"
 import type { ChangeState, ChangeStep } from "./state.ts"
@@ -17,7 +17,7 @@ export function proposeNextStep(step: ChangeStep): void {
   const { nextStepAt = now, adopting, request } = node.configuration
   if (nextStep === undefined || !isOwnTurn(node) || nextStepAt > now) return
   node.configuration = { ...node.configuration, nextStepAt: after(now, retryInterval) }
-  if (!hasVoice(node, now) || adopting !== undefined || request !== undefined) return
+  if (!hasQuorum(node, now) || adopting !== undefined || request !== undefined) return
   const { document, destroyed } = nextStep
   onConfigure(step, undefined, { kind: "configure", document, destroyed, stopsServices: true })
   // Only once per view, because a step that fails after stopping services would stop them repeatedly.

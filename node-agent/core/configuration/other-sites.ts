@@ -7,7 +7,7 @@ import { canonicalJson } from "../../../protocol/canonical.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout, standingIn, type ViewStanding } from "../../../protocol/configuration/votes.ts"
 import type { SiteId, Ticket } from "../../../protocol/units.ts"
-import { hasVoice, layoutsOf, stricter, votersAmong } from "../quorum/rights.ts"
+import { hasQuorum, layoutsOf, stricter, votersAmong } from "../quorum/rights.ts"
 import type { View } from "../quorum/state.ts"
 import { beginAct } from "../quorum/view.ts"
 import { piecesOf } from "../replicated/messages.ts"
@@ -16,7 +16,7 @@ import { order } from "../ring/token.ts"
 import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import { siteWithOutdatedSet } from "../ticket/set-voters.ts"
-import { hasMandate } from "../ticket/votes.ts"
+import { holdsTicket } from "../ticket/votes.ts"
 import { needsWitness, witnessVotes } from "../ticket/waking.ts"
 import type { ChangeState, ChangeStep, Prepared } from "./state.ts"
 
@@ -32,7 +32,7 @@ export function needsOwnRing(node: ChangeState, next: ClusterConfig): boolean {
 export function orderHere(step: ChangeStep, next: ClusterConfig, document: string): void {
   const { node, now } = step
   const { view, configuration } = node
-  if (view === undefined || !hasVoice(node, now)) return
+  if (view === undefined || !hasQuorum(node, now)) return
   if (configuration.prepared !== undefined || view.joint !== undefined) return
   if (stricter(view.standing, standingBy(next, node, view)).kind !== view.standing.kind) return
   if (!beginAct(node, "propose")) return
@@ -132,7 +132,7 @@ function ticketOfWitness(
     tickets.some(({ name, sites }) => name === ticket && sites.length > 1),
   )
   const own = voted.find(
-    (state) => witnessVotes(node, state) && hasMandate(node, state, now) && needsWitness(node, state, now),
+    (state) => witnessVotes(node, state) && holdsTicket(node, state, now) && needsWitness(node, state, now),
   )
   const others = [...node.sites.values()].filter(({ site }) => !destroyed.includes(site))
   return own?.ticket ?? others.flatMap(({ woken }) => woken)[0]

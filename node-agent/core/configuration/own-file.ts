@@ -22,10 +22,10 @@ export function reportDifferences(step: ChangeStep): void {
   const { view, membership } = node
   const { fileDifferences } = node.configuration
   if (view === undefined || membership.kind !== "operational") return
-  const told = view.fileDifferences.get(node.self.id) ?? []
-  if ((fileDifferences.length === 0 && told.length === 0) || ringVersion(node) < changesServices) return
+  const reported = view.fileDifferences.get(node.self.id) ?? []
+  if ((fileDifferences.length === 0 && reported.length === 0) || ringVersion(node) < changesServices) return
   const message = fittingMessage(fileDifferences)
-  if (told.join() !== message.differences.join() && beginAct(node, act)) order(step, message)
+  if (reported.join() !== message.differences.join() && beginAct(node, act)) order(step, message)
 }
 
 /** As many lines as one message has room for. */
@@ -39,7 +39,7 @@ function fittingMessage(differences: readonly string[]): Message & { readonly ki
   return { kind: "file", differences: differences.length === 0 ? [] : [`${differences.length} differences`] }
 }
 
-export function onDifferencesTold(
+export function onDifferencesReport(
   { node }: ChangeStep,
   origin: NodeId,
   differences: readonly string[],

@@ -9,7 +9,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ConfigurationMark } from "../../../protocol/frames/frame.ts"
 import { after, type NodeId } from "../../../protocol/units.ts"
 import { type SiteMessage, sendSiteMessage } from "../link/site-messages.ts"
-import { hasVoice } from "../quorum/rights.ts"
+import { hasQuorum } from "../quorum/rights.ts"
 import { piecesMax, piecesOf } from "../replicated/messages.ts"
 import { enterGather } from "../ring/membership.ts"
 import { log } from "../step/step.ts"
@@ -67,7 +67,7 @@ function proposalWithoutQuorum(
 ): string | undefined {
   const { prepared } = node.configuration
   const isSame = prepared?.config.version === version && prepared.config.checksum === checksum
-  return isSame && !hasVoice(node, now) ? prepared.document : undefined
+  return isSame && !hasQuorum(node, now) ? prepared.document : undefined
 }
 
 function relayAndTakeUp(step: ChangeStep, config: ClusterConfig, document: string): void {

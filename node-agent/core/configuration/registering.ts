@@ -4,7 +4,7 @@
  * live changes are registered before they become active (`change.ts`).
  */
 import type { Instant } from "../../../protocol/units.ts"
-import { hasVoice } from "../quorum/rights.ts"
+import { hasQuorum } from "../quorum/rights.ts"
 import type { View } from "../quorum/state.ts"
 import { beginAct } from "../quorum/view.ts"
 import { postSoon } from "../quorum/witness-state.ts"
@@ -28,7 +28,7 @@ export function isFileDue(node: ChangeState, view: View, now: Instant): boolean 
   if (registered === undefined || registered.version >= config.version) return false
   // The site may have reverted to an old file since it agreed on this one.
   const isOwnSite = isAgreed && haveSameConfiguration(node)
-  const hasMajority = view.standing.kind === "majority-alone" && hasVoice(node, now)
+  const hasMajority = view.standing.kind === "majority-alone" && hasQuorum(node, now)
   return isOwnSite && hasMajority && haveOtherSites(node)
 }
 

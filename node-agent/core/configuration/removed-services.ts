@@ -16,7 +16,7 @@ import { isConfirmedOff } from "../replicated/confirmations.ts"
 import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import { differing, mergedTerms, type ServiceTerms, termsIn } from "../step/service-terms.ts"
-import { mandateUntil, needsMandate } from "../ticket/votes.ts"
+import { ticketUntil, needsTicket } from "../ticket/votes.ts"
 import { siteWithout } from "./other-sites.ts"
 import type { ChangeState } from "./state.ts"
 
@@ -24,7 +24,7 @@ import type { ChangeState } from "./state.ts"
 export function removedTermsWith(node: ChangeState, next: ClusterConfig): readonly ServiceTerms[] {
   const isBehind = siteWithout(node) !== undefined
   const known = node.configuration.removedTerms.filter(
-    (terms) => isBehind || formerOwnerAway(node, terms) !== undefined,
+    (terms) => isBehind || oldOwnerAway(node, terms) !== undefined,
   )
   return mergedTerms([...known, ...removedBy(node, next)]).filter((terms) => !isIn(next, terms))
 }
@@ -45,7 +45,7 @@ export function removedHereUntil(node: ChangeState, next: ClusterConfig): Instan
   if (removedTerms.length > 0) return undefined
   const ends = removed.map(({ service, tickets: [ticket] }) => {
     const state = ticket === undefined ? undefined : node.tickets.get(ticket)
-    return state !== undefined && isOver(node, service) ? mandateUntil(node, state) : undefined
+    return state !== undefined && isOver(node, service) ? ticketUntil(node, state) : undefined
   })
   return ends.includes(undefined) ? undefined : earliest(...ends)
 }
@@ -56,7 +56,7 @@ export function isOver(node: ChangeState, name: ServiceName): boolean {
   const service = node.config.services.find((each) => each.name === name)
   const state = service === undefined ? undefined : node.tickets.get(service.ticket)
   if (record === undefined || service === undefined || state === undefined) return false
-  const isProved = !needsMandate(node, state.ticket) || record.provenAt === state.epoch
+  const isProved = !needsTicket(node, state.ticket) || record.provenAt === state.epoch
   const isOpen = (id: NodeId) => !isConfirmedFor(node, name, id)
   // Members report whether they run it. If all others that may run it are confirmed, no owner is uncertain.
   const others = node.config.nodes.filter(({ id, site }) => {
@@ -103,13 +103,13 @@ function comingBack({ configuration }: ChangeState, next: ClusterConfig): readon
 }
 
 /** The node would be fenced on the new terms, but may take longer to stop on the old ones. */
-export function refusalOfFormerOwners(
+export function refusalOfOldOwners(
   node: ChangeState,
   next: ClusterConfig,
   destroyed: readonly SiteId[],
 ): CommandResult | undefined {
   for (const terms of comingBack(node, next)) {
-    const away = formerOwnerAway(node, terms, destroyed)
+    const away = oldOwnerAway(node, terms, destroyed)
     if (away !== undefined)
       return refused(
         "site-behind",
@@ -129,15 +129,15 @@ export function refusalOfDroppedOwner(
   name: ServiceName,
   destroyed: readonly SiteId[],
 ): CommandResult | undefined {
-  const [former, changed] = [config, next].map(({ services }) => services.find((each) => each.name === name))
-  if (former === undefined || changed === undefined) return undefined
-  const ticket = tickets.get(former.ticket)
+  const [previous, changed] = [config, next].map(({ services }) => services.find((each) => each.name === name))
+  if (previous === undefined || changed === undefined) return undefined
+  const ticket = tickets.get(previous.ticket)
   if (ticket === undefined || ticket.epoch > 0 || ticket.heardEpoch === 0) return undefined
   const dropped = config.nodes.find(
     ({ id, site }) =>
       site !== self.site &&
       !destroyed.includes(site) &&
-      former.nodes.includes(id) &&
+      previous.nodes.includes(id) &&
       !changed.nodes.includes(id),
   )
   if (dropped === undefined) return undefined
@@ -148,7 +148,7 @@ export function refusalOfDroppedOwner(
 }
 
 /** A node that may run the service by these terms, and that may lack the removal. */
-function formerOwnerAway(
+function oldOwnerAway(
   { config, self, view, sites, ordered }: ChangeState,
   { service, nodes }: ServiceTerms,
   destroyed: readonly SiteId[] = [],

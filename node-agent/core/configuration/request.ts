@@ -5,7 +5,7 @@
 import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { configChange } from "../../../protocol/configuration/change/change.ts"
 import { after, elapsed, type Instant, type Millis, millis, ringKey } from "../../../protocol/units.ts"
-import { hasVoice } from "../quorum/rights.ts"
+import { hasQuorum } from "../quorum/rights.ts"
 import { piecesOf } from "../replicated/messages.ts"
 import { order } from "../ring/token.ts"
 import type { CommandResult } from "../step/effects.ts"
@@ -19,7 +19,7 @@ import { isOver } from "./removed-services.ts"
 import type { ChangeRequest, ChangeState, ChangeStep } from "./state.ts"
 
 /** Longest time that an operator waits. Two rotations, two writes and a post take less. */
-const patience = 15_000
+const timeout = 15_000
 /** Extra time per piece of the document, as a fraction of the heartbeat interval. A rotation takes less. */
 const pieceShare = 10
 
@@ -50,7 +50,7 @@ export function onConfigure(
   if (refusal !== undefined) return answer(step, request, refusal)
   const { version, checksum } = read
   const notBefore = votesEnded(node, destroyed, now)
-  const deadline = after(notBefore, patienceFor(node, document))
+  const deadline = after(notBefore, timeoutFor(node, document))
   const asked = { request, version, checksum, document, destroyed, notBefore, deadline, ring: "" }
   const services = replacedHere(node, configChange(node.config, read, node.kinds, destroyed))
   if (services.every((name) => isStoppedByOperator(node, name))) setRequest(node, asked)
@@ -68,9 +68,9 @@ function setRequest(node: ChangeState, request: ChangeRequest | undefined): void
   node.configuration = { ...node.configuration, request }
 }
 
-function patienceFor({ config }: ChangeState, document: string): Millis {
+function timeoutFor({ config }: ChangeState, document: string): Millis {
   const pieces = piecesOf("configure", document).length
-  return millis(patience + (pieces * config.timings.heartbeat) / pieceShare)
+  return millis(timeout + (pieces * config.timings.heartbeat) / pieceShare)
 }
 
 /**
@@ -84,7 +84,7 @@ function askRing(step: ChangeStep): void {
   if (request.notBefore > now || !haveStopped(step, request, ring)) return
   const refusal = refusalNow(step, request)
   if (refusal !== undefined) return endRequest(step, request, refusal)
-  const deadline = request.stops ? after(now, patienceFor(node, request.document)) : request.deadline
+  const deadline = request.stops ? after(now, timeoutFor(node, request.document)) : request.deadline
   setRequest(node, { ...request, ring, deadline })
   for (const piece of piecesOf("configure", request.document)) order(step, piece)
 }
@@ -115,8 +115,8 @@ function haveStopped(step: ChangeStep, request: ChangeRequest, ring: string): bo
     setRequest(node, { ...request, stops: { ...stops, ring } })
     for (const service of stops.services) order(step, { kind: "hold", service, version })
   } else if (stops.services.every((name) => isHeld(node, name) && isOver(node, name))) return true
-  else if (elapsed(now, request.deadline) < patience)
-    setRequest(node, { ...request, deadline: after(now, millis(2 * patience)) })
+  else if (elapsed(now, request.deadline) < timeout)
+    setRequest(node, { ...request, deadline: after(now, millis(2 * timeout)) })
   return false
 }
 
@@ -135,7 +135,7 @@ export function driveRequest(step: ChangeStep): void {
   if (request !== undefined && (request.deadline <= now || request.version <= node.config.version))
     finish(step)
   const { view } = node
-  if (view === undefined || node.membership.kind !== "operational" || !hasVoice(node, now)) return
+  if (view === undefined || node.membership.kind !== "operational" || !hasQuorum(node, now)) return
   askRing(step)
   if (node.configuration.request === undefined) releaseHolds(step, view)
 }

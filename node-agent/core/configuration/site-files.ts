@@ -7,11 +7,11 @@ import { epoch, millis, type NodeId, type SiteId } from "../../../protocol/units
 import { changesServices } from "../../../protocol/version.ts"
 import { versionWith } from "../link/session.ts"
 import type { SiteMessage } from "../link/site-messages.ts"
-import { hasVoice } from "../quorum/rights.ts"
+import { hasQuorum } from "../quorum/rights.ts"
 import { haveSameConfiguration, markOf } from "../ring/marks.ts"
 import { isCoordinator } from "../ticket/sites.ts"
 import type { SiteFile } from "../ticket/state.ts"
-import { hasMandate, needsMandate } from "../ticket/votes.ts"
+import { holdsTicket, needsTicket } from "../ticket/votes.ts"
 import { sendDocument } from "./sending.ts"
 import { collectSent } from "./spread.ts"
 import type { ChangeState, ChangeStep } from "./state.ts"
@@ -28,7 +28,7 @@ export function spreadToSites(step: ChangeStep): void {
   const behind = [...node.sites.values()].filter(
     ({ file, silent }) => !silent && file !== undefined && counts(ownFile(step), file),
   )
-  if (behind.length === 0 || !hasVoice(node, now) || !haveSameConfiguration(node)) return
+  if (behind.length === 0 || !hasQuorum(node, now) || !haveSameConfiguration(node)) return
   for (const { site } of behind) offer(step, site, fileDocument)
 }
 
@@ -93,7 +93,7 @@ function haveOtherFiles({ sites, config }: ChangeState): boolean {
 function ownFile({ node, now }: ChangeStep): SiteFile {
   const { version, checksum } = markOf(node)
   const holds = [...node.tickets.values()].some(
-    (state) => needsMandate(node, state.ticket) && hasVoice(node, now) && hasMandate(node, state, now),
+    (state) => needsTicket(node, state.ticket) && hasQuorum(node, now) && holdsTicket(node, state, now),
   )
   return { version, checksum, holds }
 }

@@ -1,7 +1,7 @@
 /** What the durable record knows of configurations (SPEC LC7). */
 import type { Instant } from "../../../protocol/units.ts"
-import { formerTerms } from "../step/service-terms.ts"
-import { formerVotes } from "../step/site-votes.ts"
+import { oldTerms } from "../step/service-terms.ts"
+import { oldVotes } from "../step/site-votes.ts"
 import { longestBefore, nodeIn, type StepOptions } from "../step/start.ts"
 import { settlingEnd } from "./spread.ts"
 import type { ConfigurationState } from "./state.ts"
@@ -24,8 +24,8 @@ export function startConfiguration(
     incoming: undefined,
     arriving: new Map(),
     longest,
-    formerVotes: formerVotes(config, nodeIn(config, self).site, durable),
-    formerTerms: formerTerms(config, durable),
+    formerVotes: oldVotes(config, nodeIn(config, self).site, durable),
+    formerTerms: oldTerms(config, durable),
     removedTerms: stored?.removedTerms ?? [],
     isAgreed: false,
     fileDocument: document,

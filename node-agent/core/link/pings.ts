@@ -27,11 +27,11 @@ import { versionWith } from "./session.ts"
 import type { Link, LinksState, LinksStep, Ping } from "./state.ts"
 
 /** Timeout for an answer. Even in the slowest profile, a round trip takes less than half a second. */
-const patience = millis(1_000)
+const timeout = millis(1_000)
 
 /** Long frames take ten times as long over a serial line as the token. */
-function patienceOf({ links: { spares } }: LinksState): Millis {
-  return spares === undefined ? patience : millis(Math.max(patience, 10 * spares.timings.retransmit))
+function timeoutOf({ links: { spares } }: LinksState): Millis {
+  return spares === undefined ? timeout : millis(Math.max(timeout, 10 * spares.timings.retransmit))
 }
 
 /** Maximum number of outstanding pings from this node. */
@@ -53,7 +53,7 @@ export function startPing(step: LinksStep, request: number, { node: to, size }: 
   const echoes = peer.links.map(() => undefined)
   node.links.waiting = [
     ...node.links.waiting,
-    { request, to, id, sentAt: now, deadline: after(now, patienceOf(node)), echoes },
+    { request, to, id, sentAt: now, deadline: after(now, timeoutOf(node)), echoes },
   ]
   const padding = size - pingBytesMin
   for (const [link, { isMissing }] of peer.links.entries())

@@ -14,7 +14,7 @@ import { versionWith } from "./session.ts"
 import type { Answered, Asked, LinksState, LinksStep } from "./state.ts"
 
 /** Timeout for the next part. The other node may have to run a command to produce it. */
-const patience = millis(15_000)
+const timeout = millis(15_000)
 /** Longer than a round trip between sites. */
 const repeatAfter = millis(250)
 
@@ -32,7 +32,7 @@ export function startQuestion(step: LinksStep, request: number, { node: to, text
   const time = Math.floor(now) % numbers
   const id = isLater(time, links.lastQuestion) ? time : (links.lastQuestion + 1) % numbers
   links.lastQuestion = id
-  const asked = { request, to, id, text, parts: [], sendAgainAt: now, deadline: after(now, patience) }
+  const asked = { request, to, id, text, parts: [], sendAgainAt: now, deadline: after(now, timeout) }
   links.asked = [...links.asked, asked]
 }
 
@@ -62,7 +62,7 @@ export function onAnswer(step: LinksStep, from: NodeId, { id, part, parts, text 
   if (asked === undefined || part !== asked.parts.length) return
   const known = [...asked.parts, text]
   if (known.length === parts) return finish(step, asked, { kind: "done", message: known.join("") })
-  const next = { ...asked, parts: known, sendAgainAt: step.now, deadline: after(step.now, patience) }
+  const next = { ...asked, parts: known, sendAgainAt: step.now, deadline: after(step.now, timeout) }
   links.asked = links.asked.map((each) => (each === asked ? next : each))
 }
 
@@ -78,7 +78,7 @@ export function onQuestion(step: LinksStep, from: NodeId, { id, part, text }: Qu
   if (known?.id === id) return answerPart(step, known, part)
   // A late copy of an earlier question has no text, or is older.
   if (part > 0 || text === "" || (known !== undefined && !isLater(id, known.id))) return
-  keep(step, { from, id, parts: undefined, until: after(step.now, patience) })
+  keep(step, { from, id, parts: undefined, until: after(step.now, timeout) })
   step.effects.push({ kind: "answer-question", from, id, text })
 }
 
@@ -104,7 +104,7 @@ function partsOf(text: string): readonly string[] {
 function answerPart(step: LinksStep, answered: Answered, part: number): void {
   const text = answered.parts?.[part]
   if (answered.parts === undefined || text === undefined) return
-  keep(step, { ...answered, until: after(step.now, patience) })
+  keep(step, { ...answered, until: after(step.now, timeout) })
   const { from, id } = answered
   send(step, from, { kind: "answer", id, part, parts: answered.parts.length, text })
 }

@@ -36,7 +36,7 @@ const retryPause = millis(5_000)
 /** A node that was heard within this time cannot be left out. */
 const reachableWithin = millis(10_000)
 
-type Told = SiteMessage & { readonly kind: "ring-key" }
+type Report = SiteMessage & { readonly kind: "ring-key" }
 
 export function startRotation(self: NodeId, keys: RingKeys | undefined, now: Instant): Rotation {
   return {
@@ -59,8 +59,8 @@ function progressAt(self: NodeId, keys: RingKeys | undefined): Pick<Rotation, "h
 export function keyRingOf(keys: RingKeys): KeyRing {
   const key = ringKeyId(keys.key)
   if (keys.kind === "settled") return { active: key, accepted: [key] }
-  const former = ringKeyId(keys.former)
-  return { active: keys.kind === "accepting" ? former : key, accepted: [key, former] }
+  const previous = ringKeyId(keys.former)
+  return { active: keys.kind === "accepting" ? previous : key, accepted: [key, previous] }
 }
 
 /** A node that was left out, or has just joined, may have only the old key (SPEC KR4). */
@@ -175,24 +175,24 @@ function sendProgress({ node, ...step }: LinksStep, to: NodeId): void {
   })
 }
 
-export function onRotationTold(step: LinksStep, from: NodeId, told: Told): void {
+export function onRotationReport(step: LinksStep, from: NodeId, reported: Report): void {
   const { node, now } = step
   const { rotation } = node
   const { keys } = rotation
   if (keys === undefined) return
-  if (told.key === keys.key) {
-    learn(step, told)
-    if (keys.kind === "settled" && told.former !== "") sendProgress(step, from)
-  } else if (keys.kind === "sending" && told.former === keys.key) {
+  if (reported.key === keys.key) {
+    learn(step, reported)
+    if (keys.kind === "settled" && reported.former !== "") sendProgress(step, from)
+  } else if (keys.kind === "sending" && reported.former === keys.key) {
     // The peer is already replacing this key, so it has sealed with it.
     learn(step, { has: [], sends: [from], left: [] })
-  } else if (keys.kind === "sending" && told.former === keys.former && rotation.has.includes(from)) {
+  } else if (keys.kind === "sending" && reported.former === keys.former && rotation.has.includes(from)) {
     // The peer has taken another new key since it took this one (SPEC KR8).
     update(node, { has: rotation.has.filter((id) => id !== from), nextTelling: now })
     noteHolders(node)
-  } else if (isNewer(keys, told) && !rotation.isChanging && rotation.pausedUntil <= now) {
-    update(node, { wanted: told.key, pausedUntil: after(now, requestPause) })
-    write(step, { kind: "request", to: from, key: told.key })
+  } else if (isNewer(keys, reported) && !rotation.isChanging && rotation.pausedUntil <= now) {
+    update(node, { wanted: reported.key, pausedUntil: after(now, requestPause) })
+    write(step, { kind: "request", to: from, key: reported.key })
   }
 }
 
@@ -200,17 +200,17 @@ export function onRotationTold(step: LinksStep, from: NodeId, told: Told): void 
  * Whether the peer's new key supersedes this node's key. If two new keys compete, the one that is already
  * used for sealing wins, or else the higher one.
  */
-function isNewer(keys: RingKeys, { key, former, sends }: Told): boolean {
+function isNewer(keys: RingKeys, { key, former, sends }: Report): boolean {
   if (keys.kind === "settled") return former === keys.key
   return keys.kind === "accepting" && former === keys.former && (sends.length > 0 || key > keys.key)
 }
 
 /** Merges another node's knowledge of the same key. It stays true, because nodes never go back a step. */
-function learn({ node, now }: LinksStep, told: Pick<Told, "has" | "sends" | "left">): void {
+function learn({ node, now }: LinksStep, reported: Pick<Report, "has" | "sends" | "left">): void {
   const { rotation } = node
-  const sends = union(rotation.sends, told.sends)
-  const has = union(rotation.has, [...told.has, ...told.sends])
-  const leftOut = union(rotation.leftOut, told.left)
+  const sends = union(rotation.sends, reported.sends)
+  const has = union(rotation.has, [...reported.has, ...reported.sends])
+  const leftOut = union(rotation.leftOut, reported.left)
   const isNews = has.length + sends.length > rotation.has.length + rotation.sends.length
   update(node, { has, sends, leftOut, ...(isNews ? { nextTelling: now } : {}) })
   if (isNews) noteHolders(node)

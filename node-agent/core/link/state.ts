@@ -224,9 +224,9 @@ export function configureLinks(
   for (const peer of others) {
     const known = peers.get(peer.id) ?? neverHeard
     const [formerSelf, formerPeer] = [self, peer].map(({ id }) => before.find((node) => node.id === id))
-    const former = pathsTo(formerSelf, formerPeer)
+    const previous = pathsTo(formerSelf, formerPeer)
     const links = pathsTo(self, peer).map((path) =>
-      path === undefined ? missingLink(now) : (known.links[former.indexOf(path)] ?? createLink(now)),
+      path === undefined ? missingLink(now) : (known.links[previous.indexOf(path)] ?? createLink(now)),
     )
     peers.set(peer.id, { ...known, links })
   }

@@ -82,10 +82,10 @@ export function clonesStatus({ config, ordered, view }: ServiceState): readonly 
     name,
     instances: config.nodes.flatMap(({ id, name: node }) => {
       if (!nodes.includes(id) || view?.members.includes(id) !== true) return []
-      const told = view.phases.get(id)?.get(name)
-      const isRunning = told?.phase === "running"
+      const reported = view.phases.get(id)?.get(name)
+      const isRunning = reported?.phase === "running"
       const expected = !isInStandby(ordered, id) && ordered.maintenance !== true
-      const reason = isRunning ? "" : (told?.reason ?? "")
+      const reason = isRunning ? "" : (reported?.reason ?? "")
       return [{ node, state: isRunning ? "running" : "stopped", reason, expected }]
     }),
   }))
@@ -99,9 +99,9 @@ export function clonePhases({ config, clones }: ServiceState) {
   })
 }
 
-export function onCloneTold(step: ServiceStep, told: NodeEvent & { readonly kind: "clone-told" }): void {
+export function onCloneReport(step: ServiceStep, reported: NodeEvent & { readonly kind: "clone-told" }): void {
   const { node } = step
-  const { service, runs, reason } = told
+  const { service, runs, reason } = reported
   const before = node.clones.get(service) ?? unknown
   node.clones = withEntry(node.clones, service, { ...before, runs, reason })
   if (before.runs === undefined || before.runs === runs || before.ordered !== "run") return

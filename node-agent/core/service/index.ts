@@ -6,7 +6,7 @@ import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
 import { checkObstacles, nextObstacleCheck, onObstacleChecked } from "./ability.ts"
 import { renewServices } from "./activations.ts"
-import { driveClones, onCloneTold } from "./clones.ts"
+import { driveClones, onCloneReport } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
 import { onDeviceChecked, onFenceConfirmed, onFenceFailed } from "./coordinator/fencing.ts"
 import { leave, leaveOn, nextLeaveWork } from "./departure.ts"
@@ -25,8 +25,8 @@ import {
   watchActivations,
 } from "./outcomes.ts"
 import { sendPhases } from "./phases.ts"
-import { onFormerServiceTold } from "./replace.ts"
-import { driveReplicas, onReplicaTold } from "./replicas/instance.ts"
+import { onOldServiceReport } from "./replace.ts"
+import { driveReplicas, onReplicaReport } from "./replicas/instance.ts"
 import { watchSites } from "./replicas/site-watch.ts"
 import type { ServiceStep } from "./state.ts"
 import { onSuspended } from "./suspend.ts"
@@ -79,15 +79,15 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
     case "service-looked-at":
       return onObstacleChecked(step, event.service, event.obstacle)
     case "clone-told":
-      return onCloneTold(step, event)
+      return onCloneReport(step, event)
     case "replica-told":
-      return onReplicaTold(step, event.service, event.told)
+      return onReplicaReport(step, event.service, event.told)
     case "service-stopped":
       return onServiceStopped(step, event.service, event.operation)
     case "service-stop-failed":
       return onStopFailed(step, event.service, event.operation, event.reason)
     case "former-service-told":
-      return onFormerServiceTold(step, event.service, event.failure)
+      return onOldServiceReport(step, event.service, event.failure)
     case "fence-confirmed":
       return onFenceConfirmed(step, event.operation)
     case "fence-failed":

@@ -26,7 +26,7 @@ export function followServices(step: ServiceStep, before: ClusterConfig): void {
 }
 
 /** The control process retries such a stop automatically (SPEC H21), so it only has to be reported. */
-export function onFormerServiceTold(
+export function onOldServiceReport(
   step: ServiceStep,
   service: ServiceName,
   failure: string | undefined,

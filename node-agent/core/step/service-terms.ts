@@ -109,7 +109,7 @@ export function fencedAfter(
 }
 
 /** Terms of previous files that may still apply, from the durable record. */
-export function formerTerms(
+export function oldTerms(
   config: ClusterConfig,
   durable: DurableState | undefined,
 ): readonly ServiceTerms[] {

@@ -29,15 +29,15 @@ export function votesIn(config: ClusterConfig, site: SiteId): SiteVotes {
 const noVotes: VoteLayout = { voters: [], weight: 0, majority: 1 }
 
 /** Votes of previous files that other nodes may still use, from the durable record. */
-export function formerVotes(
+export function oldVotes(
   config: ClusterConfig,
   site: SiteId,
   durable: DurableState | undefined,
 ): readonly SiteVotes[] {
   if (hasMoved(config, site, durable)) return []
   const own = votesIn(config, site)
-  const former = (durable?.configuration?.votes ?? []).filter((each) => !isSame(each, own))
-  return former.length < filesMax ? former : [...former.slice(0, filesMax - 1), { ...own, layout: noVotes }]
+  const previous = (durable?.configuration?.votes ?? []).filter((each) => !isSame(each, own))
+  return previous.length < filesMax ? previous : [...previous.slice(0, filesMax - 1), { ...own, layout: noVotes }]
 }
 
 /**

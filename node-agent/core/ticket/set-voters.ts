@@ -3,12 +3,12 @@
  * voters is stored at a majority of them (RS24). Any other set may have a successor that only one site knows.
  */
 import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { isWitnessVoter, mandateVoters } from "../../../protocol/configuration/votes.ts"
+import { isWitnessVoter, ticketVoters } from "../../../protocol/configuration/votes.ts"
 import type { ServiceName, SiteId, Ticket } from "../../../protocol/units.ts"
 import { compareSetNumbers, withSets } from "../replicated/in-sync.ts"
 import type { InSyncSet } from "../step/replica.ts"
 import type { TicketsState } from "./state.ts"
-import { needsMandate, witnessVoter } from "./votes.ts"
+import { needsTicket, witnessVoter } from "./votes.ts"
 
 type Configured = Pick<TicketsState, "config">
 
@@ -27,7 +27,7 @@ export function otherSitesOf({ config, self }: TicketsState, ticket: Ticket): re
 
 /** How a set names a ticket and its voters, for example `data:@witness,north,south`. */
 function votersOf({ config }: Configured, ticket: Ticket): string {
-  const names = mandateVoters(config, ticket).map((each) => (each.kind === "site" ? each.site : witnessVoter))
+  const names = ticketVoters(config, ticket).map((each) => (each.kind === "site" ? each.site : witnessVoter))
   return `${ticket}:${names.sort().join(",")}`
 }
 
@@ -40,8 +40,8 @@ export function isAtVoters(node: Configured, set: InSyncSet | undefined): boolea
 
 /** Whether a set in the memo is of the same lineage as those that the sites have, if they have any. */
 export function isOfLineage(node: TicketsState, written: InSyncSet): boolean {
-  const told = newestTold(node, written.service)
-  return told === undefined || told.lineage === written.lineage
+  const reported = newestReported(node, written.service)
+  return reported === undefined || reported.lineage === written.lineage
 }
 
 export function isWordOfWitness(node: TicketsState, written: InSyncSet): boolean {
@@ -61,12 +61,12 @@ export interface SilentVoter {
  */
 export function silentVoters(node: TicketsState, service: ServiceConfig): readonly SilentVoter[] {
   const state = node.tickets.get(service.ticket)
-  if (state === undefined || !needsMandate(node, service.ticket)) return []
+  if (state === undefined || !needsTicket(node, service.ticket)) return []
   const stored = storedSet(node, service.name)
   const others = otherSitesOf(node, service.ticket).map((voter) => {
-    const told = node.sites.get(voter)?.replicas.get(service.name)
-    const counts = told === undefined ? isAtVoters(node, stored) : told.counts === true
-    return { voter, counts, isOlder: told !== undefined && told.counts === undefined }
+    const reported = node.sites.get(voter)?.replicas.get(service.name)
+    const counts = reported === undefined ? isAtVoters(node, stored) : reported.counts === true
+    return { voter, counts, isOlder: reported !== undefined && reported.counts === undefined }
   })
   const own = { voter: node.self.site, counts: isAtVoters(node, stored), isOlder: state.hasOlderAgent }
   const sites = [own, ...others]
@@ -105,7 +105,7 @@ export type Rules = Pick<InSyncSet, "voters" | "lineage" | "witness">
 
 /** The rule fields of a set. A set without voters records only whether the witness is too old. */
 export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: boolean): Rules {
-  const witness = needsMandate(node, service.ticket) ? silenceOfWitness(node, service) : undefined
+  const witness = needsTicket(node, service.ticket) ? silenceOfWitness(node, service) : undefined
   if (!hasVoters) return witness === "older" ? { witness } : {}
   const before = storedSet(node, service.name)
   const lineage = isAtVoters(node, before) ? before?.lineage : `${node.startId ?? 0}/${before?.number}`
@@ -119,7 +119,7 @@ export function rulesOf(node: TicketsState, service: ServiceConfig, hasVoters: b
 export function newerOfRemoved(node: TicketsState): readonly InSyncSet[] {
   return (node.ordered.inSync ?? []).flatMap((set) => {
     if (set.voters === undefined || node.config.services.some(({ name }) => name === set.service)) return []
-    const newest = newestTold(node, set.service)
+    const newest = newestReported(node, set.service)
     return newest !== undefined && compareSetNumbers(newest.number, set.number) > 0 ? [newest] : []
   })
 }
@@ -129,7 +129,7 @@ export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly Site
   const isOutdated = (set: InSyncSet | undefined): boolean =>
     set?.voters !== undefined &&
     !isAtVoters(node, set) &&
-    compareSetNumbers(set.number, newestTold(node, set.service)?.number ?? set.number) < 0
+    compareSetNumbers(set.number, newestReported(node, set.service)?.number ?? set.number) < 0
   if (node.ordered.inSync?.some(isOutdated)) return node.self.site
   return [...node.sites.values()].find(
     ({ site, replicas }) =>
@@ -139,7 +139,7 @@ export function siteWithOutdatedSet(node: TicketsState, destroyed: readonly Site
 }
 
 /** The newest set that is stored here or that another site has reported. */
-export function newestTold(node: TicketsState, name: ServiceName): InSyncSet | undefined {
-  const told = [...node.sites.values()].map(({ replicas }) => replicas.get(name)?.set)
-  return withSets(node.ordered.inSync, told)?.find(({ service }) => service === name)
+export function newestReported(node: TicketsState, name: ServiceName): InSyncSet | undefined {
+  const reported = [...node.sites.values()].map(({ replicas }) => replicas.get(name)?.set)
+  return withSets(node.ordered.inSync, reported)?.find(({ service }) => service === name)
 }

@@ -1,17 +1,17 @@
 /** The initial ticket state: the votes from the durable record, and no reports from other sites. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { mandateVoters } from "../../../protocol/configuration/votes.ts"
+import { ticketVoters } from "../../../protocol/configuration/votes.ts"
 import { after, epoch, type Instant, type SiteId } from "../../../protocol/units.ts"
 import type { QuorumState } from "../quorum/state.ts"
 import type { StepState } from "../step/state.ts"
 import type { RemoteSite, TicketState, TicketsState, TicketsStep } from "./state.ts"
-import { pledgeDuration, witnessVoter } from "./votes.ts"
+import { voteDuration, witnessVoter } from "./votes.ts"
 
 export function startTickets(
   below: StepState,
   now: Instant,
 ): Omit<TicketsState, keyof QuorumState> & Pick<TicketsState, "amnesiaUntil"> {
-  const bound = after(now, pledgeDuration(below))
+  const bound = after(now, voteDuration(below))
   return {
     tickets: initialTickets(below, bound, now),
     sites: initialSites(below.config, below.self.site),
@@ -28,7 +28,7 @@ export function startTickets(
  */
 export function followTickets({ node, now }: TicketsStep): void {
   const { config, self, tickets, sites } = node
-  const begun = initialTickets(node, after(now, pledgeDuration(node)), now)
+  const begun = initialTickets(node, after(now, voteDuration(node)), now)
   node.tickets = new Map([...begun].map(([name, state]) => [name, kept(config, tickets.get(name)) ?? state]))
   node.sites = new Map(
     [...initialSites(config, self.site)].map(([name, site]) => [name, sites.get(name) ?? site]),
@@ -38,7 +38,7 @@ export function followTickets({ node, now }: TicketsStep): void {
 /** Drops the votes of voters that no longer exist, for example a removed witness. */
 function kept(config: ClusterConfig, state: TicketState | undefined): TicketState | undefined {
   if (state === undefined) return undefined
-  const voters = mandateVoters(config, state.ticket).map((each) =>
+  const voters = ticketVoters(config, state.ticket).map((each) =>
     each.kind === "site" ? each.site : witnessVoter,
   )
   const votes = [...state.votes].filter(([voter]) => voters.some((each) => each === voter))

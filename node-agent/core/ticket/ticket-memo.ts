@@ -1,6 +1,6 @@
 /** The memo of a ticket at the witness, which holds the witness's set reports (SPEC RS25, RS26). */
 import type { Instant, Ticket } from "../../../protocol/units.ts"
-import { type LeaseSummary, mandateLease } from "../../../protocol/witness/lease.ts"
+import { type LeaseSummary, ticketLease } from "../../../protocol/witness/lease.ts"
 import { withSets } from "../replicated/in-sync.ts"
 import { asciiJson, parseJson } from "../step/json.ts"
 import type { InSyncSet } from "../step/replica.ts"
@@ -14,11 +14,11 @@ import {
   storedSet,
 } from "./set-voters.ts"
 import type { TicketState, TicketsState } from "./state.ts"
-import { hasMandate, witnessVoter } from "./votes.ts"
+import { holdsTicket, witnessVoter } from "./votes.ts"
 import { isCertain, isOfThisGrant, noteWord } from "./words.ts"
 
 function ticketOf({ tickets }: TicketsState, { name }: LeaseSummary): Ticket | undefined {
-  return [...tickets.keys()].find((ticket) => mandateLease(ticket) === name)
+  return [...tickets.keys()].find((ticket) => ticketLease(ticket) === name)
 }
 
 function setsIn({ memo }: LeaseSummary): readonly InSyncSet[] {
@@ -59,7 +59,7 @@ export function memoDue(
   now: Instant,
 ): { readonly base: number; readonly text: string } | undefined {
   const { memo } = state
-  if (typeof memo !== "object" || !hasMandate(node, state, now)) return undefined
+  if (typeof memo !== "object" || !holdsTicket(node, state, now)) return undefined
   const due = replicatedOn(node, state.ticket).flatMap((service) => {
     const { name } = service
     const set = storedSet(node, name)
@@ -79,7 +79,7 @@ export function memoDue(
 export function needsMemo(node: TicketsState, state: TicketState, now: Instant): boolean {
   if (memoDue(node, state, now) !== undefined) return true
   return (
-    hasMandate(node, state, now) &&
+    holdsTicket(node, state, now) &&
     replicatedOn(node, state.ticket).some(
       (service) =>
         !isCertain(node, service) &&

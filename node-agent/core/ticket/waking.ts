@@ -5,7 +5,7 @@
 import { isWitnessVoter } from "../../../protocol/configuration/votes.ts"
 import { after, elapsed, type Instant, millis } from "../../../protocol/units.ts"
 import type { TicketState, TicketsState } from "./state.ts"
-import { hasMandate, mandateOfSitesUntil, witnessVoter } from "./votes.ts"
+import { holdsTicket, ticketOfSitesUntil, witnessVoter } from "./votes.ts"
 
 export function witnessVotes(node: TicketsState, { ticket }: TicketState): boolean {
   return isWitnessVoter(node.config, ticket)
@@ -27,7 +27,7 @@ export function needsWitness(node: TicketsState, state: TicketState, now: Instan
 
 /** When the witness's vote becomes needed. Undefined if the votes of the sites make no majority now. */
 export function witnessNeededFrom(node: TicketsState, state: TicketState): Instant | undefined {
-  const until = mandateOfSitesUntil(node, state)
+  const until = ticketOfSitesUntil(node, state)
   return until === undefined ? undefined : after(until, millis(-wakingShare * node.config.timings.mandateTtl))
 }
 
@@ -48,7 +48,7 @@ export function isWaking(node: TicketsState, state: TicketState, now: Instant): 
  */
 export function isWakingLate(node: TicketsState, state: TicketState, now: Instant): boolean {
   const { tickets, timings } = node.config
-  const told = tickets.filter(({ sites }) => sites.length > 1).length
-  const late = told * (timings.heartbeat + 2 * timings.pass)
-  return hasMandate(node, state, now) && isWaking(node, state, after(now, millis(-late)))
+  const reported = tickets.filter(({ sites }) => sites.length > 1).length
+  const late = reported * (timings.heartbeat + 2 * timings.pass)
+  return holdsTicket(node, state, now) && isWaking(node, state, after(now, millis(-late)))
 }

@@ -187,9 +187,9 @@ export class DirectPages {
   }
 
   #take(file: AlertFile): void {
-    const former = this.#file?.receivers ?? []
+    const previous = this.#file?.receivers ?? []
     const setting = { rules: file.rules, cluster: this.#options.config.name }
-    this.#pager = withReceivers(this.#pager, former, file.receivers, { setting, now: this.#now() })
+    this.#pager = withReceivers(this.#pager, previous, file.receivers, { setting, now: this.#now() })
     this.#file = file
   }
 

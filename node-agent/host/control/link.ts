@@ -53,9 +53,9 @@ export interface ControlLinkOptions {
 
 export const backlogSoft = 256 * 1024
 export const backlogHard = 2 * 1024 * 1024
-export const pingPatience = millis(10_000)
+export const pingTimeout = millis(10_000)
 /** Timeout for the first answer. On a very slow or busy machine, startup takes longer than a ping may. */
-export const startPatience = millis(60_000)
+export const startTimeout = millis(60_000)
 const pingInterval = millis(1_000)
 /**
  * Number of log lines buffered while no control process runs, so that operators see why it exited.
@@ -172,8 +172,8 @@ export class ControlLink {
   supervise(now: Instant): void {
     if (this.#process === undefined) return
     if (this.#pinged !== undefined) {
-      const patience = this.#hasAnswered ? pingPatience : startPatience
-      if (elapsed(this.#pinged.at, now) > patience) this.#kill("control-unresponsive")
+      const timeout = this.#hasAnswered ? pingTimeout : startTimeout
+      if (elapsed(this.#pinged.at, now) > timeout) this.#kill("control-unresponsive")
     } else if (now >= this.#nextPing) {
       this.#pingId += 1
       this.#pinged = { id: this.#pingId, at: now }
@@ -186,12 +186,12 @@ export class ControlLink {
    * Lets the process shut down cleanly, and kills it after the timeout. Log lines that it never received are
    * written here.
    */
-  async finish(patience: Millis): Promise<void> {
+  async finish(timeout: Millis): Promise<void> {
     clearTimeout(this.#restart)
     const process = this.#process
     if (process !== undefined) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(() => process.kill(), patience)
+        const timer = setTimeout(() => process.kill(), timeout)
         this.#ending = () => {
           clearTimeout(timer)
           resolve()

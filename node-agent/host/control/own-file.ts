@@ -24,7 +24,7 @@ export class OwnFile {
   /** The state at the last comparison. */
   #compared = ""
   #seen = ""
-  #told = ""
+  #reported = ""
 
   constructor(
     path: string,
@@ -52,9 +52,9 @@ export class OwnFile {
     if (!isSettled || state === this.#compared) return
     this.#compared = state
     const found = this.#differences()
-    const told = found.join("\n")
-    if (told === this.#told) return
-    this.#told = told
+    const reported = found.join("\n")
+    if (reported === this.#reported) return
+    this.#reported = reported
     this.#changed(found)
   }
 

@@ -32,8 +32,8 @@ export class ConfigFile {
   }
 
   /** Resolves when the file is written, or after `patience`, because a failing disk may never respond. */
-  async finish(patience: Millis): Promise<void> {
-    await Promise.race([this.#written, sleep(patience, undefined, { ref: false })])
+  async finish(timeout: Millis): Promise<void> {
+    await Promise.race([this.#written, sleep(timeout, undefined, { ref: false })])
   }
 }
 

@@ -56,7 +56,7 @@ export function rightUntil(
 }
 
 /** In ms. The core gives up a right after one more lease period, which is 2 s in the slowest profile. */
-const renewalPatience = 2_000
+const renewalTimeout = 2_000
 const renewalPoll = 20
 
 /**
@@ -64,7 +64,7 @@ const renewalPoll = 20
  * briefly, and an aborted start has to stop everything that it has started.
  */
 export async function isRenewed(until: () => AdjustedInstant, isCancelled: () => boolean): Promise<boolean> {
-  for (let waited = 0; waited < renewalPatience && !isCancelled(); waited += renewalPoll) {
+  for (let waited = 0; waited < renewalTimeout && !isCancelled(); waited += renewalPoll) {
     if (monotonicNow() < until()) return true
     await sleep(renewalPoll)
   }
@@ -139,7 +139,7 @@ const gainMin = 20
 /** Remaining time in ms below which every renewal is written. */
 const urgentBelow = 50
 /** Time in ms after which a pending write is treated as failed. Disks may stall for a second. */
-const writePatience = 3_000
+const writeTimeout = 3_000
 /** Interval in ms between test writes of a closed file, which show in advance if a service could run here. */
 const trialInterval = 10_000
 const recoveryTime = millis(5_000)
@@ -259,7 +259,7 @@ class LeaseFile {
 
   /** Why a service cannot get its right from this file, or `undefined` while the file allows it to act. */
   obstacle(now: AdjustedInstant): string | undefined {
-    const hangs = this.#isWriting && elapsed(this.#begun, now) > writePatience
+    const hangs = this.#isWriting && elapsed(this.#begun, now) > writeTimeout
     const { deadline, epoch } = this.#content
     const allows = deadline !== undefined && deadline > now && epoch === this.#ordered.epoch
     return allows ? undefined : (this.#problem ?? (hangs ? `${this.#path}: a write is hanging` : undefined))

@@ -19,7 +19,7 @@ import type { FlightRecorder } from "./recorder.ts"
 const filesMax = 8
 const pause = millis(10_000)
 /** In ms. */
-const takeoverPatience = 5_000
+const takeoverTimeout = 5_000
 const suffix = ".flight"
 const directoryMode = { recursive: true, mode: 0o700 } as const
 /** The reason of a record that an operator requested. Such records do not evict the records of faults. */
@@ -54,7 +54,7 @@ export class FlightFiles {
   /** Calls `keep` shortly after a node is lost, so that the record also shows the failover. */
   noteEffects(effects: readonly NodeEffect[], keep: (reason: string) => void): void {
     const isLost = effects.some((effect) => effect.kind === "log" && effect.event === "node-down")
-    if (isLost) setTimeout(() => keep("node-down"), takeoverPatience).unref()
+    if (isLost) setTimeout(() => keep("node-down"), takeoverTimeout).unref()
   }
 
   /** Writes a record at an operator's request. The result contains its path. */

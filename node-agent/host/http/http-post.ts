@@ -89,7 +89,7 @@ export class HttpClient {
    * Checks that a server is reachable by the same path as requests: opens a new connection and closes it
    * without sending a request. Returns the fault, if any.
    */
-  connect(url: URL, patience: Millis): Promise<PostFault | undefined> {
+  connect(url: URL, timeout: Millis): Promise<PostFault | undefined> {
     const isSecure = url.protocol === "https:"
     const start = isSecure ? https.request : http.request
     return new Promise((resolve) => {
@@ -100,7 +100,7 @@ export class HttpClient {
         resolve(problem)
         request.destroy()
       }
-      const timer = setTimeout(() => finish("timeout"), patience)
+      const timer = setTimeout(() => finish("timeout"), timeout)
       request.on("error", (cause) => finish(faultOf(cause)))
       request.on("socket", (socket) => {
         if (isOpen(socket, isSecure)) finish(undefined)

@@ -8,7 +8,7 @@ import type { Place } from "./reach.ts"
 import type { Invitation } from "./token.ts"
 
 /** In ms. A live configuration change takes several seconds. */
-const patience = 30_000
+const timeout = 30_000
 
 export class Caller {
   readonly #invitation: Pick<Invitation, "host" | "port" | "secret">
@@ -46,7 +46,7 @@ export class Caller {
     const { host, port, secret } = this.#invitation
     return new Promise((resolve) => {
       const options = {
-        ...{ ...sealed, host, port, method, path, timeout: patience, agent: false },
+        ...{ ...sealed, host, port, method, path, timeout: timeout, agent: false },
         pskCallback: () => ({ psk: Buffer.from(secret), identity: this.#identity }),
         // The pre-shared key replaces the certificate.
         checkServerIdentity: () => undefined,

@@ -79,7 +79,7 @@ const probe = v.object({
 })
 const bodyBytesMax = 10_000
 
-export class Door {
+export class JoinServer {
   readonly #secrets = new Map<string, Uint8Array>()
   readonly #server: Server
   readonly #host: Host

@@ -13,7 +13,7 @@ import { attempt, type Native } from "./native.ts"
  * The agent is ready once the node is in a ring, even alone. After this time it reports ready anyway, because
  * systemd kills a service that is not ready within 90 s.
  */
-const readyPatience = millis(30_000)
+const readyTimeout = millis(30_000)
 
 export class ServiceManager {
   readonly #send: ((text: string) => string | undefined) | undefined
@@ -35,7 +35,7 @@ export class ServiceManager {
       this.#isReady ||
       status.membership === "operational" ||
       status.start_hold?.kind === "other-machine" ||
-      elapsed(this.#from, now) >= readyPatience
+      elapsed(this.#from, now) >= readyTimeout
     this.tell(isReady, summaryOf(status))
   }
 

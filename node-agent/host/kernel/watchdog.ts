@@ -114,14 +114,14 @@ export class Watchdog {
   }
 
   /** Changes the timeout of the armed device, which also feeds it. After an error the old timeout remains. */
-  setTimeout(timeout: Millis, former: Millis): void {
+  setTimeout(timeout: Millis, previous: Millis): void {
     const descriptor = this.#descriptor
     if (descriptor === undefined) return
     try {
       this.#setTimeout(descriptor, timeout)
     } catch (cause) {
-      const reason = `its timeout stays ${former / 1000} s: ${failureOf(cause)}`
-      this.#restoreTimeout(descriptor, former)
+      const reason = `its timeout stays ${previous / 1000} s: ${failureOf(cause)}`
+      this.#restoreTimeout(descriptor, previous)
       this.#report = { ...this.#report, reason }
       this.#options.failed(reason)
       return
@@ -129,9 +129,9 @@ export class Watchdog {
     this.#noteArmed(timeout)
   }
 
-  #restoreTimeout(descriptor: number, former: Millis): void {
+  #restoreTimeout(descriptor: number, previous: Millis): void {
     try {
-      this.#setTimeout(descriptor, former)
+      this.#setTimeout(descriptor, previous)
     } catch {
       // The driver cannot change the timeout of an armed device, so the old timeout still applies.
     }

@@ -27,34 +27,34 @@ export interface Leftover {
 }
 
 /** Maximum time in ms between creating a PID file and writing it. */
-const pidFilePatience = 2_000
+const pidFileTimeout = 2_000
 /** Time in ms that a process may spend in `exec`. */
-const replacementPatience = 1_000
+const replacementTimeout = 1_000
 const pollInterval = 10
 
 /** Kills all leftovers in parallel. The directory may be missing. */
 export async function endLeftovers(
   directory: string,
-  patience = pidFilePatience,
+  timeout = pidFileTimeout,
 ): Promise<readonly Leftover[]> {
-  return endAll(directory, recordsIn(directory), patience)
+  return endAll(directory, recordsIn(directory), timeout)
 }
 
 /** Kills the leftovers of one service. Call it only while no operation of that service is running. */
 export async function endLeftoversOf(service: string, directory: string): Promise<readonly Leftover[]> {
   const records = recordsIn(directory).filter((record) => record.service === service)
-  return endAll(directory, records, pidFilePatience)
+  return endAll(directory, records, pidFileTimeout)
 }
 
 async function endAll(
   directory: string,
   records: readonly OperationRecord[],
-  patience: number,
+  timeout: number,
 ): Promise<readonly Leftover[]> {
   const boot = bootId()
   const found = records.map(async (record): Promise<readonly Leftover[]> => {
     const isOurs = record.boot === boot
-    const ended = !isOurs || (await endOne(directory, record, patience))
+    const ended = !isOurs || (await endOne(directory, record, timeout))
     if (ended) forgetOperation(directory, record.id)
     return isOurs
       ? [{ service: record.service, resource: record.resource, action: record.action, ended }]
@@ -63,9 +63,9 @@ async function endAll(
   return (await Promise.all(found)).flat()
 }
 
-async function endOne(directory: string, record: OperationRecord, patience: number): Promise<boolean> {
+async function endOne(directory: string, record: OperationRecord, timeout: number): Promise<boolean> {
   if (revokeOperation(directory, record.id)) return true
-  const leader = await readLeader(pidPath(directory, record.id), patience)
+  const leader = await readLeader(pidPath(directory, record.id), timeout)
   if (leader === undefined) return false
   // The PID may have been reused. The leader is recognized by its start time. If it has exited, its children
   // are recognized by the operation's id in their environment.
@@ -79,14 +79,14 @@ async function hasProcessOf(record: OperationRecord, group: number): Promise<boo
   for (let waited = 0; ; waited += pollInterval) {
     const environments = groupMembers(group).map(({ pid }) => environmentOf(pid))
     if (environments.some((each) => each?.includes(operationVariable(record.id)))) return true
-    if (waited >= replacementPatience || !environments.some((each) => each?.length === 0)) return false
+    if (waited >= replacementTimeout || !environments.some((each) => each?.length === 0)) return false
     await sleep(pollInterval)
   }
 }
 
 /** `undefined` if the child has not written its process id, for example because the disk is full. */
-async function readLeader(path: string, patience: number): Promise<ProcessStat | undefined> {
-  for (let waited = 0; waited <= patience; waited += pollInterval) {
+async function readLeader(path: string, timeout: number): Promise<ProcessStat | undefined> {
+  for (let waited = 0; waited <= timeout; waited += pollInterval) {
     const text = existsSync(path) ? readFileSync(path, "utf8") : ""
     if (text.endsWith("\n")) return parseStat(text)
     await sleep(pollInterval)

@@ -21,7 +21,7 @@ const terminationGrace = 2_000
  * Time in ms after SIGKILL. A process that survives it waits in the kernel, for example for a broken disk,
  * and may still act later.
  */
-const killPatience = 5_000
+const killTimeout = 5_000
 const pollInterval = 20
 
 /** Reads a line of /proc/<pid>/stat. The process name in it may contain spaces and brackets. */
@@ -86,7 +86,7 @@ export async function endGroup(group: number, grace = terminationGrace): Promise
   signalGroup(group, "SIGTERM")
   if (await isGroupEmpty(group, grace)) return true
   signalGroup(group, "SIGKILL")
-  return isGroupEmpty(group, killPatience)
+  return isGroupEmpty(group, killTimeout)
 }
 
 function signalGroup(group: number, signal: NodeJS.Signals): void {
@@ -97,9 +97,9 @@ function signalGroup(group: number, signal: NodeJS.Signals): void {
   }
 }
 
-async function isGroupEmpty(group: number, patience: number): Promise<boolean> {
+async function isGroupEmpty(group: number, timeout: number): Promise<boolean> {
   for (let waited = 0; groupMembers(group).length > 0; waited += pollInterval) {
-    if (waited >= patience) return false
+    if (waited >= timeout) return false
     await sleep(pollInterval)
   }
   return true

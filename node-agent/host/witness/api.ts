@@ -19,7 +19,7 @@ export interface ApiCall {
 }
 
 /** In ms. Testing a receiver may take two attempts of 20 seconds each. */
-const patience = 50_000
+const timeout = 50_000
 
 /** Returns the parsed JSON response. */
 export async function callWitness(api: WitnessApi, call: ApiCall): Promise<Result<unknown, string>> {
@@ -64,7 +64,7 @@ export async function fetchWitness(
   request: RequestInit,
 ): Promise<Result<WitnessAnswer, string>> {
   try {
-    const response = await fetch(url, { ...request, signal: AbortSignal.timeout(patience) })
+    const response = await fetch(url, { ...request, signal: AbortSignal.timeout(timeout) })
     return ok({ url, status: response.status, isOk: response.ok, text: await response.text() })
   } catch (cause) {
     const detail = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause

@@ -166,7 +166,7 @@ export class Connection {
   #heard(): void {
     clearTimeout(this.#silence)
     const heartbeat = this.device?.heartbeat
-    const patience = heartbeat === undefined ? introductionMax : heartbeatsMax * heartbeat
-    this.#silence = setTimeout(() => this.close("silent"), patience)
+    const timeout = heartbeat === undefined ? introductionMax : heartbeatsMax * heartbeat
+    this.#silence = setTimeout(() => this.close("silent"), timeout)
   }
 }

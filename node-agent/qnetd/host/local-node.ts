@@ -26,11 +26,11 @@ export class LocalNode {
 
   /** Throws if the number of this start cannot be stored. */
   connected(connection: Connection, { heartbeat, algorithm }: Device): void {
-    const former = this.#connection
+    const previous = this.#connection
     this.#connection = connection
     // A node has one corosync-qdevice. An older connection is left over from one that was killed.
-    former?.close("replaced")
-    if (former !== undefined) this.#voter?.lost()
+    previous?.close("replaced")
+    if (previous !== undefined) this.#voter?.lost()
     if (this.#voter?.heartbeat !== heartbeat) {
       this.#voter?.close()
       const answer = (ring: CorosyncRing, vote: "ack" | "nack"): void => this.#answer(ring, vote)

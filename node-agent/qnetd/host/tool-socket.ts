@@ -9,7 +9,7 @@ import { dirname } from "node:path"
 
 const queryBytesMax = 4_096
 /** In milliseconds. */
-const patience = 2_000
+const timeout = 2_000
 
 /** Rejects with the error of Node. A socket is replaced only if no program listens on it. */
 export async function openToolSocket(path: string, answer: (query: string) => string): Promise<Server> {
@@ -17,7 +17,7 @@ export async function openToolSocket(path: string, answer: (query: string) => st
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let query = ""
     socket.setEncoding("utf8")
-    socket.setTimeout(patience, () => socket.destroy())
+    socket.setTimeout(timeout, () => socket.destroy())
     // The tool may exit before it has read the answer, which changes nothing here.
     socket.on("error", () => socket.destroy())
     socket.on("end", () => socket.end())

@@ -22,7 +22,7 @@ import {
   type LeaseSummary,
   sameHolder,
   sameTag,
-  voiceLease,
+  quorumLease,
 } from "../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
 import { isHolding } from "./decision.ts"
@@ -127,7 +127,7 @@ function isFinal(reason: Extract<LeaseAnswer, { kind: "refused" }>["reason"]): b
 }
 
 function noteLease(state: VoteState, document: SentDocument, reply: Reply, now: Instant): VoteState {
-  const lease = reply.leases.find(({ name }) => name === voiceLease(state.options.site))
+  const lease = reply.leases.find(({ name }) => name === quorumLease(state.options.site))
   const { seen } = state
   const isKnown = seen !== undefined && lease !== undefined && sameTag(seen, lease)
   if (lease === undefined || (isKnown && sameHolder(seen.holder, lease.holder))) return state
@@ -180,7 +180,7 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
   if (claimFrom !== undefined && now < claimFrom && !isHolding(state, now)) return undefined
   return {
     kind: "voice",
-    name: voiceLease(options.site),
+    name: quorumLease(options.site),
     ring: ringIdOf(partition.ring),
     members: partition.members.map(nodeId),
     votes: partition.members.length,
@@ -216,7 +216,7 @@ function releaseOf(state: VoteState): LeaseClaim | undefined {
   const isOwn = holder.ring.sequence < ring.sequence || sameRing(holder.ring, ring)
   if (!holder.members.includes(options.node) || !isOwn) return undefined
   const by = { kind: "view", ring, members: partition.members.map(nodeId), majorityAlone: true } as const
-  return { kind: "release", name: voiceLease(options.site), epoch: seen.epoch, by, stopped: false }
+  return { kind: "release", name: quorumLease(options.site), epoch: seen.epoch, by, stopped: false }
 }
 
 interface Content {

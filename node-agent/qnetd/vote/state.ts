@@ -31,7 +31,7 @@ export interface VoteOptions {
 }
 
 /** A node without an answer sends nack this long after its ring changed (SPEC QD5). */
-export const patience = millis(2_000)
+export const timeout = millis(2_000)
 /**
  * Duration of the witness's lease. Longer ones cost fewer posts, and outlast longer failures of the witness.
  */

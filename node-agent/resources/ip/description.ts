@@ -1,14 +1,14 @@
 /** A virtual IP, behind the gate. */
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { optional, required, spread } from "../../../protocol/configuration/schema.ts"
-import { deviceName, floatingAddress } from "../../../protocol/configuration/values.ts"
+import { deviceName, virtualIp } from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
 
 export type IpResource = ConfigOf<typeof ip>
 
 export const ip = describeKind({
   keys: {
-    address: spread(required("address", floatingAddress, "Virtual IP with its prefix length.")),
+    address: spread(required("address", virtualIp, "Virtual IP with its prefix length.")),
     device: optional(
       "device",
       deviceName,

@@ -60,7 +60,7 @@ const keepalives = { keepalives_idle: "10", keepalives_interval: "5", tcp_user_t
 const withOutput = ["sh", "-c", 'log=$1 && shift && exec "$@" >>"$log" 2>&1', "sh"]
 
 /** Time in ms. */
-const shutdownPatience = 10_000
+const shutdownTimeout = 10_000
 
 /** Offset of the state in `pg_control`: after one 8-byte field and two 4-byte fields. */
 const stateOffset = 16
@@ -233,7 +233,7 @@ export class Instance {
   async end(): Promise<void> {
     this.close()
     if (this.isRunning && !this.isManaged)
-      await this.shutDown(AbortSignal.timeout(shutdownPatience)).catch(() => undefined)
+      await this.shutDown(AbortSignal.timeout(shutdownTimeout)).catch(() => undefined)
     this.#spawned?.kill()
     if (!(await killServer(this.data))) throw new Error("some server processes survived SIGKILL")
   }

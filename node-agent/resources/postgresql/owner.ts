@@ -68,9 +68,9 @@ export function readOwned(path: string): string | undefined {
 export function editOwned(owner: Owner, path: string, edit: (text: string) => string, mode = 0o600): void {
   inFolder(owner, dirname(path), (folder, descriptor) => {
     const file = join(folder, basename(path))
-    const former = readFileOf(owner, file)
-    const text = edit(former ?? "")
-    if (text === former) return
+    const previous = readFileOf(owner, file)
+    const text = edit(previous ?? "")
+    if (text === previous) return
     const draft = `${file}.quorumbeat`
     rmSync(draft, { force: true })
     const output = openSync(draft, "wx", mode)

@@ -23,7 +23,7 @@ import { RoleCheck } from "./role-check.ts"
 import { divergedData } from "./standby/diverged.ts"
 import { follow, replicaName } from "./standby/following.ts"
 import { rejoin } from "./standby/rejoining.ts"
-import { parsePosition, replayPatience, waitsForMore } from "./standby/wal.ts"
+import { parsePosition, replayTimeout, waitsForMore } from "./standby/wal.ts"
 import { until } from "./until.ts"
 import { cancellable, question } from "./verbs.ts"
 import { Work } from "./work.ts"
@@ -234,11 +234,11 @@ async function positionOf(instance: Instance, signal: AbortSignal): Promise<numb
     const [[position = ""] = []] = await instance.query("SELECT pg_current_wal_flush_lsn()")
     return parsePosition(position)
   }
-  const patience = AbortSignal.timeout(replayPatience)
+  const timeout = AbortSignal.timeout(replayTimeout)
   return await until(signal, async () => {
     const [[received = "", played = "", isWaiting] = []] = await instance.query(`SELECT
       pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), ${waitsForMore}`)
     if (isWaiting === "t") return parsePosition(played)
-    return patience.aborted ? Math.max(parsePosition(received), parsePosition(played)) : undefined
+    return timeout.aborted ? Math.max(parsePosition(received), parsePosition(played)) : undefined
   })
 }

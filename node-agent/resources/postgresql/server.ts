@@ -20,7 +20,7 @@ export interface RunningServer {
 }
 
 /** Time in ms for processes to exit after SIGKILL. On a busy machine 20 sessions took 2 s. */
-const killPatience = 10_000
+const killTimeout = 10_000
 const poll = 20
 
 /** Returns `undefined` if no server is running on this data directory. */
@@ -61,7 +61,7 @@ export function spawnServer(data: string, log: string, command: readonly string[
  */
 export async function killServer(data: string): Promise<boolean> {
   const folder = realPathOf(data)
-  for (let waited = 0; waited <= killPatience; waited += poll) {
+  for (let waited = 0; waited <= killTimeout; waited += poll) {
     const processes = processesAt(folder)
     if (processes.length === 0) return true
     const leader = runningServer(data)?.pid

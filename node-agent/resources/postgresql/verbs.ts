@@ -2,12 +2,12 @@
 import type { Millis } from "../../../protocol/units.ts"
 
 /** Time in ms for a cancelled verb to finish. Longer than it takes to kill its processes. */
-const cancelPatience = 10_000
+const cancelTimeout = 10_000
 
 /** Runs a verb. After a cancellation it waits a limited time for the verb to finish, and then rejects. */
 export async function cancellable<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
   const givenUp = Promise.withResolvers<never>()
-  const giveUp = (): void => void setTimeout(givenUp.reject, cancelPatience).unref()
+  const giveUp = (): void => void setTimeout(givenUp.reject, cancelTimeout).unref()
   signal.addEventListener("abort", giveUp)
   try {
     signal.throwIfAborted()

@@ -7,7 +7,7 @@
  */
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
-import type { Primary, ReplicaOrder, ToldInstance } from "../../core/step/replica.ts"
+import type { Primary, ReplicaOrder, InstanceReport } from "../../core/step/replica.ts"
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
 import { Instance } from "./instance.ts"
@@ -90,8 +90,8 @@ export class WorldReplicas {
     })
   }
 
-  #tell(host: Host, service: ServiceName, told: ToldInstance): void {
-    if (host.control) this.#around.tell(host, { kind: "replica-told", service, told })
+  #tell(host: Host, service: ServiceName, reported: InstanceReport): void {
+    if (host.control) this.#around.tell(host, { kind: "replica-told", service, told: reported })
   }
 
   /** Retries until there is a newer order, because the primary may open later. */

@@ -14,7 +14,7 @@ import { hazardRefusals } from "../checks/hazards.ts"
 import type { ClusterConfig, NodeConfig, ServiceConfig } from "../cluster.ts"
 import { clusterKeys, fenceKeys, nodeKeys, siteKeys, witnessKeys } from "../keys.ts"
 import type { Kinds } from "../kind.ts"
-import { mandateVoters } from "../votes.ts"
+import { ticketVoters } from "../votes.ts"
 import { compare, type Difference } from "./compare.ts"
 import { changesLinks, losesLinks, losesPaths, severedPairs } from "./paths.ts"
 import { needsAllSites, sitesGone, ticketRefusals } from "./sites.ts"
@@ -254,7 +254,7 @@ function wanRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[] 
       "a site that loses contact with the others learns their new addresses from the witness, whose URL may not change at the same time: apply one change after the other [LC13]",
     ]
   const isKept = ({ name }: ClusterConfig["tickets"][number]) =>
-    mandateVoters(from, name).some(({ kind }) => kind === "witness")
+    ticketVoters(from, name).some(({ kind }) => kind === "witness")
   if (from.witness !== undefined && from.tickets.every(isKept)) return []
   return [
     "addresses between sites may change while agents run only if the witness has a vote for each ticket: stop all agents, or remove each node and add it with another id [LC13]",

@@ -158,9 +158,9 @@ function timeTogether(stage: Stage, owner: string, at: number): number {
 async function movedFrom(owner: string, stage: Stage, at: number): Promise<boolean> {
   while (now() - at < takeoverLimit) {
     const later = stage.answers.all().filter((each) => each.family === "ipv4" && each.at > at)
-    const heir = later.find(({ node }) => node !== owner)
+    const successor = later.find(({ node }) => node !== owner)
     const last = later.findLast(({ way }) => way === "kernel")
-    if (heir !== undefined && last !== undefined && last.at >= heir.at) return true
+    if (successor !== undefined && last !== undefined && last.at >= successor.at) return true
     await sleep(50)
   }
   return false

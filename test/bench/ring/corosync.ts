@@ -129,8 +129,8 @@ export function viewsIn(log: string): readonly ViewSeen[] {
   const views: ViewSeen[] = []
   let before: readonly number[] = []
   for (const [, date, time, list = "", more] of log.matchAll(membersLine)) {
-    const told = [...before, ...list.trim().split(" ").map(Number)]
-    const members = told.filter((id, index) => id > (told[index - 1] ?? 0))
+    const reported = [...before, ...list.trim().split(" ").map(Number)]
+    const members = reported.filter((id, index) => id > (reported[index - 1] ?? 0))
     before = more === undefined ? [] : members
     if (more === undefined) views.push({ at: Date.parse(`${date} ${year} ${time} UTC`), members })
   }

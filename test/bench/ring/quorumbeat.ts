@@ -114,9 +114,9 @@ export class QuorumbeatRing implements RingSystem {
     return starts.toSorted((a, b) => a.at - b.at).at(-1)?.node
   }
 
-  successions(from: number, former: string): Succession | undefined {
+  successions(from: number, previous: string): Succession | undefined {
     for (const node of this.nodes) {
-      if (node === former) continue
+      if (node === previous) continue
       const ordered = this.#since(node, "service-starting", from)
       const running = this.#since(node, "service-running", from)
       if (ordered !== undefined && running !== undefined) return { ordered, running }

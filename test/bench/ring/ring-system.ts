@@ -19,7 +19,7 @@ export interface RingSystem {
   /** The node that runs the service; `undefined`: none yet, or there is no service. */
   owner?(): string | undefined
   /** When a successor that is not one of the previous owners had the service, at or after `from`. */
-  successions?(from: number, former: string): Succession | undefined
+  successions?(from: number, previous: string): Succession | undefined
   close(): Promise<void>
 }
 

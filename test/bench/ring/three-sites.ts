@@ -46,6 +46,6 @@ async function beyondBounds(ring: QuorumbeatRing): Promise<string> {
   const statuses = await Promise.all(running.map((agent) => agent.status()))
   const oversized = statuses.reduce((sum, status) => sum + (status?.host.oversized_datagrams ?? 0), 0)
   const errors = ring.nodes.flatMap((node) => ring.errors(node))
-  const told = errors.length === 0 ? "no errors in any log" : `errors: ${[...new Set(errors)].join(", ")}`
-  return `${running.length} agents run; ${oversized} oversized datagrams received; ${told}`
+  const reported = errors.length === 0 ? "no errors in any log" : `errors: ${[...new Set(errors)].join(", ")}`
+  return `${running.length} agents run; ${oversized} oversized datagrams received; ${reported}`
 }

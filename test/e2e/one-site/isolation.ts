@@ -4,7 +4,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
-import { type Lab, patience } from "../lab.ts"
+import { type Lab, timeout } from "../lab.ts"
 
 /** When the agent last logged the event, in ms. */
 function loggedAt({ node }: Agent, event: string): number {
@@ -21,10 +21,10 @@ export function testIsolation(lab: Lab): void {
       const { runtimeDirectory, stateDirectory } = owner.node
       const folder = join(stateDirectory, "blackbox")
       const records = (): readonly string[] => (existsSync(folder) ? readdirSync(folder) : [])
-      const former = records()
+      const previous = records()
       await Promise.all(lab.others(owner).map((other) => other.kill()))
-      const name = await waitFor({ what: "a record is kept", limit: patience }, () =>
-        records().find((each) => each.endsWith("right-lost.flight") && !former.includes(each)),
+      const name = await waitFor({ what: "a record is kept", limit: timeout }, () =>
+        records().find((each) => each.endsWith("right-lost.flight") && !previous.includes(each)),
       )
       const record = join(folder, name)
       const shown = await lab.cluster.quorumbeat("blackbox", "show", record)
@@ -39,7 +39,7 @@ export function testIsolation(lab: Lab): void {
 
       await lab.statusWhen(owner, "no quorum", ({ rights }) => !rights.voice.held)
       const { pid } = owner
-      await owner.stop(patience)
+      await owner.stop(timeout)
       expect(lab.exitStatus(pid)).toBe(0)
       expect(loggedAt(owner, "agent-ending") - loggedAt(owner, "stop-requested")).toBeLessThan(1_000)
     })

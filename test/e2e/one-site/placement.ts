@@ -7,7 +7,7 @@ import { nodeId, serviceName } from "../../../protocol/units.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { now, pace, waitFor } from "../../support/cluster/waiting.ts"
 import { beaconFile } from "../beacon.ts"
-import { type Lab, patience } from "../lab.ts"
+import { type Lab, timeout } from "../lab.ts"
 
 type Shown = StatusAnswer["status"]["services"][number]
 
@@ -16,7 +16,7 @@ async function operate(agent: Agent, command: OperatorCommand): Promise<void> {
 }
 
 function shown(agent: Agent, name: string, what: string, holds: (service: Shown) => boolean): Promise<Shown> {
-  return waitFor({ what: `${agent.name}: ${name} ${what}`, limit: patience, interval: pace }, async () => {
+  return waitFor({ what: `${agent.name}: ${name} ${what}`, limit: timeout, interval: pace }, async () => {
     const service = (await agent.status())?.status.services.find((each) => each.name === name)
     return service !== undefined && holds(service) ? service : undefined
   })
@@ -34,7 +34,7 @@ export function testPlacement(lab: Lab): void {
     const { owner = "" } = await shown(on, "beacon", "runs", ({ state }) => state === "running")
     // What a killed agent left is ended by the next one there, which takes its time to begin.
     const instead = (): string => `on ${beacons().join()}`
-    await waitFor({ what: `the beacon on ${owner} alone`, limit: patience, instead }, () => {
+    await waitFor({ what: `the beacon on ${owner} alone`, limit: timeout, instead }, () => {
       return (beacons().length === 1 && beacons()[0] === owner) || undefined
     })
     return owner
@@ -43,30 +43,30 @@ export function testPlacement(lab: Lab): void {
   describe("placement", () => {
     it("[S16] [S12] [S18] standby switches over cleanly, and nothing goes to where it may not", async () => {
       const before = lab.owner()
-      const former = lab.ownerAgent()
-      const node = nodeId(former.node.id)
-      const beacon = await beaconRuns(former)
-      expect(beacon).not.toBe(former.name)
+      const previous = lab.ownerAgent()
+      const node = nodeId(previous.node.id)
+      const beacon = await beaconRuns(previous)
+      expect(beacon).not.toBe(previous.name)
       const from = now()
-      await operate(former, { kind: "node-standby", node })
+      await operate(previous, { kind: "node-standby", node })
       const next = await lab.succession(before, from)
-      expect([former.name, beacon]).not.toContain(next.node)
+      expect([previous.name, beacon]).not.toContain(next.node)
       // A restart of the agent changes nothing: the others know.
-      await former.kill()
-      former.start()
+      await previous.kill()
+      previous.start()
       await lab.settled()
-      await lab.statusWhen(former, "is in standby", (status) => status.node.standby)
+      await lab.statusWhen(previous, "is in standby", (status) => status.node.standby)
       // The only node left for the ledger is that of the other service: it waits, then has the one in standby.
       const last = nodeId(lab.ownerAgent().node.id)
-      await operate(former, { kind: "node-standby", node: last })
-      const waiting = await shown(former, "ledger", "waits", ({ state, reason }) => {
+      await operate(previous, { kind: "node-standby", node: last })
+      const waiting = await shown(previous, "ledger", "waits", ({ state, reason }) => {
         return state === "stopped" && (reason?.includes("anti-affinity") ?? false)
       })
-      expect(waiting.reason).toContain(`${former.name} is in standby`)
+      expect(waiting.reason).toContain(`${previous.name} is in standby`)
       const back = now()
-      await operate(former, { kind: "node-online", node })
-      await lab.succession(next, back, [former.name])
-      await operate(former, { kind: "node-online", node: last })
+      await operate(previous, { kind: "node-online", node })
+      await lab.succession(next, back, [previous.name])
+      await operate(previous, { kind: "node-online", node: last })
     })
 
     it("[S17] maintenance: nothing moves, whatever dies; afterwards what died is recovered", async () => {
@@ -113,13 +113,13 @@ export function testPlacement(lab: Lab): void {
       const file = beaconFile(lab.cluster.layout, intruder?.name ?? "")
       writeFileSync(file, "")
       // Stopped resources are looked at each ten seconds.
-      await waitFor({ what: "it is stopped", limit: 2 * patience }, () => !existsSync(file) || undefined)
+      await waitFor({ what: "it is stopped", limit: 2 * timeout }, () => !existsSync(file) || undefined)
       const reported = async () => {
         const statuses = await Promise.all(lab.cluster.agents.map((each) => lab.statusOf(each)))
         return statuses.some(({ events }) => events.some(({ kind }) => kind === "dual-active"))
       }
       await waitFor(
-        { what: "it is reported", limit: patience, interval: pace },
+        { what: "it is reported", limit: timeout, interval: pace },
         async () => (await reported()) || undefined,
       )
       const after = await shown(agent, "beacon", "runs", ({ state }) => state === "running")

@@ -137,14 +137,14 @@ export class Changes {
     const tables = at?.node === undefined ? undefined : this.#tables.get(at.node.config.checksum)
     const [site, ...others] = (tables?.site ?? []) as readonly Tables[]
     if (at === undefined || tables === undefined || site === undefined || others.length > 0) return
-    const { witness: former, ...rest } = tables
+    const { witness: previous, ...rest } = tables
     const { tie_breaker: breaker, policy, ...plain } = site
     const votes = nodesOf(tables).reduce((sum, node) => sum + Number(node.votes ?? 1), 0)
     const own =
-      former === undefined || votes % 2 === 1 ? plain : { ...plain, tie_breaker: nodesOf(tables)[0]?.name }
+      previous === undefined || votes % 2 === 1 ? plain : { ...plain, tie_breaker: nodesOf(tables)[0]?.name }
     const next = {
       ...rest,
-      ...(former === undefined ? { witness: witnessTable() } : {}),
+      ...(previous === undefined ? { witness: witnessTable() } : {}),
       version: Number(tables.version) + 1,
       site: [own],
     }

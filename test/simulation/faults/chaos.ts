@@ -82,11 +82,11 @@ function recover(world: World, faults: Faults): Pick<ChaosResult, "stuck" | "rec
     }
     active = world.runUntil(isActive, 3000)
   }
-  return { stuck: active ? undefined : pictureOf(world), recovery: world.now - from }
+  return { stuck: active ? undefined : overviewOf(world), recovery: world.now - from }
 }
 
 /** A human-readable summary of every node's state. */
-export function pictureOf(world: World): string {
+export function overviewOf(world: World): string {
   return [...world.hosts]
     .map(([id, { node }]) => {
       const phases = [...(node?.activations.values() ?? [])].map((each) => each.phase)

@@ -369,10 +369,10 @@ export class Faults {
       (other) => other !== id && world.host(other).site === world.host(id).site,
     )
     if (witnesses.length === 0 || draw(this.#random) < 0.5) return
-    const told = { node: this.#node(id), incarnation: node.incarnation }
+    const reported = { node: this.#node(id), incarnation: node.incarnation }
     world.after(500 + 5000 * draw(this.#random), () => {
       if (world.host(id).node === undefined && world.host(id).running.size === 0)
-        world.command(this.#pick(witnesses), { kind: "fence-confirm", node: told.node })
+        world.command(this.#pick(witnesses), { kind: "fence-confirm", node: reported.node })
     })
   }
 

@@ -8,7 +8,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId, type ServiceName, stretched } from "../../../protocol/units.ts"
 import { World } from "../world/world.ts"
 import { Changes } from "./changes.ts"
-import { pictureOf } from "./chaos.ts"
+import { overviewOf } from "./chaos.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
@@ -249,6 +249,6 @@ function recover(
     recovered = isRecovered()
   }
   const what = missing().length > 0 ? `${missing().join(", ")} not active` : "no write is acknowledged"
-  const stuck = recovered ? undefined : `${what}: ${pictureOf(world)}`
+  const stuck = recovered ? undefined : `${what}: ${overviewOf(world)}`
   return { stuck, recovery: world.now - from }
 }

@@ -146,9 +146,9 @@ test("[RS26] old voters come back only when no site has an outdated set that nam
   const north = world.core(1)
   const gate = (node: typeof north) =>
     refusalOfSites({ node, now: node.steppedAt }, node.config, { needsAllSites: true, destroyed: [] })
-  const told = { through: epoch(0), counts: false, set: outdated, primary: undefined, positions: [] }
+  const reported = { through: epoch(0), counts: false, set: outdated, primary: undefined, positions: [] }
   const sites = new Map(
-    [...north.sites].map(([name, site]) => [name, { ...site, replicas: new Map([[ledger, told]]) }]),
+    [...north.sites].map(([name, site]) => [name, { ...site, replicas: new Map([[ledger, reported]]) }]),
   )
   expect(gate({ ...north, sites })).toMatchObject({ reason: "site-behind" })
   expect(gate(north)).toBeUndefined()

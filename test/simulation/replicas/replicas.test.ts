@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "vitest"
 import { statusOf } from "../../../node-agent/core/status.ts"
-import type { ToldInstance } from "../../../node-agent/core/step/replica.ts"
+import type { InstanceReport } from "../../../node-agent/core/step/replica.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
@@ -109,7 +109,7 @@ test("[RS11] writes wait for one replica, and for the other one when that fails"
 
 test("[RS11] with `alone = wait`, a primary without replicas takes no writes until one is in sync", () => {
   const world = inSyncWorld(waiting(configOf("1x2")))
-  const told = (): string | undefined =>
+  const reported = (): string | undefined =>
     world.log.findLast(({ event }) => /^service-(alone|waits|in-sync)$/.test(event))?.event
   const shown = () => statusOf(world.core(1), localTime(world.host(1), world.now)).services[0]
   world.powerOff(2)
@@ -120,13 +120,13 @@ test("[RS11] with `alone = wait`, a primary without replicas takes no writes unt
   expect(written(world)).toBe(before)
   expect(world.active(ledger)).toEqual([1])
   expect(shown()?.writes_wait_for).toBe(1)
-  expect(told()).toBe("service-waits")
+  expect(reported()).toBe("service-waits")
   world.start(2)
   expect(world.runUntil(() => setIn(world).length === 2, 30_000)).toBe(true)
   world.run(1_000)
   expect(written(world)).toBeGreaterThan(before)
   expect(shown()?.writes_wait_for).toBeUndefined()
-  expect(told()).toBe("service-in-sync")
+  expect(reported()).toBe("service-in-sync")
   expect(world.violations).toEqual([])
 })
 
@@ -210,8 +210,8 @@ test("[RS7] [RS9] a node that joined while the primary had not made its first wr
 
 test("all members learn how far replicas are behind, and of data that diverged", () => {
   const world = inSyncWorld(configOf("1x3"))
-  const tell = (id: number, told: ToldInstance): void =>
-    world.event(nodeId(id), { kind: "replica-told", service: ledger, told })
+  const tell = (id: number, reported: InstanceReport): void =>
+    world.event(nodeId(id), { kind: "replica-told", service: ledger, told: reported })
   const diverged = { path: "/diverged", isAcknowledged: true }
   tell(3, { kind: "details", details: { timeline: 4, diverged } })
   const [offset, reached] = [6_000_000, 1_000_000]
@@ -289,8 +289,8 @@ test("[RS21] a site outside the ticket reports no data that it does not have", (
   const world = twoSites(accepted(parse(plain)))
   world.powerOff(1, 2)
   world.run(30_000)
-  const told = world.log.filter(({ event }) => event === "service-down")
-  expect(new Set(told.map(({ node }) => node))).toEqual(new Set([nodeId(3)]))
+  const reported = world.log.filter(({ event }) => event === "service-down")
+  expect(new Set(reported.map(({ node }) => node))).toEqual(new Set([nodeId(3)]))
 })
 
 test("[RS17] [RS21] an operator lets the other site continue when the one with the data is lost", () => {
@@ -303,8 +303,8 @@ test("[RS17] [RS21] an operator lets the other site continue when the one with t
   world.powerOff(1, 2)
   world.run(30_000)
   expect(world.active(ledger)).toEqual([])
-  const told = world.log.find(({ event }) => event === "service-down")
-  expect(told?.fields.detail).toContain("only; to continue without them: service accept-loss")
+  const reported = world.log.find(({ event }) => event === "service-down")
+  expect(reported?.fields.detail).toContain("only; to continue without them: service accept-loss")
   accept()
   expect(world.runUntil(() => world.active(ledger)[0] === 4, 20_000)).toBe(true)
   world.start(1, 2)

@@ -48,7 +48,7 @@ function oldReplica(config: ClusterConfig): string | undefined {
 }
 
 /** [RS5] The same, but the replica was away when it was dropped: only the memo tells it. */
-function toldByMemo(config: ClusterConfig): string | undefined {
+function reportedByMemo(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(config)
   world.cut(1, 2)
   world.replicas.cuts.add("1>2").add("2>1")
@@ -219,7 +219,7 @@ export const replicaSchedules = {
   "only-primary": { layout: "1x2", play: onlyPrimary },
   "only-successor": { layout: "1x2", play: onlySuccessor },
   "old-replica": { layout: "1x2", play: oldReplica },
-  "told-by-memo": { layout: "1x2", play: toldByMemo },
+  "told-by-memo": { layout: "1x2", play: reportedByMemo },
   "all-restarted": { layout: "1x2", play: allRestarted },
   "joined-unheard": { layout: "1x2", play: joinedUnheard },
   "late-order": { layout: "1x2", play: lateOrder },

@@ -92,11 +92,11 @@ test.each([
     const lost = world.config.nodes.filter(({ site }) => site === claims[0]?.site).map(({ id }) => id)
     world.powerOff(...lost)
     const before = world.books.count(ledger)
-    const heir = () =>
+    const successor = () =>
       world.config.nodes.find(({ id }) => world.active(ledger).includes(id) && !lost.includes(id))
-    const isWritten = () => heir() !== undefined && world.books.count(ledger) > before
+    const isWritten = () => successor() !== undefined && world.books.count(ledger) > before
     expect(world.runUntil(isWritten, time)).toBe(true)
-    for (const { next_nodes } of claims) expect(next_nodes).toContain(heir()?.name)
+    for (const { next_nodes } of claims) expect(next_nodes).toContain(successor()?.name)
     expect(world.violations).toEqual([])
   },
 )

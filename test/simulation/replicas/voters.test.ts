@@ -79,7 +79,7 @@ const mutations: readonly [string, keyof typeof voterSchedules, ReturnType<typeo
   [
     "[RS25] a set of another lineage in the memo is disregarded",
     "earlier-lineage",
-    [patch(`${ticket}/set-voters.ts`, "told.lineage === written.lineage", "true")],
+    [patch(`${ticket}/set-voters.ts`, "reported.lineage === written.lineage", "true")],
   ],
   [
     "[RS29] after a set without voters, the other sites are asked",

@@ -3,7 +3,7 @@
  * the witness and no peer. A copy must never act, and one that is held must not even send.
  */
 import { nextDeadline, step } from "../../../node-agent/core/node.ts"
-import { hasVoice } from "../../../node-agent/core/quorum/rights.ts"
+import { hasQuorum } from "../../../node-agent/core/quorum/rights.ts"
 import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import type { NodeEvent } from "../../../node-agent/core/step/events.ts"
 import type { StartHold } from "../../../node-agent/core/step/start-hold.ts"
@@ -73,7 +73,7 @@ export class WorldCopies {
     if (host.node === undefined) return
     const now = localTime(host, this.#parts.around.now())
     this.#carryOut(copy, step(host.node, event, now))
-    if (hasVoice(host.node, now)) this.#parts.violated("CP3", `a copy of node ${host.id} has quorum`)
+    if (hasQuorum(host.node, now)) this.#parts.violated("CP3", `a copy of node ${host.id} has quorum`)
   }
 
   #carryOut(copy: Copy, effects: readonly NodeEffect[]): void {

@@ -86,16 +86,16 @@ export class WorldRingKeys {
   }
 
   #changed(keys: RingKeys, change: RingKeyChange): RingKeys {
-    const former = keys.kind === "accepting" ? keys.former : keys.key
+    const previous = keys.kind === "accepting" ? keys.former : keys.key
     switch (change.kind) {
       case "create": {
         this.#made += 1
         // When two keys replace the same old key, the later one is the higher one in half of all cases.
         const mark = (this.#made * 7919) % 10_007
-        return { kind: "accepting", key: `${(ringKeyId(former) % 255) + 1}.${mark}`, former }
+        return { kind: "accepting", key: `${(ringKeyId(previous) % 255) + 1}.${mark}`, former: previous }
       }
       case "take":
-        return { kind: "accepting", key: change.key, former }
+        return { kind: "accepting", key: change.key, former: previous }
       case "send":
         return keys.kind === "accepting" ? { ...keys, kind: "sending" } : keys
       case "drop":

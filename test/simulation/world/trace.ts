@@ -3,8 +3,8 @@ import type { NodeEffect } from "../../../node-agent/core/step/effects.ts"
 import type { Cause } from "../../../node-agent/simulation/simulator.ts"
 
 export function traceLine(now: number, node: number, event: Cause, effects: readonly NodeEffect[]): string {
-  const told = effects.map((effect) => `\n             ${textOf(effect)}`)
-  return `${now.toFixed(3).padStart(12)} n${node} ${textOf(event)}${told.join("")}`
+  const reported = effects.map((effect) => `\n             ${textOf(effect)}`)
+  return `${now.toFixed(3).padStart(12)} n${node} ${textOf(event)}${reported.join("")}`
 }
 
 /** The kind, then the fields as JSON. Byte strings appear as their length and a checksum. */

@@ -112,14 +112,14 @@ export const siteFaults: Readonly<Record<string, Fault>> = {
     const groups = [ofNetwork, ofNodes, ["witness-lost"]]
     const chosen = pick(scene, [groups, ...groups.map((left) => groups.filter((each) => each !== left))])
     const all: typeof faults = { ...faults, ...pairFaults, ...siteFaults, "site-lost": siteLost }
-    const happening = chosen.map(async (group) => {
+    const entry = chosen.map(async (group) => {
       // Each has its own random numbers, so that the seed decides them whichever is faster.
       const own = { ...scene, random: createRandom(between(scene, 0, 1_000_000)) }
       const name = pick(own, group)
       await paused(own, 0, 4_000)
       return `${name} (${await all[name]?.(own)})`
     })
-    return (await Promise.all(happening)).join(" and ")
+    return (await Promise.all(entry)).join(" and ")
   },
 }
 

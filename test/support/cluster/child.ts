@@ -82,9 +82,9 @@ export class Child {
   }
 
   /** Asks the process to exit, and kills it after the timeout (in milliseconds). */
-  async stop(patience: number): Promise<void> {
+  async stop(timeout: number): Promise<void> {
     this.signal("SIGTERM")
-    await Promise.race([this.ended, sleep(patience, undefined, { ref: false })])
+    await Promise.race([this.ended, sleep(timeout, undefined, { ref: false })])
     await this.kill()
   }
 

@@ -237,10 +237,10 @@ export class Cluster {
   }
 
   /** The first write at or after `from` by a node that is not one of the previous owners. */
-  succession(former: readonly string[], from: number, limit: number): Promise<Write> {
+  succession(previous: readonly string[], from: number, limit: number): Promise<Write> {
     return waitFor(
-      { what: `the service active elsewhere than on ${former.join(", ")}`, limit, interval: 10 },
-      () => this.ledger.first(from, ({ node }) => !former.includes(node)),
+      { what: `the service active elsewhere than on ${previous.join(", ")}`, limit, interval: 10 },
+      () => this.ledger.first(from, ({ node }) => !previous.includes(node)),
     )
   }
 

@@ -48,7 +48,7 @@ export interface LabPlan
 }
 
 /** The tests' timeout in milliseconds. Nothing is asserted to be fast. */
-export const patience = 20_000
+export const timeout = 20_000
 /**
  * The ring lease in milliseconds, 1.5 times the profile's: several clusters share the CPUs here, and a
  * lease that expires while a dead neighbour is replaced would restart the service.
@@ -56,7 +56,7 @@ export const patience = 20_000
 export const lease = 600
 
 /** How long trace lines may be delayed. */
-const tracePatience = 5_000
+const traceTimeout = 5_000
 
 /**
  * Kills what a test file has started if the file's own process cannot: interrupted, or killed by the test runner. Its standard
@@ -76,7 +76,7 @@ export class Lab {
   #failed = false
   #traces = new GrowingTraces([])
   /** Violations already reported to an earlier test. */
-  readonly #told = new Set<string>()
+  readonly #reported = new Set<string>()
 
   constructor(plan: LabPlan) {
     this.plan = plan
@@ -132,7 +132,7 @@ export class Lab {
   }
 
   /** Waits until `agents` form one ring per site, reach each other, and one of them writes. */
-  async settled(agents: readonly Agent[] = this.cluster.agents, limit = patience): Promise<void> {
+  async settled(agents: readonly Agent[] = this.cluster.agents, limit = timeout): Promise<void> {
     const from = now()
     let missing: readonly string[] = []
     const instead = (): string => missing.join("; ")
@@ -185,18 +185,18 @@ export class Lab {
     // a right that it gave up. A violation in complete traces does not go away.
     await sleep(200)
     let violations = this.#violations()
-    for (let waited = 0; violations.length > 0 && waited < tracePatience; waited += 200) {
+    for (let waited = 0; violations.length > 0 && waited < traceTimeout; waited += 200) {
       await sleep(200)
       violations = this.#violations()
     }
     if (violations.length > 0) this.#failed = true
-    for (const violation of violations) this.#told.add(violation)
+    for (const violation of violations) this.#reported.add(violation)
     assert.deepEqual(violations, [], `exclusivity and agreement:\n${violations.join("\n")}`)
   }
 
   #violations(): readonly string[] {
     const all = [...this.ledger.violations(), ...checkTraces(this.#traces.read()).violations]
-    return all.filter((each) => !this.#told.has(each))
+    return all.filter((each) => !this.#reported.has(each))
   }
 
   async close(): Promise<void> {
@@ -266,7 +266,7 @@ export class Lab {
   presentStatusOf(agent: Agent): Promise<StatusAnswer["status"]> {
     const from = now()
     return waitFor(
-      { what: `a new picture of ${agent.name}`, limit: patience, interval: pace / 2 },
+      { what: `a new picture of ${agent.name}`, limit: timeout, interval: pace / 2 },
       async () => {
         const asked = now()
         const answer = await agent.status()
@@ -288,7 +288,7 @@ export class Lab {
     agent: Agent,
     what: string,
     holds: (status: StatusAnswer["status"], answer: StatusAnswer) => boolean,
-    limit = patience,
+    limit = timeout,
   ): Promise<StatusAnswer["status"]> {
     return waitFor({ what: `${agent.name}: ${what}`, limit, interval: pace }, async () => {
       const answer = await agent.status()
@@ -298,9 +298,9 @@ export class Lab {
 
   /** Waits until another of `among` writes, after the last write of `before` and at a higher epoch; returns the first such write. */
   async succession(before: Write, from: number, among?: readonly string[]): Promise<Write> {
-    const isHeir = ({ node }: Write) => among?.includes(node) ?? node !== before.node
+    const isSuccessor = ({ node }: Write) => among?.includes(node) ?? node !== before.node
     const what = `the service active on ${among?.join(" or ") ?? `another node than ${before.node}`}`
-    const first = await waitFor({ what, limit: patience }, () => this.ledger.first(from, isHeir))
+    const first = await waitFor({ what, limit: timeout }, () => this.ledger.first(from, isSuccessor))
     // Long enough for a late write of the old owner to show.
     await sleep(1_000)
     const last = this.ledger.read().findLast(({ epoch }) => epoch === before.epoch)
@@ -319,7 +319,7 @@ export class Lab {
   async undisturbed(before: Write, duration: number): Promise<void> {
     await sleep(duration)
     const from = now()
-    await waitFor({ what: "another write", limit: patience }, () => this.ledger.first(from, () => true))
+    await waitFor({ what: "another write", limit: timeout }, () => this.ledger.first(from, () => true))
     const since = this.ledger.tenures().filter(({ last }) => last >= before.at)
     const tenures = since.map(({ node, epoch }) => `${node} at ${epoch}`)
     assert.deepEqual(tenures, [`${before.node} at ${before.epoch}`])

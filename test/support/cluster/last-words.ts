@@ -15,7 +15,7 @@ export interface Witnessed {
 const linesMax = 15
 const complaintsMax = 6
 const lineLengthMax = 400
-const answerPatience = 3_000
+const answerTimeout = 3_000
 
 export async function lastWords(agents: readonly Witnessed[]): Promise<string> {
   return (await Promise.all(agents.map(wordsOf))).join("\n")
@@ -25,11 +25,11 @@ async function wordsOf(agent: Witnessed): Promise<string> {
   const { name, child } = agent
   if (child === undefined) return `${name} was never started`
   const answers =
-    child.isRunning && (await Promise.race([agent.status(), sleep(answerPatience)])) !== undefined
+    child.isRunning && (await Promise.race([agent.status(), sleep(answerTimeout)])) !== undefined
   const lines = existsSync(child.logFile) ? readFileSync(child.logFile, "utf8").trimEnd().split("\n") : []
-  const told = answers ? lines.filter(isComplaint).slice(-complaintsMax) : lines.slice(-linesMax)
+  const reported = answers ? lines.filter(isComplaint).slice(-complaintsMax) : lines.slice(-linesMax)
   const head = `${name} ${child.isRunning && !answers ? "runs and does not answer" : child.fate}`
-  return [head, ...told.map((line) => `  ${line.slice(0, lineLengthMax)}`)].join("\n")
+  return [head, ...reported.map((line) => `  ${line.slice(0, lineLengthMax)}`)].join("\n")
 }
 
 /** A line that is not JSON was printed by something that failed. */

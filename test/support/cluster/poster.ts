@@ -5,7 +5,7 @@ import { type NodeKey, readNodeKey } from "../../../node-agent/host/files/key.ts
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Result } from "../../../protocol/result.ts"
 import { epoch, incarnation, ticketName } from "../../../protocol/units.ts"
-import { type LeaseClaim, type LeaseTag, mandateLease } from "../../../protocol/witness/lease.ts"
+import { type LeaseClaim, type LeaseTag, ticketLease } from "../../../protocol/witness/lease.ts"
 import {
   encodePost,
   parsePostReplies,
@@ -98,7 +98,7 @@ export class Poster {
   #claim(): LeaseClaim {
     return {
       kind: "mandate",
-      name: mandateLease(ticketName(this.#node.site)),
+      name: ticketLease(ticketName(this.#node.site)),
       site: this.#node.site,
       epoch: epoch(1),
       ttl: this.#config.timings.mandateTtl,

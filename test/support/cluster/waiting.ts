@@ -11,7 +11,7 @@ export function now(): number {
   return Number(process.hrtime.bigint()) / 1e6
 }
 
-export interface Patience {
+export interface Timeouts {
   /** The awaited condition, for the error message. */
   readonly what: string
   readonly limit: number
@@ -26,7 +26,7 @@ export const pace = 200
 
 /** Resolves with the first value that is not `undefined`. */
 export async function waitFor<T>(
-  { what, limit, interval = 25, instead }: Patience,
+  { what, limit, interval = 25, instead }: Timeouts,
   look: () => T | undefined | Promise<T | undefined>,
 ): Promise<T> {
   const from = now()

@@ -23,7 +23,7 @@ export interface Outcome {
 const survivor = "n1"
 const other = "n2"
 /** Corosync waits up to 30 s for a quorum device. */
-const patience = 45_000
+const timeout = 45_000
 /** Corosync counts a vote for at most 10 s after its device was heard. The effects of a restart show within that time. */
 const aftermath = 14_000
 
@@ -41,7 +41,7 @@ export async function startCluster(machines: CorosyncMachines, vote: ThirdVote):
 export async function together(machines: CorosyncMachines, votes: number): Promise<void> {
   const states = (): string => JSON.stringify(machines.nodes.map((node) => machines.quorum(node)))
   const all = machines.nodes.length
-  await waitFor({ what: `${votes} votes`, limit: patience, interval: 200, instead: states }, () => {
+  await waitFor({ what: `${votes} votes`, limit: timeout, interval: 200, instead: states }, () => {
     const isTrue = machines.nodes.every((node) => {
       const quorum = machines.quorum(node)
       return quorum?.isQuorate && quorum.members === all && quorum.votes === votes
@@ -93,11 +93,11 @@ async function separated(
   const isAlone = ({ members, isQuorate, at }: QuorumState): boolean =>
     isQuorate && members.length === 1 && at >= from
   const first = await waitFor(
-    { what: `${trial}: ${survivor} acts alone`, limit: patience, interval: 100 },
+    { what: `${trial}: ${survivor} acts alone`, limit: timeout, interval: 100 },
     () => historyOf(machines, survivor).find(isAlone),
   )
   if (machines.of(other).child("corosync").isRunning)
-    await waitFor({ what: `${trial}: ${other} stops`, limit: patience, interval: 100 }, () =>
+    await waitFor({ what: `${trial}: ${other} stops`, limit: timeout, interval: 100 }, () =>
       historyOf(machines, other).at(-1)?.isQuorate === false ? true : undefined,
     )
   return outcome(machines, trial, from, first.at - from)
@@ -112,7 +112,7 @@ async function observed(
   const from = Date.now()
   await fault()
   await sleep(aftermath)
-  await waitFor({ what: `${trial}: a node acts`, limit: patience, interval: 100 }, () =>
+  await waitFor({ what: `${trial}: a node acts`, limit: timeout, interval: 100 }, () =>
     [survivor, other].some((node) => historyOf(machines, node).at(-1)?.isQuorate) ? true : undefined,
   )
   return outcome(machines, trial, from, undefined)

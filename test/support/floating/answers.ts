@@ -15,7 +15,7 @@ export interface Answer {
 export class Answers {
   readonly #lines: NewLines
   readonly #answers: Answer[] = []
-  readonly #told = new Set<string>()
+  readonly #reported = new Set<string>()
 
   constructor(file: string) {
     this.#lines = new NewLines(file)
@@ -63,8 +63,8 @@ export class Answers {
 
   /** Those not yet reported: each is reported once, after the test in which it happened. */
   newDoubles(): readonly string[] {
-    const found = this.#doubles().filter(({ key }) => !this.#told.has(key))
-    for (const { key } of found) this.#told.add(key)
+    const found = this.#doubles().filter(({ key }) => !this.#reported.has(key))
+    for (const { key } of found) this.#reported.add(key)
     return found.map(({ text }) => text)
   }
 
@@ -74,8 +74,8 @@ export class Answers {
   newStrangers(): readonly Answer[] {
     const key = ({ at, node, asked }: Answer): string => `${at} ${node} ${asked}`
     const all = this.all().filter(({ way, node, asked }) => way === "frame" && node !== asked)
-    const found = all.filter((each) => !this.#told.has(key(each)))
-    for (const each of found) this.#told.add(key(each))
+    const found = all.filter((each) => !this.#reported.has(key(each)))
+    for (const each of found) this.#reported.add(key(each))
     return found
   }
 

@@ -109,8 +109,8 @@ export class PageMachines {
       `rm -f printed; : >typed; (${input}) | script -qfec '${command}' printed >/dev/null &`,
     )
     let printed = ""
-    const patience = { what: "a token is printed", limit: 40_000, interval: 200, instead: () => printed }
-    return waitFor(patience, async () => {
+    const timeout = { what: "a token is printed", limit: 40_000, interval: 200, instead: () => printed }
+    return waitFor(timeout, async () => {
       printed = (await this.on(name, "cat printed")).output
       return /quorumbeat join (qb1[\w-]+)/.exec(printed)?.[1]
     })

@@ -51,8 +51,8 @@ export class ReadmeCluster {
   /** A node needs some seconds from its start. */
   async healthy(): Promise<void> {
     let last = ""
-    const patience = { what: "a1 is healthy", limit: 30_000, interval: 1_000, instead: () => last }
-    await waitFor(patience, async () => {
+    const timeout = { what: "a1 is healthy", limit: 30_000, interval: 1_000, instead: () => last }
+    await waitFor(timeout, async () => {
       const { status, output } = await this.on("a1", "quorumbeat status")
       last = output
       return status === 0 || undefined

@@ -15,7 +15,7 @@ import { Connection } from "./connection.ts"
 
 const [port = "", interval = "", first = "", ...addresses] = process.argv.slice(2)
 /** Time in ms after which another connection is tried, or a replica is asked again. */
-const patience = 50
+const timeout = 50
 /** The connection timeout in ms. */
 const connectLimit = 500
 /** Writes that may wait at one address for one server. All end at the same moment, so more would show nothing. */
@@ -43,11 +43,11 @@ class Lane {
 
   constructor(address: string) {
     this.#address = address
-    setInterval(() => this.#isSilent && this.#connect(), patience)
+    setInterval(() => this.#isSilent && this.#connect(), timeout)
   }
 
   get #isSilent(): boolean {
-    return this.#active === undefined || now() - this.#active.heard > Math.max(patience, 2 * Number(interval))
+    return this.#active === undefined || now() - this.#active.heard > Math.max(timeout, 2 * Number(interval))
   }
 
   #connect(): void {
@@ -97,7 +97,7 @@ class Lane {
         const times = `${sent.toFixed(2)} ${session.heard.toFixed(2)}`
         lines += `${written} ${times} ${session.machine} ${answer.values[0]} ${this.#address}\n`
       }
-      const pause = isWritten ? Number(interval) - (session.heard - sent) : patience
+      const pause = isWritten ? Number(interval) - (session.heard - sent) : timeout
       const goOn = (): void => {
         if (this.#active === session) this.#write(session)
         else session.connection.close()

@@ -60,10 +60,10 @@ export class Watched {
   }
 
   /** Resolves with the last write when an application can write, to a machine other than the old primary. */
-  async writing(limit: number, former?: string): Promise<Write> {
+  async writing(limit: number, previous?: string): Promise<Write> {
     return await waitFor({ what: "writes are acknowledged", limit }, () => {
       const last = this.#ofApplication().at(-1)
-      const isPresent = last !== undefined && now() - last.acknowledged < recent && last.machine !== former
+      const isPresent = last !== undefined && now() - last.acknowledged < recent && last.machine !== previous
       return isPresent ? last : undefined
     })
   }

@@ -50,9 +50,9 @@ function violations(traces: readonly Trace[], uncertainty = 0): readonly string[
 
 describe("[I1] two nodes with the right to act at once", () => {
   test("a deadline that outlasts the successor's first right is found", () => {
-    const former = new Trace(1).right(10, "0.0.1.3", 400).right(200, "0.0.1.3", 600)
-    expect(violations([former, new Trace(2).right(600, "0.0.2.5", 1000)])).toEqual([])
-    expect(violations([former, new Trace(2).right(599, "0.0.2.5", 1000)])).toEqual([
+    const previous = new Trace(1).right(10, "0.0.1.3", 400).right(200, "0.0.1.3", 600)
+    expect(violations([previous, new Trace(2).right(600, "0.0.2.5", 1000)])).toEqual([])
+    expect(violations([previous, new Trace(2).right(599, "0.0.2.5", 1000)])).toEqual([
       "[I1] ledger: node 1 (0.0.1.3) and node 2 (0.0.2.5) for 1.0 ms from 599.0",
     ])
   })

@@ -8,7 +8,7 @@ import { join } from "node:path"
 import { describe, expect, it } from "vitest"
 import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { mandateMajority, siteLayout } from "../../../protocol/configuration/votes.ts"
+import { ticketMajority, siteLayout } from "../../../protocol/configuration/votes.ts"
 import { stretched, ticketName } from "../../../protocol/units.ts"
 import { accepted } from "../../support/config-builder.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
@@ -46,7 +46,7 @@ describe("a configuration of version 0.1.0", () => {
         }),
       )
       for (const [, ticket = "", majority] of printed.matchAll(/V10 +ticket (\S+): (\d+) of/g))
-        expect(mandateMajority(config, ticketName(ticket)), ticket).toBe(Number(majority))
+        expect(ticketMajority(config, ticketName(ticket)), ticket).toBe(Number(majority))
       expect(printed).toContain(`lease' = ${leaseFigures(config)}`)
     },
   )

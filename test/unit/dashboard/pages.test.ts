@@ -4,7 +4,7 @@ import { viewDocument } from "../../../worker/dashboard/document.ts"
 import { h } from "../../../worker/dashboard/element.ts"
 import { toHtml } from "../../../worker/dashboard/html.ts"
 import { lanesOf, stateAt } from "../../../worker/dashboard/lanes.ts"
-import type { Happening } from "../../../worker/dashboard/picture.ts"
+import type { TimelineEntry } from "../../../worker/dashboard/picture.ts"
 
 const hostile = `</script><img src=x onerror='alert(1)' alt="&">`
 
@@ -32,14 +32,14 @@ describe("text on the pages", () => {
 })
 
 describe("the lanes of the timeline", () => {
-  const at = (time: number, name: string, state: string): Happening => ({
+  const at = (time: number, name: string, state: string): TimelineEntry => ({
     ...{ at: time, text: "", severity: "info" },
     lane: { name, state, tone: "good" },
   })
 
   it("show from when to when something was in a state", () => {
-    const happenings = [at(10, "web", "a1"), at(20, "db", "a2"), at(30, "web", "a1"), at(40, "web", "a2")]
-    const lanes = lanesOf(happenings, 100)
+    const timeline = [at(10, "web", "a1"), at(20, "db", "a2"), at(30, "web", "a1"), at(40, "web", "a2")]
+    const lanes = lanesOf(timeline, 100)
     expect(
       lanes.map(({ name, spans }) => [name, spans.map(({ from, to, state }) => [from, to, state])]),
     ).toEqual([

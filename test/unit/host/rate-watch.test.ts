@@ -17,11 +17,11 @@ class Machine {
   }
 
   /** The wall clock is off by `deviation` ms, and the daemon reports the given offset. */
-  pass(minutes: number, deviation = 0, told = deviation): number | undefined {
+  pass(minutes: number, deviation = 0, reported = deviation): number | undefined {
     this.#time += minutes * minute
     this.#hardware += minutes * minute * (1 + this.#ppm / 1e6)
     const wall = wallTime(this.#time + deviation)
-    this.watch.note({ at: instant(this.#hardware), wall, deviation: told })
+    this.watch.note({ at: instant(this.#hardware), wall, deviation: reported })
     return this.watch.errorPpm
   }
 

@@ -11,7 +11,7 @@ url = "https://pager.example.com/hook"
 secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 `
 
-function told(id: string, kind: string, subject: string, at: number): EventAnswer {
+function reported(id: string, kind: string, subject: string, at: number): EventAnswer {
   return { id, kind, subject, severity: "critical", detail: "", at_ms: at, recorded_at_ms: at, site: "north" }
 }
 
@@ -19,9 +19,9 @@ const past: Past = {
   cluster: "grid",
   // Ordered by id, as in the witness's answers, and not by time.
   events: [
-    told("a", "service-started", "pump", now - 5 * minute),
-    told("b", "service-failed", "pump", now - 20 * minute),
-    told("c", "service-failed", "valve", now - 3 * minute),
+    reported("a", "service-started", "pump", now - 5 * minute),
+    reported("b", "service-failed", "pump", now - 20 * minute),
+    reported("c", "service-failed", "valve", now - 3 * minute),
   ],
   silences: [],
   now,

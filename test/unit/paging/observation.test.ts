@@ -80,8 +80,8 @@ describe("the status as the pager sees it", () => {
     for (const poster of [1, 3]) {
       const summary: Summary = { ...summaryOf(1), node: nodeId(poster), challenge: "w", events: [failed] }
       const { events } = receive(configuration.value, newRecord("w", now), [summary], now)
-      const told = events.find(({ kind }) => kind === "service-failed")
-      expect(idOf(told)).toBe(idOf(seen))
+      const reported = events.find(({ kind }) => kind === "service-failed")
+      expect(idOf(reported)).toBe(idOf(seen))
     }
   })
 })

@@ -132,10 +132,10 @@ describe("[A14] when a node pages", () => {
     [false, graceMs],
   ])(
     "with quorum %s: after the witness has been away for %i ms, and the router has waited",
-    (hasVoice, grace) => {
+    (hasQuorum, grace) => {
       const desk = new Desk()
       desk.run(60_000)
-      Object.assign(desk, { witness: "away", hasVoice, events: [event("node-down")] })
+      Object.assign(desk, { witness: "away", hasVoice: hasQuorum, events: [event("node-down")] })
       expect(desk.run(grace + groupWaitMs - 1_000).sent).toEqual([])
       expect(desk.run(2_000).sent).toEqual(["ops trigger node a2 is down told"])
     },
@@ -400,8 +400,8 @@ describe("delivery", () => {
     desk.events = [...desk.events, event("node-up")]
     desk.run(400_000)
     expect(desk.sent.at(-1)).toBe("am resolve node a2 is down told")
-    const told = desk.sent.length
-    expect(desk.run(600_000).sent).toHaveLength(told)
+    const reported = desk.sent.length
+    expect(desk.run(600_000).sent).toHaveLength(reported)
   })
 })
 

@@ -77,11 +77,11 @@ export function tested(outbox: Outbox, receiver: string, now: WallTime): Changed
  */
 export function replaceReceivers(
   outbox: Outbox,
-  former: readonly Receiver[],
+  previous: readonly Receiver[],
   receivers: readonly Receiver[],
   now: WallTime,
 ): Changed {
-  const known = new Set(former.map((receiver) => JSON.stringify(receiver)))
+  const known = new Set(previous.map((receiver) => JSON.stringify(receiver)))
   const same = receivers.filter((receiver) => known.has(JSON.stringify(receiver)))
   const unchanged = new Set(same.map(({ name }) => name))
   const limits = new Map([...outbox.limits].filter(([name]) => unchanged.has(name)))

@@ -86,12 +86,12 @@ export function post(outbox: Outbox, notification: Notification, now: WallTime):
 }
 
 /** Resends a notification that was delivered or abandoned. */
-export function replay(outbox: Outbox, former: QueuedNotification, now: WallTime): Changed {
-  assert(former.state !== "pending", "a notification that waits is not replayed")
+export function replay(outbox: Outbox, previous: QueuedNotification, now: WallTime): Changed {
+  assert(previous.state !== "pending", "a notification that waits is not replayed")
   const again = { state: "pending", postedAt: now, nextAt: now, attempts: 0, rendering: "full" } as const
-  const { receiver } = former.notification
+  const { receiver } = previous.notification
   const trying = withLimit(outbox, receiver, { ...limitOf(outbox, receiver), gone: false })
-  return withChanges(trying, [{ ...former, ...again, reason: "replayed" }])
+  return withChanges(trying, [{ ...previous, ...again, reason: "replayed" }])
 }
 
 /**
@@ -176,11 +176,11 @@ function settledBy(
   if (isReminder ? outcome.kind === "delivered" : !pending.has(queued.id)) return undefined
   // From here on, a failed reminder is retried like any other notification.
   const {
-    attempts: former,
+    attempts: previous,
     postedAt,
     rendering,
   } = isReminder ? { ...queued, attempts: 0, postedAt: startedAt } : queued
-  const attempts = former + 1
+  const attempts = previous + 1
   const next = dispose(outcome, { lane, attempts, firstAt: postedAt, rendering, now, chance })
   if (isReminder && next.kind === "dead") return undefined
   const logged = { at: startedAt, ms: now - startedAt, status, reason: outcome.reason }

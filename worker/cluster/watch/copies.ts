@@ -14,14 +14,14 @@ export function copyEvents(
   configuration: WitnessConfiguration,
   now: WallTime,
 ): readonly PlacedEvent[] {
-  const [former, current] = [copiedNodes(before), copiedNodes(after)]
+  const [previous, current] = [copiedNodes(before), copiedNodes(after)]
   const about = (kind: EventKind, node: NodeId, detail: string): PlacedEvent => {
     const name = nameOfNode(configuration, node)
     const site = siteOf(configuration, node) ?? ""
     return newEvent(kind, `${node}:${now}`, { subject: name, at: now, detail, site, node: name })
   }
-  const found = current.filter((node) => !former.includes(node))
-  const gone = former.filter((node) => !current.includes(node))
+  const found = current.filter((node) => !previous.includes(node))
+  const gone = previous.filter((node) => !current.includes(node))
   const twice = "two agents are using its key: a clone, or a machine restored from a backup"
   return [
     ...found.map((node) => about("node-copied", node, twice)),

@@ -1,11 +1,11 @@
 /** One row for each direction of each link, and the controls for adding and removing links. */
 import { type Element, h } from "../element.ts"
-import type { Picture } from "../picture.ts"
+import type { Overview } from "../picture.ts"
 import { milliseconds, percent } from "../words.ts"
 import { button, section, stateBadge, table } from "./parts.ts"
 
 export function heartbeats(
-  { links, addresses }: Picture,
+  { links, addresses }: Overview,
   { canOperate }: { readonly canOperate: boolean },
 ): Element {
   const rows = links.map(({ from, to, link, state, rttMs, jitterMs, lossPercent, reason }) => [
@@ -30,7 +30,7 @@ export function heartbeats(
   )
 }
 
-function linkForms(addresses: Picture["addresses"]): readonly Element[] {
+function linkForms(addresses: Overview["addresses"]): readonly Element[] {
   const count = addresses[0]?.links.length ?? 0
   const links = Array.from({ length: count }, (_, index) => {
     const pairs = addresses.map(({ node, links }) => `${node} ${links[index] ?? "-"}`)

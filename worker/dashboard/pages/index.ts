@@ -1,6 +1,6 @@
 /** All pages by name. The server and the browser render them from the same data. */
 import type { Element } from "../element.ts"
-import type { Picture } from "../picture.ts"
+import type { Overview } from "../picture.ts"
 import { type ChangeRow, changes } from "./changes.ts"
 import { type DeliveryRow, deliveries } from "./deliveries.ts"
 import { heartbeats } from "./heartbeats.ts"
@@ -11,7 +11,7 @@ import { type TimelineData, timeline } from "./timeline.ts"
 import { unknownConfiguration, type WhatIfAnswer, type WhatIfPart, whatIfPage } from "./what-if.ts"
 
 export type Page =
-  | { readonly kind: "overview" | "heartbeats"; readonly picture: Picture; readonly canOperate: boolean }
+  | { readonly kind: "overview" | "heartbeats"; readonly picture: Overview; readonly canOperate: boolean }
   | { readonly kind: "timeline"; readonly data: TimelineData }
   | { readonly kind: "changes"; readonly rows: readonly ChangeRow[] }
   | { readonly kind: "incidents"; readonly rows: readonly IncidentRow[]; readonly canOperate: boolean }

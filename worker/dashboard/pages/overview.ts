@@ -1,6 +1,6 @@
 /** The first page: is everything running, what is wrong, and would the cluster survive the next failure? */
 import { type Element, h } from "../element.ts"
-import type { NodeRow, Picture, ServiceRow, SiteRow, TicketRow, Verdict } from "../picture.ts"
+import type { NodeRow, Overview, ServiceRow, SiteRow, TicketRow, Verdict } from "../picture.ts"
 import { agoText } from "../words.ts"
 import { type Action, badge, button, facts, section, stateBadge } from "./parts.ts"
 
@@ -10,12 +10,12 @@ export interface OverviewOptions {
   readonly canOperate: boolean
 }
 
-export function overview(picture: Picture, options: OverviewOptions): Element {
-  const { services, nodes, sites, tickets } = picture
+export function overview(data: Overview, options: OverviewOptions): Element {
+  const { services, nodes, sites, tickets } = data
   return h(
     "div",
     null,
-    verdictBox(picture.verdict),
+    verdictBox(data.verdict),
     section(
       "Services",
       services.length === 0 ? h("p", null, "The cluster has no services.") : undefined,
@@ -31,7 +31,7 @@ export function overview(picture: Picture, options: OverviewOptions): Element {
           "Tickets",
           h("ul", { class: "cards" }, ...tickets.map((ticket) => ticketCard(ticket, options))),
         ),
-    section("Cluster", clusterFacts(picture), ...clusterActions(picture, options)),
+    section("Cluster", clusterFacts(data), ...clusterActions(data, options)),
   )
 }
 
@@ -185,7 +185,7 @@ function ticketCard({ name, holder, epoch, targets }: TicketRow, { canOperate }:
   )
 }
 
-function clusterFacts({ witness, from }: Picture): Element {
+function clusterFacts({ witness, from }: Overview): Element {
   const state =
     witness === undefined ? "none" : h("span", null, stateBadge(witness.state), ` ${witness.detail}`)
   return facts([
@@ -195,7 +195,7 @@ function clusterFacts({ witness, from }: Picture): Element {
 }
 
 function clusterActions(
-  { maintenance }: Picture,
+  { maintenance }: Overview,
   { canOperate }: OverviewOptions,
 ): readonly (Element | undefined)[] {
   if (!canOperate) return []

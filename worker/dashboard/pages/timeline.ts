@@ -1,14 +1,14 @@
 /** The history of states and events. A cursor shows the state at one instant. */
 import { type Element, h } from "../element.ts"
 import { type Lane, lanesOf, stateAt } from "../lanes.ts"
-import type { Happening } from "../picture.ts"
+import type { TimelineEntry } from "../picture.ts"
 import { timeText } from "../words.ts"
 import { badge, section, table } from "./parts.ts"
 
 export interface TimelineData {
   readonly from: number
   readonly until: number
-  readonly happenings: readonly Happening[]
+  readonly happenings: readonly TimelineEntry[]
   /** Descriptions of the sources that could not be queried. */
   readonly gaps: readonly string[]
 }

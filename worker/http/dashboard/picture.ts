@@ -1,5 +1,5 @@
 /** Converts the witness's description of a cluster to the data that the pages show. */
-import type { NodeRow, Picture } from "../../dashboard/picture.ts"
+import type { NodeRow, Overview } from "../../dashboard/picture.ts"
 
 /** The fields of `GET /v1/clusters/:cluster` that the pages use. */
 export interface Described {
@@ -53,7 +53,7 @@ export function heardAt({ sites }: Described): number | undefined {
   return times.length === 0 ? undefined : Math.max(...times)
 }
 
-export function pictureOf(described: Described): Picture {
+export function overviewOf(described: Described): Overview {
   const { cluster, configuration, leases, sites, nodes, services, incidents } = described
   const nameOf = (id: number): string =>
     configuration.nodes.find(({ node }) => node === id)?.name ?? String(id)

@@ -5,14 +5,14 @@ import type { ClusterWitness } from "../../cluster/cluster.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
-import type { Happening } from "../../dashboard/picture.ts"
+import type { TimelineEntry } from "../../dashboard/picture.ts"
 import type { View } from "../../dashboard/view.ts"
 import { whatIfOf } from "../../dashboard/what-if.ts"
 import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
 import { readRegistered } from "./configuration.ts"
-import { type Described, heardAt, pictureOf } from "./picture.ts"
+import { type Described, heardAt, overviewOf } from "./picture.ts"
 
 export const pages = [
   { name: "overview", href: "./", label: "Overview" },
@@ -53,7 +53,7 @@ export async function viewOf(
     // The witness's data is only as fresh as the cluster's last post.
     const heard = heardAt(described)
     return {
-      page: { kind: "overview", picture: pictureOf(described), canOperate: false },
+      page: { kind: "overview", picture: overviewOf(described), canOperate: false },
       ...{ now, age: heard === undefined ? 0 : now - heard, live },
       staleAfter: staleAfter + described.configuration.dead_man_ms,
     }
@@ -129,18 +129,18 @@ const spans: Readonly<Record<string, number>> = { "1h": 3_600_000, "24h": 86_400
 
 function timelineOf({ events }: Described, since: string, until: number): Page {
   const from = until - (spans[since] ?? 86_400_000)
-  const happenings = events
+  const timeline = events
     .filter(({ at_ms }) => at_ms >= from)
-    .flatMap((event): readonly Happening[] => [
+    .flatMap((event): readonly TimelineEntry[] => [
       { at: event.at_ms, text: eventSentence(event), severity: event.severity, lane: subjectLane(event) },
       ...incidentLanes(event).map((lane) => silent(event.at_ms, lane)),
     ])
     .toSorted((a, b) => a.at - b.at)
-  return { kind: "timeline", data: { from, until, happenings, gaps: [] } }
+  return { kind: "timeline", data: { from, until, happenings: timeline, gaps: [] } }
 }
 
 /** An entry that only changes a lane. */
-function silent(at: number, lane: Happening["lane"]): Happening {
+function silent(at: number, lane: TimelineEntry["lane"]): TimelineEntry {
   return { at, text: "", severity: "info", lane }
 }
 

@@ -38,7 +38,7 @@ export function newClusterText({ name, node, witness, address }: NewCluster): st
     witness && `[witness]\nurl = ${inline(witness.url)}\npublic_key = ${inline(witness.publicKey)}`,
     `[[site]]\nname = ${inline(node.site)}`,
     nodeTable(1, node),
-    address && floatingAddress("address", address),
+    address && virtualIp("address", address),
   ]
   return `${parts.filter((part) => part !== undefined && part !== "").join("\n\n")}\n`
 }
@@ -50,7 +50,7 @@ mandate_ttl_ms = ${mandate}      # with the relaxed profile: 6000
 wan_silent_ms = ${silent}
 voice_ttl_ms = ${voice}`
 
-function floatingAddress(name: string, address: string): string {
+function virtualIp(name: string, address: string): string {
   return `# A service runs on one node at a time. This one is a virtual IP for clients.
 [[service]]
 name = ${inline(name)}
@@ -108,7 +108,7 @@ function withTieBreaker(file: TomlEditor, { witness, nodes }: ClusterConfig, sit
 export function withAddress(text: string, name: string, address: string, version: number): string {
   const file = versioned(text, version)
   if (file.find("service", name) !== undefined) throw new EditFailure(`service ${name}, which exists,`)
-  return file.put("service", `${floatingAddress(name, address)}\n`).text
+  return file.put("service", `${virtualIp(name, address)}\n`).text
 }
 
 /** The file without a service, with this version. */

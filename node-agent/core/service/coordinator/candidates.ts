@@ -83,13 +83,13 @@ export function obstacleBesideData(
   const failures = failuresOn(record, member)
   const left = elapsed(now, pauseOf(node, service.name, member))
   if (failures > 0 && left > 0) return { code: "backing-off", failures, seconds: Math.ceil(left / 1_000) }
-  const told = view.phases.get(member)?.get(service.name)
-  if (told?.phase !== "stopped") return { code: "stop-unconfirmed" }
+  const reported = view.phases.get(member)?.get(service.name)
+  if (reported?.phase !== "stopped") return { code: "stop-unconfirmed" }
   const rival = rivalOn(node, candidacy, member)
   if (rival !== undefined) return { code: "anti-affinity", service: rival.name }
   const missing = missingOn(service, view, member)
   if (missing !== undefined) return { code: "colocation", service: missing }
-  const obstacle = obstacleIn(told)
+  const obstacle = obstacleIn(reported)
   return obstacle && { code: "unable", detail: obstacle.detail }
 }
 

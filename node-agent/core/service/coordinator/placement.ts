@@ -18,7 +18,7 @@ import {
 import { isBeingReplaced } from "../../configuration/change.ts"
 import { isHeld, stopsForChange } from "../../configuration/holds.ts"
 import type { View } from "../../quorum/state.ts"
-import { mandateOf } from "../../replicated/activation-epoch.ts"
+import { ticketStatusOf } from "../../replicated/activation-epoch.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { isInability } from "../../replicated/cause.ts"
 import { isConfirmedOff } from "../../replicated/confirmations.ts"
@@ -26,9 +26,9 @@ import type { Assignment } from "../../replicated/state.ts"
 import { fencedAfter } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
 import { isDataLost, moveOf, siteOf } from "../../ticket/in-sync-sites.ts"
-import { formerTermsOf, isTermsOpen } from "../../ticket/open-terms.ts"
+import { oldTermsOf, isTermsOpen } from "../../ticket/open-terms.ts"
 import type { TicketState } from "../../ticket/state.ts"
-import { hasMandate, needsMandate } from "../../ticket/votes.ts"
+import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import { awaitedCompanion, missingOn } from "../clones.ts"
 import { outrankingSite } from "../dual-active.ts"
@@ -36,7 +36,7 @@ import { dataElsewhere } from "../replicas/accept-loss.ts"
 import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
 import { preparationOf } from "../replicas/preparation.ts"
-import { isOvertaken, presentAssignment } from "../replicas/sets.ts"
+import { isOvertaken, currentAssignment } from "../replicas/sets.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { type Candidacy, failbackOf, isAble, noNodeAble, targetOf } from "./candidates.ts"
@@ -69,7 +69,7 @@ export function placementOf(
   const situation = situationOf(node, service, { now, planned, condemned: condemned(node) })
   if ("code" in situation) return hold(situation)
   const { record, view } = situation
-  const assignment = presentAssignment(record, view)
+  const assignment = currentAssignment(record, view)
   if (assignment === undefined) return takeover(node, situation, assignWhenFenced)
   const { owner } = assignment
   if (assignment.revoked)
@@ -156,7 +156,7 @@ function stopsAfter(node: ServiceState, situation: Situation, reason: RevokeReas
     if (!prerequisitesOf(service).includes(awaited.name)) return false
     const record = node.ordered.services.find((each) => each.service === service.name)
     const ticket = node.tickets.get(service.ticket)
-    const assignment = record === undefined ? undefined : presentAssignment(record, view)
+    const assignment = record === undefined ? undefined : currentAssignment(record, view)
     if (record === undefined || ticket === undefined || assignment === undefined) return false
     // A service that cannot be stopped does not block other stops.
     if (view.phases.get(assignment.owner)?.get(service.name)?.phase === "failed") return false
@@ -183,8 +183,8 @@ function reasonEnded(
   { service, ticket, view }: Situation,
   { owner, epoch }: Assignment,
 ): RevokeReason | undefined {
-  if (needsMandate(node, ticket.ticket) && mandateOf(epoch) !== ticket.epoch) return "mandate-changed"
-  if (outrankingSite(node, service.name, mandateOf(epoch)) !== undefined) return "active-at-another-site"
+  if (needsTicket(node, ticket.ticket) && ticketStatusOf(epoch) !== ticket.epoch) return "mandate-changed"
+  if (outrankingSite(node, service.name, ticketStatusOf(epoch)) !== undefined) return "active-at-another-site"
   if (isOvertaken(node, service, owner)) return "owner-lacks-writes"
   if (moveOf(node, ticket.ticket) !== undefined) return "ticket-moves"
   return view.departing.includes(owner) ? "owner-departs" : undefined
@@ -200,8 +200,8 @@ function reasonToRevoke(
   if (stopsForChange(node, service.name)) return "configuration-changes"
   if (node.ordered.standby?.includes(owner)) return "owner-standby"
   if (owner === situation.condemned && owner !== stuckOn(view, service)) return "owner-is-turned-off"
-  const told = view.phases.get(owner)?.get(service.name)
-  if (told?.phase === "stopped" && isInability(told.cause)) return "owner-cannot-start"
+  const reported = view.phases.get(owner)?.get(service.name)
+  if (reported?.phase === "stopped" && isInability(reported.cause)) return "owner-cannot-start"
   const isIncomplete = missingOn(service, view, owner) !== undefined
   const isBetter = (member: NodeId) => member !== owner && isAble(node, situation, member)
   if (isIncomplete && service.nodes.some(isBetter)) return "owner-lacks-companion"
@@ -225,7 +225,7 @@ function takeover(node: ServiceState, situation: Situation, assign: typeof assig
   if (record.mode === "manual" && !record.summoned) return hold({ code: "manual" })
   if (isHeld(node, service.name) || isBeingReplaced(node, service.name))
     return hold({ code: "configuration-changing" })
-  if (needsMandate(node, ticket.ticket) && !hasMandate(node, ticket, now))
+  if (needsTicket(node, ticket.ticket) && !holdsTicket(node, ticket, now))
     return hold(
       isDataLost(node, service)
         ? dataElsewhere(node, service)
@@ -301,19 +301,19 @@ function marginOf(
   suspects: readonly NodeId[],
 ): Millis | undefined {
   const own = fencedAfter(node.config, service, suspects)
-  const former = formerTermsOf(node, service)
-  if (own === undefined || former === undefined) return own
-  return former.fencedAfter === null ? undefined : millis(Math.max(own, former.fencedAfter))
+  const previous = oldTermsOf(node, service)
+  if (own === undefined || previous === undefined) return own
+  return previous.fencedAfter === null ? undefined : millis(Math.max(own, previous.fencedAfter))
 }
 
 /** Nodes that may run the service, under old configuration files as well. */
 function ableNodes(node: ServiceState, service: ServiceConfig): readonly NodeId[] {
-  return [...new Set([...service.nodes, ...(formerTermsOf(node, service)?.nodes ?? [])])]
+  return [...new Set([...service.nodes, ...(oldTermsOf(node, service)?.nodes ?? [])])]
 }
 
 /** The instant at which all deadlines of previous owners have passed (SPEC S3). */
 function endOfRights(node: ServiceState, { service, ticket, view }: Situation): Instant {
-  const mandate = needsMandate(node, service.ticket)
+  const mandate = needsTicket(node, service.ticket)
     ? (ticket.gainedAt ?? instant(Number.POSITIVE_INFINITY))
     : view.activateAt
   // A lease that was vacant or moved to this ring adds nothing: any two quorate memberships share a member,
@@ -350,12 +350,12 @@ function localSuspects(node: ServiceState, { service, record, view }: Situation)
  * this site gained the ticket, because that assignment needed fencing.
  */
 function remoteSuspects(node: ServiceState, { service, record, ticket }: Situation): readonly NodeId[] {
-  const ownBefore = record.assignment !== undefined && mandateOf(record.assignment.epoch) === ticket.epoch
+  const ownBefore = record.assignment !== undefined && ticketStatusOf(record.assignment.epoch) === ticket.epoch
   const proven = ownBefore || ticket.proven.includes(service.name)
   const released = ticket.releasedEpoch >= ticket.epoch - 1
   // An old file may have put the service on another ticket, or on a ticket with more sites.
-  const isEdited = formerTermsOf(node, service) !== undefined
-  if (!isEdited && (!needsMandate(node, service.ticket) || proven || released)) return []
+  const isEdited = oldTermsOf(node, service) !== undefined
+  if (!isEdited && (!needsTicket(node, service.ticket) || proven || released)) return []
   return ableNodes(node, service).filter((id) => siteOf(node, id) !== node.self.site)
 }
 

@@ -19,14 +19,14 @@ import { fenceNodes, hasDevice } from "./fencing.ts"
 const failedStopsMax = 2
 
 /** 1 min: long enough for the other services to stop, even if a stop fails once and is retried. */
-const patience = millis(60_000)
+const timeout = millis(60_000)
 
 /** The member on which the service cannot be stopped. */
 export function stuckOn(view: View, { name, nodes }: ServiceConfig): NodeId | undefined {
   return nodes.find((member) => {
-    const told = view.phases.get(member)?.get(name)
+    const reported = view.phases.get(member)?.get(name)
     const isStuck =
-      told !== undefined && told.phase !== "stopped" && (told.failedStops ?? 0) >= failedStopsMax
+      reported !== undefined && reported.phase !== "stopped" && (reported.failedStops ?? 0) >= failedStopsMax
     return isStuck && view.members.includes(member)
   })
 }
@@ -48,8 +48,8 @@ function couldMove(node: ServiceState, view: View, { name, nodes }: ServiceConfi
   const record = node.ordered.services.find(({ service }) => service === name)
   if (record?.wanted !== "running" || isInMaintenance(node.ordered, name)) return false
   return nodes.some((member) => {
-    const told = view.phases.get(member)?.get(name)
-    const isFree = told?.phase === "stopped" && obstacleIn(told) === undefined
+    const reported = view.phases.get(member)?.get(name)
+    const isFree = reported?.phase === "stopped" && obstacleIn(reported) === undefined
     return isFree && !view.departing.includes(member) && node.ordered.standby?.includes(member) !== true
   })
 }
@@ -68,7 +68,7 @@ export function condemnedFor(node: ServiceState): readonly Lasting[] {
   return member === undefined ? [] : [condemnation(member)]
 }
 
-const condemnation = (member: NodeId): Lasting => ({ what: `turn-off:${member}`, wait: patience })
+const condemnation = (member: NodeId): Lasting => ({ what: `turn-off:${member}`, wait: timeout })
 
 /** Called in each step of the coordinator while a service cannot be stopped on the member. */
 export function turnOff(step: ServiceStep, member: NodeId): void {

@@ -9,7 +9,7 @@ import { isWithoutTicket, newestSet, siteOf } from "../../ticket/in-sync-sites.t
 import { isInReach } from "../../ticket/mandate.ts"
 import type { Reason } from "../coordinator/reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
-import { noSet, presentAssignment } from "./sets.ts"
+import { noSet, currentAssignment } from "./sets.ts"
 
 type AcceptLoss = OperatorCommand & { readonly kind: "service-accept-loss" }
 
@@ -24,7 +24,7 @@ export function lossNow(step: ServiceStep, command: AcceptLoss): AcceptLoss | Re
     return refused("unable", `${command.service} is not a service with replicas`)
   if (!service.nodes.includes(command.node))
     return refused("unable", `that node is not allowed to run ${command.service}`)
-  const isAssigned = node.view !== undefined && record && presentAssignment(record, node.view) !== undefined
+  const isAssigned = node.view !== undefined && record && currentAssignment(record, node.view) !== undefined
   if (isAssigned === true) return refused("unable", `${command.service} has a primary, so nothing is lost`)
   const ticket = node.tickets.get(service.ticket)
   if (siteOf(node, command.node) !== node.self.site)

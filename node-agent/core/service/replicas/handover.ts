@@ -25,14 +25,14 @@ import { isTermsOpen } from "../../ticket/open-terms.ts"
 import { updateTicket } from "../../ticket/pledges.ts"
 import { otherSitesOf } from "../../ticket/set-voters.ts"
 import type { TicketState } from "../../ticket/state.ts"
-import { hasMandate, needsMandate } from "../../ticket/votes.ts"
+import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
 import { type Candidacy, noNodeAble, obstacleBesideData } from "../coordinator/candidates.ts"
 import type { Reason } from "../coordinator/reasons.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { awaitedPositions, dataOn, startedWithin } from "./candidates.ts"
-import { presentAssignment } from "./sets.ts"
+import { currentAssignment } from "./sets.ts"
 
 /** Time in ms that an instance has to start and report its position, while another site is ready. */
 const answeredWithin = millis(5_000)
@@ -44,7 +44,7 @@ const standsBackFor = millis(20_000)
 export function driveHandover(step: ServiceStep, state: TicketState): SiteId | undefined {
   const { node, now } = step
   const situations = situationsOn(node, state, now)
-  const isHolder = hasMandate(node, state, now)
+  const isHolder = holdsTicket(node, state, now)
   const isUnable = situations.length > 0 && situations.every((each) => cannotRun(node, state, each))
   const isStalled = isHolder && situations.length > 0 && situations.every((each) => hasStalled(node, each))
   const successor = isUnable ? successorOf(node, state, situations, isHolder ? "ready" : "able") : undefined
@@ -60,7 +60,7 @@ export function driveHandover(step: ServiceStep, state: TicketState): SiteId | u
 
 /** All services of the ticket, or none if there is no reason to hand it over. */
 function situationsOn(node: ServiceState, { ticket }: TicketState, now: Instant): readonly Candidacy[] {
-  if (!needsMandate(node, ticket)) return []
+  if (!needsTicket(node, ticket)) return []
   const services = node.config.services.filter((service) => service.ticket === ticket)
   if (!services.some(({ replicas }) => replicas === true)) return []
   const situations = services.flatMap((service) => situationOf(node, service, now) ?? [])
@@ -94,7 +94,7 @@ function cannotRun(node: ServiceState, state: TicketState, situation: Candidacy)
 }
 
 function isAssigned(record: ServiceRecord, view: View): boolean {
-  return presentAssignment(record, view) !== undefined || view.assigning.has(record.service)
+  return currentAssignment(record, view) !== undefined || view.assigning.has(record.service)
 }
 
 /**
@@ -103,9 +103,9 @@ function isAssigned(record: ServiceRecord, view: View): boolean {
  */
 function isBlocked(node: ServiceState, state: TicketState, { record, view, now }: Candidacy): boolean {
   const own = state.votes.get(node.self.site)
-  if (own !== undefined && own.until <= now && hasMandate(node, state, now)) return true
+  if (own !== undefined && own.until <= now && holdsTicket(node, state, now)) return true
   if (node.durable.problem === undefined) return false
-  return presentAssignment(record, view) === undefined || view.settling.has(record.service)
+  return currentAssignment(record, view) === undefined || view.settling.has(record.service)
 }
 
 function ableNodes(node: ServiceState, situation: Candidacy): readonly NodeId[] {
@@ -143,10 +143,10 @@ function successorOf(
 type Needed = "able" | "ready"
 
 function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, needed: Needed): boolean {
-  const told = abilityAt(node, service, site)
+  const reported = abilityAt(node, service, site)
   const set = newestSet(node, service)
-  if (told === undefined || set === undefined || told.isPaused === true) return false
-  return needed === "ready" ? told.readyFor === set.number : told.able.some((id) => set.nodes.includes(id))
+  if (reported === undefined || set === undefined || reported.isPaused === true) return false
+  return needed === "ready" ? reported.readyFor === set.number : reported.able.some((id) => set.nodes.includes(id))
 }
 
 /** The voters' reports (RS19) have not arrived, so another site may have newer data. */

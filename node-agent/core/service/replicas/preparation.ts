@@ -8,7 +8,7 @@ import type { Assignment, ServiceRecord } from "../../replicated/state.ts"
 import { isDeparting, isPresentElsewhere, moveOf } from "../../ticket/in-sync-sites.ts"
 import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { presentAssignment, setOf, toldBy } from "./sets.ts"
+import { currentAssignment, setOf, reportedBy } from "./sets.ts"
 
 /** Time limit in ms for the preparation. Half of the margin that a leaving node has on top of its stops. */
 export const preparedWithin = millis(15_000)
@@ -36,7 +36,7 @@ export function preparationOf(
   if (service.replicas !== true || node.view === undefined || !isAboutToEnd(node, record, owner))
     return undefined
   const isRunning = node.view.phases.get(owner)?.get(service.name)?.phase === "running"
-  const primary = toldBy(node.view, service, owner)?.primary
+  const primary = reportedBy(node.view, service, owner)?.primary
   // A silent primary may be dead, and is not waited for.
   if (!isRunning || primary?.epoch !== epoch || primary.isPrepared === true) return undefined
   return { what: `prepare:${service.name}`, wait: preparedWithin }
@@ -56,7 +56,7 @@ export function preparesToLeave(
   const service = config.services.find((each) => each.name === name)
   const record = ordered.services.find((each) => each.service === name)
   if (service?.replicas !== true || record === undefined || view === undefined) return false
-  const assignment = presentAssignment(record, view)
+  const assignment = currentAssignment(record, view)
   if (membership.kind !== "operational" || assignment?.owner !== self.id || now >= until) return false
   const { nodes = [] } = setOf(node, service) ?? {}
   const isSuccessor = (id: NodeId) =>
@@ -70,7 +70,7 @@ export function preparesToLeave(
 export function preparations(node: ServiceState): readonly Lasting[] {
   return node.config.services.flatMap((service) => {
     const record = node.ordered.services.find((each) => each.service === service.name)
-    const assignment = record && node.view && presentAssignment(record, node.view)
+    const assignment = record && node.view && currentAssignment(record, node.view)
     if (assignment === undefined || record === undefined || assignment.revoked) return []
     return preparationOf(node, service, record, assignment) ?? []
   })

@@ -5,11 +5,11 @@
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { isWitnessVoter, mandateMajority } from "../../../../protocol/configuration/votes.ts"
+import { isWitnessVoter, ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
 import { elapsed, type Instant, type NodeId, type SiteId } from "../../../../protocol/units.ts"
-import { mandateLease, restTtl } from "../../../../protocol/witness/lease.ts"
-import { hasVoice } from "../../quorum/rights.ts"
+import { ticketLease, restTtl } from "../../../../protocol/witness/lease.ts"
+import { hasQuorum } from "../../quorum/rights.ts"
 import { witnessTrouble } from "../../quorum/witness-trouble.ts"
 import { isInMaintenance, isInStandby } from "../../replicated/apply.ts"
 import { haveSameConfiguration } from "../../ring/marks.ts"
@@ -36,8 +36,8 @@ export function readinessHere(
   if (lost === site) return { kind: "primary", isAwake: isAwakeHere(node, service) }
   const here = inSync.filter((id) => siteOf(node, id) === site)
   if (here.length === 0) return { kind: "unready", ...notInSync(node, service, [site]) }
-  const told = readinessAt(node, service, lost, now)
-  if (told?.kind !== "primary") {
+  const reported = readinessAt(node, service, lost, now)
+  if (reported?.kind !== "primary") {
     const reason = `${site} has no contact with a primary at ${lost}, which may have continued without ${namesOf(node.config, here)}`
     return { kind: "unready", cause: "primary-unheard", reason }
   }
@@ -51,7 +51,7 @@ export function readinessHere(
     (nodes.length === 0 ? unable(node, here, excluded) : undefined) ??
     voterTrouble(node, service, lost)
   return trouble === undefined
-    ? { kind: "ready", nodes, isAwake: told.isAwake }
+    ? { kind: "ready", nodes, isAwake: reported.isAwake }
     : { kind: "unready", ...trouble }
 }
 
@@ -65,19 +65,19 @@ export function readinessAt(
   site: SiteId,
   now: Instant,
 ): Readiness | undefined {
-  const told = sites.get(site)?.replicas.get(name)?.readiness
-  return told && elapsed(told.at, now) <= heartbeatsFresh * config.timings.wanHeartbeat ? told : undefined
+  const reported = sites.get(site)?.replicas.get(name)?.readiness
+  return reported && elapsed(reported.at, now) <= heartbeatsFresh * config.timings.wanHeartbeat ? reported : undefined
 }
 
 /** Only the coordinator posts regularly. Until it has seen the vote, the longer takeover is assumed. */
 export function isAwakeHere(node: ServiceState, { ticket }: ServiceConfig): boolean {
   if (node.view?.coordinator !== node.self.id || !needsWitnessWithoutOne(node, ticket)) return false
-  const lease = node.witness.watches.get(mandateLease(ticket))?.lease
+  const lease = node.witness.watches.get(ticketLease(ticket))?.lease
   return lease === undefined || (lease.holder !== undefined && lease.ttl > restTtl)
 }
 
 function needsWitnessWithoutOne(node: ServiceState, ticket: ServiceConfig["ticket"]): boolean {
-  return sitesOfTicket(node, ticket).length - 1 < mandateMajority(node.config, ticket)
+  return sitesOfTicket(node, ticket).length - 1 < ticketMajority(node.config, ticket)
 }
 
 export function sitesOfTicket({ config }: ServiceState, ticket: ServiceConfig["ticket"]): readonly SiteId[] {
@@ -97,7 +97,7 @@ const reasonMax = 160
 function heldBack(node: ServiceState, service: ServiceConfig, now: Instant): Unreadiness | undefined {
   const { site } = node.self
   const record = node.ordered.services.find((each) => each.service === service.name)
-  if (!hasVoice(node, now)) return { cause: "no-quorum", reason: `${site} has no quorum` }
+  if (!hasQuorum(node, now)) return { cause: "no-quorum", reason: `${site} has no quorum` }
   if (isInMaintenance(node.ordered, service.name))
     return { cause: "maintenance", reason: `it is in maintenance at ${site}` }
   if (record?.wanted === "stopped") return { cause: "stopped", reason: `an operator stopped it at ${site}` }
@@ -153,7 +153,7 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
     ...(isWitnessVoter(config, service.ticket) ? [ofWitness] : []),
   ]
   const words = troubles.filter((trouble) => trouble === undefined).length
-  return words >= mandateMajority(config, service.ticket) ? undefined : troubles.find(Boolean)
+  return words >= ticketMajority(config, service.ticket) ? undefined : troubles.find(Boolean)
 }
 
 export function silenceOf({ voter, reason }: SilentVoter): Unreadiness {

@@ -118,18 +118,18 @@ function outcomeAt(
   now: Instant,
 ): Survived | NotSurvived {
   const { config, self } = node
-  const told = site === self.site ? readinessHere(node, service, now) : readinessAt(node, service, site, now)
-  if (told?.kind === "unready")
-    return described(node, told, told.cause === "primary-unheard" && site === self.site ? lost : site)
-  const nodes = stillInSync(node, service, told)
+  const reported = site === self.site ? readinessHere(node, service, now) : readinessAt(node, service, site, now)
+  if (reported?.kind === "unready")
+    return described(node, reported, reported.cause === "primary-unheard" && site === self.site ? lost : site)
+  const nodes = stillInSync(node, service, reported)
   const time = gradeOf(config, service).takeover.site
-  if (told?.kind !== "ready" || nodes.length === 0 || time === undefined)
+  if (reported?.kind !== "ready" || nodes.length === 0 || time === undefined)
     return described(
       node,
       { cause: "site-unheard", reason: `${site} has not confirmed that it would take over` },
       site,
     )
-  const isAwake = told.isAwake || (lost === self.site && isAwakeHere(node, service))
+  const isAwake = reported.isAwake || (lost === self.site && isAwakeHere(node, service))
   return {
     outcome: "survived",
     next_site: site,
@@ -143,10 +143,10 @@ function outcomeAt(
 function stillInSync(
   node: ServiceState,
   service: ServiceConfig,
-  told: Readiness | undefined,
+  reported: Readiness | undefined,
 ): readonly NodeId[] {
   const inSync = newestSet(node, service)?.nodes ?? []
-  return told?.kind === "ready" ? told.nodes.filter((id) => inSync.includes(id)) : []
+  return reported?.kind === "ready" ? reported.nodes.filter((id) => inSync.includes(id)) : []
 }
 
 function described(

@@ -11,10 +11,10 @@ import { report } from "../../step/notices.ts"
 import { withEntry } from "../../step/step.ts"
 import { newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
 import { silentVoters } from "../../ticket/set-voters.ts"
-import { needsMandate, witnessVoter } from "../../ticket/votes.ts"
+import { needsTicket, witnessVoter } from "../../ticket/votes.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { silenceOf, sitesOfTicket } from "./readiness.ts"
-import { presentAssignment, setOf, toldBy } from "./sets.ts"
+import { currentAssignment, setOf, reportedBy } from "./sets.ts"
 import { siteLossOf } from "./site-loss.ts"
 import type { SiteWatch } from "./state.ts"
 
@@ -31,9 +31,9 @@ export function stallOf(node: ServiceState, service: ServiceConfig): Stall | und
   const leaving = setOf(node, service)?.leaving
   if (leaving === undefined || view === undefined) return undefined
   const record = node.ordered.services.find((each) => each.service === service.name)
-  const assignment = record && presentAssignment(record, view)
+  const assignment = record && currentAssignment(record, view)
   if (assignment === undefined || assignment.revoked) return undefined
-  const primary = toldBy(view, service, assignment.owner)?.primary
+  const primary = reportedBy(view, service, assignment.owner)?.primary
   const confirming = primary?.epoch === assignment.epoch ? primary.confirming : []
   const nodes = leaving.filter((id) => !confirming.includes(id)).map((id) => namesOf(config, [id]))
   if (nodes.length === 0) return undefined
@@ -60,7 +60,7 @@ export function watchSites(step: ServiceStep): void {
   for (const service of node.config.services) {
     if (service.replicas !== true) continue
     const before = node.siteWatches?.get(service.name)
-    if (before === undefined && service.otherSites === undefined && !needsMandate(node, service.ticket))
+    if (before === undefined && service.otherSites === undefined && !needsTicket(node, service.ticket))
       continue
     const watch = {
       ...watchSpread(node, service, before),

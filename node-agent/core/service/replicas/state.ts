@@ -1,6 +1,6 @@
 /** What this node knows of its own instance of a service with replicas (SPEC RS). */
 import type { Instant, NodeId, WallTime } from "../../../../protocol/units.ts"
-import type { ToldReplica } from "../../replicated/messages.ts"
+import type { ReplicaReport } from "../../replicated/messages.ts"
 import type { InstanceDetails, Position } from "../../step/replica.ts"
 
 export interface Instance {
@@ -9,7 +9,7 @@ export interface Instance {
   /** The membership and the in-sync set for which the position was last requested. */
   readonly asked: string | undefined
   /** The answer, until all members have it. */
-  readonly position: ToldReplica | undefined
+  readonly position: ReplicaReport | undefined
   /** As primary: the replicas that writes have to wait for. */
   readonly waits: Waits | undefined
   /** As primary: the latest set in force, and the position that all its nodes have reached. */

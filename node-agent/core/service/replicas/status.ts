@@ -1,7 +1,7 @@
 /** The status of the instances of a service with replicas. */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { mandateMajority } from "../../../../protocol/configuration/votes.ts"
+import { ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
 import type { InSyncSet } from "../../step/replica.ts"
@@ -10,7 +10,7 @@ import { isWithoutTicket, newestSet, primaryElsewhere, siteOf } from "../../tick
 import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import type { ServiceState } from "../state.ts"
-import { missingReplicas, primaryHere, toldBy } from "./sets.ts"
+import { missingReplicas, primaryHere, reportedBy } from "./sets.ts"
 import { type SiteLoss, siteLossOf } from "./site-loss.ts"
 import { type Stall, stallOf } from "./site-watch.ts"
 
@@ -82,7 +82,7 @@ function hasTooFewWords(node: ServiceState, service: ServiceConfig, awaited: rea
   return (
     areHeard &&
     isAtVoters(node, newestSet(node, service)) &&
-    forgetful.length >= mandateMajority(node.config, service.ticket)
+    forgetful.length >= ticketMajority(node.config, service.ticket)
   )
 }
 
@@ -109,8 +109,8 @@ function detailsOf(
   id: NodeId,
 ): Pick<ReplicaStatus, "behind" | "timeline" | "diverged"> {
   if (view === undefined) return {}
-  const { timeline, diverged } = toldBy(view, service, id)?.details ?? {}
-  const primary = assignment && toldBy(view, service, assignment.owner)?.primary
+  const { timeline, diverged } = reportedBy(view, service, id)?.details ?? {}
+  const primary = assignment && reportedBy(view, service, assignment.owner)?.primary
   const isFollowing = primary?.epoch === assignment?.epoch && primary?.confirming.includes(id) === true
   const behind = primary?.behind?.find(([member]) => member === id)?.[1] ?? (isFollowing ? 0 : undefined)
   return {
@@ -128,8 +128,8 @@ function roleOf(
 ): ReplicaStatus["role"] {
   if (!isHeard(node, id)) return "away"
   const primary = primaryElsewhere(node, service) ?? primaryHere(node, service, record)
-  const told = node.sites.get(siteOf(node, primary?.node) ?? node.self.site)?.replicas.get(service.name)
-  if (primary === undefined || told?.isPrimaryGone === true) return "waiting"
+  const reported = node.sites.get(siteOf(node, primary?.node) ?? node.self.site)?.replicas.get(service.name)
+  if (primary === undefined || reported?.isPrimaryGone === true) return "waiting"
   if (id === primary.node) return primary.isOpen ? "primary" : "opening"
   return primary.confirming.includes(id) ? "following" : "waiting"
 }

@@ -52,11 +52,11 @@ export interface StatusAnswer {
 }
 
 /** In ms. An ordered message takes a few token rotations, and so does accepting a switchover. */
-const commandPatience = 20_000
+const commandTimeout = 20_000
 /** In ms. With slow timings, the ring needs this long to deliver a configuration of maximum size. */
-const configurePatience = 80_000
+const configureTimeout = 80_000
 /** In ms. The votes of a destroyed site must expire before the change. */
-const destroyedPatience = 600_000
+const destroyedTimeout = 600_000
 /** In bytes. The longest command contains a whole configuration, and little more. */
 const commandBytesMax = bounds.documentCharacters + 4_000
 /** Maximum number of pending commands. */
@@ -134,7 +134,7 @@ export class LocalApi {
 
   /** For commands of the control process itself. Resolves with `undefined` if there is no answer. */
   run(command: OperatorCommand): Promise<CommandResult | undefined> {
-    return this.#run((request) => this.#command(request, command), patienceFor(command))
+    return this.#run((request) => this.#command(request, command), timeoutFor(command))
   }
 
   answered(request: number, result: CommandResult): void {
@@ -197,7 +197,7 @@ export class LocalApi {
     const result = await this.#answerWith(
       response,
       (number) => this.#command(number, command),
-      patienceFor(command),
+      timeoutFor(command),
     )
     if (result !== undefined) this.noteCommand(by, command, result)
   }
@@ -205,23 +205,23 @@ export class LocalApi {
   async #answerWith(
     response: ServerResponse,
     ask: (request: number) => void,
-    patience = commandPatience,
+    timeout = commandTimeout,
   ): Promise<CommandResult | undefined> {
     if (this.#waiting.size >= commandsMax) {
       answer(response, 429, { error: "too many pending commands" })
       return undefined
     }
-    const result = await this.#run(ask, patience)
+    const result = await this.#run(ask, timeout)
     if (result === undefined) answer(response, 504, { error: "no answer; the command may still take effect" })
     else answer(response, 200, result)
     return result
   }
 
-  async #run(ask: (request: number) => void, patience: number): Promise<CommandResult | undefined> {
+  async #run(ask: (request: number) => void, timeout: number): Promise<CommandResult | undefined> {
     this.#requests += 1
     const request = this.#requests
     const result = await new Promise<CommandResult | undefined>((resolve) => {
-      const timer = setTimeout(() => resolve(undefined), patience)
+      const timer = setTimeout(() => resolve(undefined), timeout)
       this.#waiting.set(request, (given) => {
         clearTimeout(timer)
         resolve(given)
@@ -234,9 +234,9 @@ export class LocalApi {
 }
 
 /** Maximum time in ms for the agent to answer the command. */
-export function patienceFor(command: OperatorCommand): number {
-  if (command.kind !== "configure") return commandPatience
-  return (command.destroyed ?? []).length === 0 ? configurePatience : destroyedPatience
+export function timeoutFor(command: OperatorCommand): number {
+  if (command.kind !== "configure") return commandTimeout
+  return (command.destroyed ?? []).length === 0 ? configureTimeout : destroyedTimeout
 }
 
 const name = v.pipe(v.string(), v.nonEmpty())

@@ -29,7 +29,7 @@ export interface NotedCommand {
 }
 
 export const historyFile = "history.jsonl"
-const formerFile = "history.1.jsonl"
+const oldFile = "history.1.jsonl"
 /** Enough for several thousand entries. */
 const fileBytesMax = 1 << 20
 
@@ -103,7 +103,7 @@ export class History {
   async #append(text: string): Promise<boolean> {
     try {
       if (this.#bytes > (this.#options.bytesMax ?? fileBytesMax)) {
-        await rename(this.#path, join(this.#options.directory, formerFile))
+        await rename(this.#path, join(this.#options.directory, oldFile))
         this.#bytes = 0
       }
       await appendFile(this.#path, text, { mode: 0o600 })
@@ -126,7 +126,7 @@ function lineOf(entry: HistoryEntry): string {
 /** Reads the history of a node from its state directory, also while no agent runs. */
 export async function readHistory(directory: string, from: WallTime): Promise<readonly HistoryEntry[]> {
   const texts = await Promise.all(
-    [formerFile, historyFile].map((name) => readFile(join(directory, name), "utf8").catch(() => "")),
+    [oldFile, historyFile].map((name) => readFile(join(directory, name), "utf8").catch(() => "")),
   )
   return texts.flatMap(entriesIn).filter(({ at_ms }) => at_ms >= from)
 }

@@ -58,12 +58,12 @@ export class Counters {
 
   #countTakeovers(before: NodeStatus, after: NodeStatus): void {
     for (const { name, owner, failures } of after.services) {
-      const former = this.#ownerBefore(before, name)
-      if (owner === undefined || former === undefined || owner === former) continue
+      const previous = this.#ownerBefore(before, name)
+      if (owner === undefined || previous === undefined || owner === previous) continue
       const cause = causeOf(
         after,
-        former,
-        failures.some(({ node }) => node === former),
+        previous,
+        failures.some(({ node }) => node === previous),
       )
       const key = `${name} ${cause}`
       const known = this.takeovers.get(key) ?? { service: name, cause, count: 0 }
@@ -98,8 +98,8 @@ export class Counters {
   }
 }
 
-function causeOf({ node, peers }: NodeStatus, former: string, hasFailed: boolean): TakeoverCause {
-  const known = [{ ...node, state: "alive" }, ...peers].find(({ name }) => name === former)
+function causeOf({ node, peers }: NodeStatus, previous: string, hasFailed: boolean): TakeoverCause {
+  const known = [{ ...node, state: "alive" }, ...peers].find(({ name }) => name === previous)
   if (known?.standby === true) return "standby"
   if (known?.state === "down") return "node-lost"
   return hasFailed ? "failure" : "other"

@@ -10,7 +10,7 @@ import { neverStarted } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { Leftover } from "../../programs/leftovers.ts"
 import type { ControlEvent } from "../messages.ts"
-import { FormerServices } from "./former-services.ts"
+import { OldServices } from "./former-services.ts"
 import type { RunnersOptions } from "./runners.ts"
 import { ServiceRunner } from "./service.ts"
 import { removeServiceFiles } from "./service-files.ts"
@@ -26,14 +26,14 @@ const stableAfter = 60_000
 const startWithin = millis(3_600_000)
 
 export class Clones {
-  readonly former: FormerServices
+  readonly former: OldServices
   readonly #options: RunnersOptions
   readonly #keepers = new Map<ServiceName, { readonly text: string; readonly keeper: CloneKeeper }>()
   /** Old clones stop before their replacements start. */
   #changes: Promise<unknown> = Promise.resolve()
 
   constructor(options: RunnersOptions) {
-    this.former = new FormerServices(options.emit)
+    this.former = new OldServices(options.emit)
     this.#options = options
   }
 
@@ -60,11 +60,11 @@ export class Clones {
   #follow({ clones = [] }: ClusterConfig, leftovers: readonly Leftover[]): void {
     const here = clones.filter(({ nodes }) => nodes.includes(this.#options.node.id))
     const texts = new Map(here.map((clone) => [clone.name, canonicalJson(clone.resources)]))
-    const former = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
-    for (const [name] of former) this.#keepers.delete(name)
+    const previous = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
+    for (const [name] of previous) this.#keepers.delete(name)
     this.#changes = Promise.all([
       this.#changes,
-      ...former.map(([, { keeper }]) => keeper.remove(this.former)),
+      ...previous.map(([, { keeper }]) => keeper.remove(this.former)),
     ])
     for (const clone of here.filter(({ name }) => !this.#keepers.has(name))) {
       const keeper = new CloneKeeper(clone, this.#options)
@@ -101,7 +101,7 @@ class CloneKeeper {
   #wait = 0
   #startedAt = monotonicNow()
   #timer: NodeJS.Timeout | undefined
-  #told: string | undefined
+  #reported: string | undefined
 
   constructor(clone: CloneConfig, { runtimeDirectory, config, node, log, emit }: RunnersOptions) {
     this.#name = clone.name
@@ -147,11 +147,11 @@ class CloneKeeper {
     await this.#runner?.shutDown()
   }
 
-  async remove(former: FormerServices): Promise<void> {
+  async remove(previous: OldServices): Promise<void> {
     this.#end()
     if (this.#runner === undefined) return
     this.#report(false, "stopping for a change")
-    await former.stop(this.#runner)
+    await previous.stop(this.#runner)
     removeServiceFiles(this.#runtimeDirectory, this.#name)
   }
 
@@ -191,9 +191,9 @@ class CloneKeeper {
   }
 
   #report(runs: boolean, reason: string): void {
-    const told = `${runs} ${reason}`
-    if (told === this.#told) return
-    this.#told = told
+    const reported = `${runs} ${reason}`
+    if (reported === this.#reported) return
+    this.#reported = reported
     this.#emit({ kind: "clone-told", service: this.#name, runs, reason })
   }
 

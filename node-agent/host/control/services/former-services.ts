@@ -16,7 +16,7 @@ export interface FailedStop {
   readonly reason: string
 }
 
-export class FormerServices {
+export class OldServices {
   readonly #emit: (event: ControlEvent) => void
   readonly #failed = new Map<ServiceRunner, FailedStop>()
   readonly #ending = new AbortController()

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { assert } from "../../../../protocol/assert.ts"
 import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { after, type Millis, type NodeId, type SiteId } from "../../../../protocol/units.ts"
-import type { ReplicaOrder, ToldInstance } from "../../../core/step/replica.ts"
+import type { ReplicaOrder, InstanceReport } from "../../../core/step/replica.ts"
 import type { DriverContext, Right } from "../../../resources/context.ts"
 import { driverOf } from "../../../resources/drivers.ts"
 import type { Peer, ReplicaResource, RoleFinding } from "../../../resources/replica.ts"
@@ -69,7 +69,7 @@ export class ReplicaKeeper {
   #promotions = 0
   /** The promotion has succeeded. */
   #isOpen = false
-  #toldDetails = ""
+  #reportedDetails = ""
   #nextDetails = monotonicNow()
 
   constructor(
@@ -370,12 +370,12 @@ export class ReplicaKeeper {
     const details = await this.#replica.details().catch(() => undefined)
     if (details === undefined) return
     const text = JSON.stringify(details)
-    if (text !== this.#toldDetails) this.#report({ kind: "details", details })
-    this.#toldDetails = text
+    if (text !== this.#reportedDetails) this.#report({ kind: "details", details })
+    this.#reportedDetails = text
   }
 
-  #report(told: ToldInstance): void {
-    this.#options.emit({ kind: "replica-told", service: this.#context.service, told })
+  #report(reported: InstanceReport): void {
+    this.#options.emit({ kind: "replica-told", service: this.#context.service, told: reported })
   }
 
   #peer(id: NodeId, epoch: string): Peer | undefined {

@@ -7,13 +7,13 @@ import { type Millis, millis } from "../../../../protocol/units.ts"
 
 export interface UplinkWatchOptions {
   /** Tries to connect to the witness. Resolves with the problem, or `undefined` on success. */
-  readonly attempt: (patience: Millis) => Promise<string | undefined>
+  readonly attempt: (timeout: Millis) => Promise<string | undefined>
   readonly report: (problem: string | undefined) => void
 }
 
 /** With these intervals and timeouts, two failed attempts detect an outage in less than a minute. */
 const every = millis(30_000)
-const patience = millis(5_000)
+const timeout = millis(5_000)
 const pauseAfterFailure = millis(5_000)
 
 export class UplinkWatch {
@@ -56,7 +56,7 @@ export class UplinkWatch {
   }
 
   async #look(): Promise<void> {
-    const problem = await this.#options.attempt(patience)
+    const problem = await this.#options.attempt(timeout)
     if (this.#isClosed) return
     this.#failures = problem === undefined ? 0 : this.#failures + 1
     this.#next(this.#failures === 1 ? pauseAfterFailure : every)

@@ -84,9 +84,9 @@ export class WitnessClient {
 
   /** Switches to the witness of a new configuration. Posts in progress finish with the old one. */
   configure(config: WitnessClientOptions["config"]): void {
-    const former = this.#url?.href
+    const previous = this.#url?.href
     this.#take(config)
-    if (this.#url?.href === former) return
+    if (this.#url?.href === previous) return
     this.location = undefined
     this.#watch?.close()
     this.#watch = undefined
@@ -111,8 +111,8 @@ export class WitnessClient {
       return
     }
     this.#watch = new UplinkWatch({
-      attempt: async (patience) => {
-        const fault = await this.#http.connect(url, patience)
+      attempt: async (timeout) => {
+        const fault = await this.#http.connect(url, timeout)
         this.#noteFault(fault)
         return fault
       },

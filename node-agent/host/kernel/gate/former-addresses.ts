@@ -8,7 +8,7 @@ import { attempt, type Native } from "../native.ts"
 
 export type GateLog = (level: "warn" | "error", event: string, fields: Record<string, string>) => void
 
-export class FormerAddresses {
+export class OldAddresses {
   readonly #native: Native
   readonly #log: GateLog
   readonly #addresses = new Set<string>()

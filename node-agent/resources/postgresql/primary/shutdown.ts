@@ -14,7 +14,7 @@ import { until } from "../until.ts"
  * Time in ms for the standbys to confirm the remaining WAL. A stalled standby must not delay the others.
  * Members of the in-sync set lag by one second at most.
  */
-const confirmPatience = 3_000
+const confirmTimeout = 3_000
 
 /** Succeeds if the server has written its shutdown checkpoint and exited. */
 export async function endInOrder(instance: Instance, signal: AbortSignal): Promise<void> {
@@ -24,14 +24,14 @@ export async function endInOrder(instance: Instance, signal: AbortSignal): Promi
   )
   const unconfirmed = () => senders.filter(([pid]) => readStat(Number(pid))?.alive === true)
   signalServer(instance.data, "SIGINT")
-  const patience = AbortSignal.timeout(confirmPatience)
+  const timeout = AbortSignal.timeout(confirmTimeout)
   await until(signal, () => {
     if (!instance.isRunning) return true
     if (!instance.isComplete) return undefined
     const late = unconfirmed().map(([, name]) => name)
-    if (patience.aborted && late.length > 0)
+    if (timeout.aborted && late.length > 0)
       instance.options.printed(`the last writes were not confirmed in time by ${late.join(" and ")}`)
-    return patience.aborted || late.length === 0 || undefined
+    return timeout.aborted || late.length === 0 || undefined
   })
   // The shutdown checkpoint is on disk, so it is safe to terminate the remaining processes.
   signalServer(instance.data, "SIGQUIT")

@@ -35,7 +35,7 @@ export function whatToKeep(
 const savedWalMax = 10
 
 /** `from` is the LSN at which the WAL diverges. */
-export async function keepJournal(
+export async function keepWal(
   instance: Instance,
   { facts }: AskedServer,
   from: number,
@@ -72,11 +72,11 @@ export async function checkRoom(
   relation: Relation,
   kept: Kept,
 ): Promise<void> {
-  const ofJournal =
+  const ofWal =
     kept === "journal" && "from" in relation
       ? filesSince(facts.lineage, relation.from, facts.segmentBytes).length * facts.segmentBytes
       : 0
-  const needed = kept === "everything" ? await sizeOf(instance) : ofJournal
+  const needed = kept === "everything" ? await sizeOf(instance) : ofWal
   const { freeBytes } = instance
   if (freeBytes > needed) return
   const inGigabytes = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`
@@ -110,7 +110,7 @@ function folderFor(instance: Instance, what: "journal" | "data", { lineage }: As
 
 const folderOf = ({ data }: Instance): string => `${data}.diverged`
 
-interface Keepsake {
+interface SavedData {
   readonly files: readonly string[]
   readonly target: string
   /** The content of the README file for operators. */
@@ -123,7 +123,7 @@ interface Keepsake {
  */
 async function keep(
   instance: Instance,
-  { files, target, text }: Keepsake,
+  { files, target, text }: SavedData,
   work: Work,
   signal: AbortSignal,
 ): Promise<void> {

@@ -4,7 +4,7 @@ import { connectionString } from "../agent-settings.ts"
 import type { Instance, Source } from "../instance.ts"
 import { until } from "../until.ts"
 import { type AskedServer, askServer, type Relation, relationOf } from "./lineage.ts"
-import { replayPatience, waitsForMore } from "./wal.ts"
+import { replayTimeout, waitsForMore } from "./wal.ts"
 
 /** Returns how the local WAL relates to the primary's. Streaming starts only if it is `contained`. */
 export async function follow(instance: Instance, primary: Peer, signal: AbortSignal): Promise<Relation> {
@@ -68,10 +68,10 @@ export async function compare<T>(
 
 /** Resolves when a standby has replayed all received WAL, or after a timeout. */
 async function allReplayed(instance: Instance, signal: AbortSignal): Promise<void> {
-  const patience = AbortSignal.timeout(replayPatience)
+  const timeout = AbortSignal.timeout(replayTimeout)
   await until(signal, async () => {
     const [[isReplayed] = []] = await instance.query(`SELECT NOT pg_is_in_recovery() OR ${waitsForMore}`)
-    return isReplayed === "t" || patience.aborted || undefined
+    return isReplayed === "t" || timeout.aborted || undefined
   })
 }
 

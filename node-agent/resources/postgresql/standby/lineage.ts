@@ -79,7 +79,7 @@ export async function relationOf(own: AskedServer, other: AskedServer): Promise<
   const fork = forkOf(lineage, other.facts.lineage)
   const isOneNumber = lineage.at(-1)?.timeline === other.facts.lineage.at(-1)?.timeline
   if (fork < end) return { kind: isOneNumber ? "confused" : "diverged", from: fork }
-  const [here, there] = await Promise.all([own, other].map((server) => journalBefore(server, end)))
+  const [here, there] = await Promise.all([own, other].map((server) => walBefore(server, end)))
   if (there === "") return { kind: "too-old" }
   if (here !== there) return { kind: "confused", from: lineage.at(-1)?.begin ?? 0 }
   const isForkedThere = other.facts.lineage.some(({ begin }) => begin === end)
@@ -104,7 +104,7 @@ async function hasLongRecord({ session, facts }: AskedServer, position: number):
 }
 
 /** A digest of the WAL just before an LSN. Empty if the server does not have that WAL. */
-async function journalBefore({ session, facts }: AskedServer, position: number): Promise<string> {
+async function walBefore({ session, facts }: AskedServer, position: number): Promise<string> {
   const part = partBefore(facts.lineage, position, facts.segmentBytes, comparedBytes)
   if (part === undefined) return ""
   const { file, offset, length } = part

@@ -8,7 +8,7 @@ import type { Instance, Source } from "../instance.ts"
 import { asOwner } from "../owner.ts"
 import { until } from "../until.ts"
 import type { Work } from "../work.ts"
-import { checkRoom, keepEverything, keepJournal, whatToKeep } from "./diverged.ts"
+import { checkRoom, keepEverything, keepWal, whatToKeep } from "./diverged.ts"
 import { compare, connectionOf } from "./following.ts"
 import { type AskedServer, relationOf } from "./lineage.ts"
 import { parsePosition } from "./wal.ts"
@@ -49,7 +49,7 @@ async function keepAndRewind(
   await checkRoom(instance, own, relation, kept)
   await instance.shutDown(signal)
   if (kept === "everything") await keepEverything(instance, own, work, signal)
-  if (kept === "journal" && "from" in relation) await keepJournal(instance, own, relation.from, work, signal)
+  if (kept === "journal" && "from" in relation) await keepWal(instance, own, relation.from, work, signal)
   if (relation.kind === "contained") return true
   await markAsUnfinished(instance, work)
   if (relation.kind !== "diverged") return false

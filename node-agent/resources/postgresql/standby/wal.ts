@@ -7,7 +7,7 @@
  */
 
 /** Time in ms that a standby gets to replay received WAL before it reports its position. */
-export const replayPatience = 2_000
+export const replayTimeout = 2_000
 
 /** SQL condition: the standby has replayed all its WAL and is waiting for more. */
 export const waitsForMore = `EXISTS (SELECT FROM pg_stat_activity
@@ -41,13 +41,13 @@ export function formatPosition(position: number): string {
  * switch point and a reason.
  */
 export function lineageOf(timeline: number, position: number, history: string): Lineage {
-  const former = history.split("\n").flatMap((line) => {
+  const previous = history.split("\n").flatMap((line) => {
     const [, number = "", end = ""] = /^\s*(\d+)\s+([0-9A-F]+\/[0-9A-F]+)/i.exec(line) ?? []
     return number === "" ? [] : [{ timeline: Number(number), end: parsePosition(end) }]
   })
-  return [...former, { timeline, end: position }].map((each, index) => ({
+  return [...previous, { timeline, end: position }].map((each, index) => ({
     ...each,
-    begin: former[index - 1]?.end ?? 0,
+    begin: previous[index - 1]?.end ?? 0,
   }))
 }
 

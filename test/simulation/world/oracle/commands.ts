@@ -10,14 +10,14 @@
  * again.
  */
 
-import { hasVoice } from "../../../../node-agent/core/quorum/rights.ts"
+import { hasQuorum } from "../../../../node-agent/core/quorum/rights.ts"
 import { isDriving } from "../../../../node-agent/core/quorum/view.ts"
 import type { OrderedState } from "../../../../node-agent/core/replicated/state.ts"
 import type { NodeState } from "../../../../node-agent/core/state.ts"
 import type { Host } from "../../../../node-agent/simulation/machine.ts"
 import { siteLayout } from "../../../../protocol/configuration/votes.ts"
 import { type Epoch, type RingId, type SiteId, sameRing, siteId } from "../../../../protocol/units.ts"
-import { voiceLease } from "../../../../protocol/witness/lease.ts"
+import { quorumLease } from "../../../../protocol/witness/lease.ts"
 import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
 import type { Answer } from "../world.ts"
 
@@ -96,7 +96,7 @@ export class AcknowledgedCommands {
   }
 
   stepped(host: Host, node: NodeState, now: number): void {
-    const decides = isDriving(node) && hasVoice(node, node.steppedAt)
+    const decides = isDriving(node) && hasQuorum(node, node.steppedAt)
     const since = this.#decidesSince(host, node, decides, now)
     const before = this.#before.get(host)
     const { requests } = node.operator
@@ -142,7 +142,7 @@ export class AcknowledgedCommands {
   }
 
   #memoOf(site: SiteId): readonly Entry[] {
-    const text = this.#witness().leases[voiceLease(site)]?.memo.text ?? ""
+    const text = this.#witness().leases[quorumLease(site)]?.memo.text ?? ""
     if (text !== this.#memo.text) this.#memo = { text, commands: text === "" ? [] : commandsIn(text) }
     return this.#memo.commands
   }

@@ -65,7 +65,7 @@ interface Looked {
 }
 
 /** Name of the quorum lease of the node's site. */
-const voiceOf = ({ site }: Host): string => `voice:${site}`
+const quorumOf = ({ site }: Host): string => `voice:${site}`
 
 const nothing: Looked = { view: undefined, tickets: undefined, lease: undefined, disk: undefined }
 
@@ -178,7 +178,7 @@ export class Oracle {
       seen.looked = { ...nothing, disk: looked.disk }
     } else {
       if (isNew || looked.lease !== lease) this.#checkRights(host, node, seen, now)
-      if (isNew) this.grants.check(host, node, voiceOf(host), now)
+      if (isNew) this.grants.check(host, node, quorumOf(host), now)
       if (isNew || looked.lease !== lease)
         seen.looked = { view: node.view, tickets: node.tickets, lease, disk: looked.disk }
     }
@@ -213,7 +213,7 @@ export class Oracle {
   }
 
   #checkRights(host: Host, node: NodeState, seen: Seen, now: number): void {
-    seen.rights = rightsOf(host, node, voiceOf(host), now)
+    seen.rights = rightsOf(host, node, quorumOf(host), now)
     for (const mine of seen.rights) {
       for (const other of this.#seen.values()) if (other !== seen) this.#checkOverlap(host, mine, other, now)
     }

@@ -3,9 +3,9 @@
  * same right.
  */
 
-import { voiceUntil } from "../../../../node-agent/core/quorum/rights.ts"
+import { quorumUntil } from "../../../../node-agent/core/quorum/rights.ts"
 import type { NodeState } from "../../../../node-agent/core/state.ts"
-import { mandateUntil, needsMandate } from "../../../../node-agent/core/ticket/votes.ts"
+import { ticketUntil, needsTicket } from "../../../../node-agent/core/ticket/votes.ts"
 import { type Host, trueTime } from "../../../../node-agent/simulation/machine.ts"
 import { type RingId, ringKey, sameRing } from "../../../../protocol/units.ts"
 
@@ -22,16 +22,16 @@ export interface Right {
  * The rights that the node uses if no other event comes. `voiceName`: name of the quorum lease of its
  * site.
  */
-export function rightsOf(host: Host, node: NodeState, voiceName: string, now: number): readonly Right[] {
+export function rightsOf(host: Host, node: NodeState, quorumLeaseName: string, now: number): readonly Right[] {
   const rights: Right[] = []
-  const voice = voiceUntil(node)
+  const voice = quorumUntil(node)
   if (voice === undefined || node.view === undefined) return rights
   const from = Math.max(now, trueTime(host, node.view.activateAt))
   const until = trueTime(host, voice)
   if (until <= from) return rights
-  rights.push({ name: voiceName, from, until, by: node.view.ring })
+  rights.push({ name: quorumLeaseName, from, until, by: node.view.ring })
   for (const state of node.tickets.values()) {
-    const mandate = needsMandate(node, state.ticket) ? mandateUntil(node, state) : undefined
+    const mandate = needsTicket(node, state.ticket) ? ticketUntil(node, state) : undefined
     if (mandate === undefined) continue
     rights.push({
       name: `ticket:${state.ticket}`,

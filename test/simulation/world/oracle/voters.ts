@@ -7,9 +7,9 @@ import { compareSetNumbers, noSet, withSets } from "../../../../node-agent/core/
 import type { InSyncSet } from "../../../../node-agent/core/step/replica.ts"
 import type { Host } from "../../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
-import { mandateMajority, mandateVoters } from "../../../../protocol/configuration/votes.ts"
+import { ticketMajority, ticketVoters } from "../../../../protocol/configuration/votes.ts"
 import type { NodeId, ServiceName, SiteId, Ticket } from "../../../../protocol/units.ts"
-import { mandateLease } from "../../../../protocol/witness/lease.ts"
+import { ticketLease } from "../../../../protocol/witness/lease.ts"
 import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
 
 export interface Stores {
@@ -56,9 +56,9 @@ export class Voters {
     const config = this.#stores.config()
     const ticket = config.services.find(({ name }) => name === newest.service)?.ticket
     if (ticket === undefined) return []
-    const voters = mandateVoters(config, ticket)
+    const voters = ticketVoters(config, ticket)
     // This many voters intersect every majority.
-    const needed = voters.length - mandateMajority(config, ticket) + 1
+    const needed = voters.length - ticketMajority(config, ticket) + 1
     const stored = voters.flatMap((voter): readonly Stored[] => {
       const site = voter.kind === "site" ? voter.site : undefined
       const set = site === undefined ? this.#memoOf(ticket, newest.service) : this.setAt(site, newest.service)
@@ -89,7 +89,7 @@ export class Voters {
   }
 
   #memoOf(ticket: Ticket, service: ServiceName): InSyncSet | undefined {
-    const text = this.#stores.witness().leases[mandateLease(ticket)]?.memo?.text ?? ""
+    const text = this.#stores.witness().leases[ticketLease(ticket)]?.memo?.text ?? ""
     if (text !== this.#memo.text) this.#memo = { text, sets: JSON.parse(text || "[]") }
     return this.#memo.sets.find((set) => set.service === service)
   }

@@ -19,8 +19,8 @@ const file = (version: number, ...tables: readonly string[]) =>
 
 const read = (text: string) => accepted(readConfigText(text, sha256Hex))
 
-function stepsOf(former: string, next: string) {
-  const steps = stepsTo(read(former), read(next), next, former)
+function stepsOf(previous: string, next: string) {
+  const steps = stepsTo(read(previous), read(next), next, previous)
   return steps.map(({ text, from, to, change }) => ({
     text,
     version: to.version,
@@ -126,8 +126,8 @@ describe("[LC18] a change of several steps", () => {
       site("south", 'tie_breaker = "n3"\n'),
       ...four.slice(2),
     ]
-    const [former, next] = [file(1, witness(9), ...four), file(2, ...breaking)]
-    const steps = stepsTo(read(former), read(next), next, former, { own: siteId("south") })
+    const [previous, next] = [file(1, witness(9), ...four), file(2, ...breaking)]
+    const steps = stepsTo(read(previous), read(next), next, previous, { own: siteId("south") })
     expect(steps.map(({ to, change }) => [to.version, change.site, change.refusals])).toEqual([
       [2, "south", []],
       [3, "north", []],

@@ -20,7 +20,7 @@ describe("the history of a cluster", () => {
   it("lists an event seen by several nodes once, with their names, and is in order", () => {
     const view = { MEMBERS: "a1 a3" }
     const runs = { OWNER: "a3", EPOCH: "0.0.2.1" }
-    const told = mergeHistories([
+    const reported = mergeHistories([
       {
         name: "a1",
         entries: [
@@ -32,7 +32,7 @@ describe("the history of a cluster", () => {
       { name: "a3", entries: [change(1_900, "view", "1.1.1", "2.1.1", view)] },
       { name: "witness", entries: [event(1_000, "1-1-1", "node-down", "a2", "left the ring")] },
     ])
-    expect(told.map(({ text, by }) => `${text} [${by}]`)).toEqual([
+    expect(reported.map(({ text, by }) => `${text} [${by}]`)).toEqual([
       "node a2 is down (left the ring) [a1,witness]",
       "the members of site north are a1 a3 (ring 2.1.1) [a1,a3]",
       "service web runs on a3 (epoch 0.0.2.1) [a1]",
@@ -47,11 +47,11 @@ describe("the history of a cluster", () => {
       event(3_000, "1-2-3", "lease-file-written", "a1"),
       event(3_000, "1-2-4", "state-file-written", "a1"),
     ]
-    const told = mergeHistories([
+    const reported = mergeHistories([
       { name: "a1", entries },
       { name: "witness", entries },
     ])
-    expect(told.map(({ text }) => text)).toEqual([
+    expect(reported.map(({ text }) => text)).toEqual([
       "node a1 cannot write lease files and cannot start services",
       "node a1 can write lease files again",
     ])
@@ -64,9 +64,9 @@ describe("the history of a cluster", () => {
   })
 
   it("names the kind of an event of a later version", () => {
-    const [told] = mergeHistories([
+    const [reported] = mergeHistories([
       { name: "a1", entries: [event(1, "1-1-1", "moon-full", "a1", "at last")] },
     ])
-    expect(told?.text).toBe("moon-full a1 (at last)")
+    expect(reported?.text).toBe("moon-full a1 (at last)")
   })
 })

@@ -27,7 +27,7 @@ const incident = {
     },
   ],
 }
-const told = (seconds: number, text: string, severity: "info" | "critical") => ({
+const reported = (seconds: number, text: string, severity: "info" | "critical") => ({
   ...{ at_ms: wallTime(since + seconds * 1_000), text, severity, subject: "a2", by: ["a1", "a3"] },
 })
 
@@ -35,10 +35,10 @@ it("has causes, timeline, and alerts with their reasons", () => {
   const text = reportText({
     ...{ cluster: "pumps", incident, gaps: ["a2: did not answer"] },
     told: [
-      told(-120, "node a9 is down", "critical"),
-      told(-2, "node a2 is down", "critical"),
-      told(-1, "the members are a1 a3", "info"),
-      told(30, "service pump runs on a3", "info"),
+      reported(-120, "node a9 is down", "critical"),
+      reported(-2, "node a2 is down", "critical"),
+      reported(-1, "the members are a1 a3", "info"),
+      reported(30, "service pump runs on a3", "info"),
     ],
   })
   const chapter = (title: string): readonly string[] =>

@@ -4,7 +4,7 @@ import { learnLongest, takeUp } from "../../../../node-agent/core/configuration/
 import { longestLease } from "../../../../node-agent/core/quorum/pin.ts"
 import { adoptStored } from "../../../../node-agent/core/reconfigure.ts"
 import { reportedPrepared } from "../../../../node-agent/core/recovery/report.ts"
-import { bindingTtl, pledgeDuration } from "../../../../node-agent/core/ticket/votes.ts"
+import { bindingTtl, voteDuration } from "../../../../node-agent/core/ticket/votes.ts"
 import { millis, nodeId, stretched } from "../../../../protocol/units.ts"
 import { accepted, oneSite, type Plain, parse, twoSites, witness } from "../../../support/config-builder.ts"
 import { at, nodeInView, stepAt, type TestNode } from "../node-builder.ts"
@@ -34,7 +34,7 @@ test("[LC5] a longer TTL that members or the memo report is stored, binds, and i
   expect(bindingTtl(node)).toBe(mandateTtl)
   learnLongest(stepAt(node, 2000), long)
   expect(node.durable.state.configuration?.longest?.mandateTtl).toBe(long)
-  expect(pledgeDuration(node)).toBe(stretched(long, rho))
+  expect(voteDuration(node)).toBe(stretched(long, rho))
   expect(bindingTtl(node)).toBe(long)
   // A shorter one changes nothing.
   learnLongest(stepAt(node, 3000), mandateTtl)
@@ -73,7 +73,7 @@ test("[LC5] a longer TTL that was about to be adopted applies, even though the n
   takeUp(stepAt(node, 1_100), versionOf(2, { mandate_ttl_ms: minute }), "document of 2")
   takenUp(node, 3, 1_200)
   expect(node.config.version).toBe(3)
-  expect(pledgeDuration(node)).toBe(stretched(millis(minute), node.config.timings.rho))
+  expect(voteDuration(node)).toBe(stretched(millis(minute), node.config.timings.rho))
   expect(bindingTtl(node)).toBe(minute)
 })
 

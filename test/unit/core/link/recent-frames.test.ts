@@ -70,11 +70,11 @@ describe("copies of a hello", () => {
 
   test("[LN2] a hello that another one overtook is no replay and changes nothing, but a forged one is dropped", () => {
     const [first, second] = connected()
-    const [former, later] = [hello(first, second), hello(first, second)]
-    const forged = changed(former, former.length - 1, (former.at(-1) ?? 0) ^ 1)
+    const [previous, later] = [hello(first, second), hello(first, second)]
+    const forged = changed(previous, previous.length - 1, (previous.at(-1) ?? 0) ^ 1)
     expect(deliver(second, later)).toBe("hello established")
     const before = second.sessions.peers.get(a)?.proven?.hellosSeen
-    expect([deliver(second, forged), deliver(second, former), deliver(second, former)]).toEqual([
+    expect([deliver(second, forged), deliver(second, previous), deliver(second, previous)]).toEqual([
       "forged",
       "old-hello",
       "replayed",

@@ -36,29 +36,29 @@ function changed(
   return node
 }
 
-const told = (from: TestNode, plans: readonly (typeof plan)[] = [], version = 3) =>
+const reported = (from: TestNode, plans: readonly (typeof plan)[] = [], version = 3) =>
   `${version} ${memoText(from, plans)}`
 const wanted = (node: TestNode) => node.ordered.services[0]?.wanted
 
 describe("adopting", () => {
   test("[VL6] the newer state wins", () => {
     const older = changed(1, 5, 1, "running")
-    adoptMemo(stepAt(older, 2000), told(changed(1, 5, 2, "stopped")))
+    adoptMemo(stepAt(older, 2000), reported(changed(1, 5, 2, "stopped")))
     expect(wanted(older)).toBe("stopped")
     const newer = changed(2, 1, 1, "running")
-    adoptMemo(stepAt(newer, 2000), told(changed(1, 9, 9, "stopped")))
+    adoptMemo(stepAt(newer, 2000), reported(changed(1, 9, 9, "stopped")))
     expect(wanted(newer)).toBe("running")
   })
 
   test("[S8] the quorum epoch never falls by it", () => {
     const node = changed(1, 5, 1, "running", 7)
-    adoptMemo(stepAt(node, 2000), told(changed(1, 5, 2, "stopped", 2)))
+    adoptMemo(stepAt(node, 2000), reported(changed(1, 5, 2, "stopped", 2)))
     expect(node.ordered.voiceEpoch).toBe(7)
   })
 
   test("[VL6] its version is known with its content, not before", () => {
     const node = changed(1, 5, 1, "running")
-    adoptMemo(stepAt(node, 2000), told(changed(1, 5, 2, "stopped"), [], 8))
+    adoptMemo(stepAt(node, 2000), reported(changed(1, 5, 2, "stopped"), [], 8))
     expect(node.memoVersion).toBe(8)
   })
 
@@ -75,14 +75,14 @@ describe("adopting", () => {
       ],
     ])
     const node = nodeInView(config, [1])
-    adoptMemo(stepAt(node, 2000), told(from))
+    adoptMemo(stepAt(node, 2000), reported(from))
     const ttl = (4000 * 1.001) / 0.999
     expect(ticketOf(node)).toMatchObject({
       pledgeNumber: 4,
       knownEpoch: 2,
       pledge: { site: "south", until: 2000 + ttl },
     })
-    adoptMemo(stepAt(node, 5000), told(from))
+    adoptMemo(stepAt(node, 5000), reported(from))
     expect(ticketOf(node).pledge?.until).toBe(5000 + ttl)
   })
 
@@ -90,13 +90,13 @@ describe("adopting", () => {
     const from = nodeInView(config, [1])
     from.tickets = new Map([[main, { ...ticketOf(from), knownEpoch: epoch(7), pledge: undefined }]])
     const node = nodeInView(config, [1])
-    adoptMemo(stepAt(node, 2000), told(from))
+    adoptMemo(stepAt(node, 2000), reported(from))
     expect(ticketOf(node)).toMatchObject({ knownEpoch: 7, heardEpoch: 7 })
   })
 
   test("[VL4] a plan may have become an assignment that no member knows of: it must be fenced", () => {
     const node = changed(1, 5, 1, "running")
-    adoptMemo(stepAt(node, 2000), told(changed(1, 5, 2, "running"), [plan]))
+    adoptMemo(stepAt(node, 2000), reported(changed(1, 5, 2, "running"), [plan]))
     expect(node.ordered.services[0]?.assignment).toMatchObject({ owner: 1, incarnation: 0, revoked: true })
   })
 
@@ -199,19 +199,19 @@ describe("confirmations", () => {
 
   test("[S5] those that came with a memo of another membership count nothing here", () => {
     const node = changed(1, 5, 1, "running")
-    adoptMemo(stepAt(node, 2000), told(vouched(changed(1, 5, 2, "stopped"))))
+    adoptMemo(stepAt(node, 2000), reported(vouched(changed(1, 5, 2, "stopped"))))
     expect(node.ordered.confirmations).toEqual([])
   })
 
   test("[S5] those from before a plan that may have been acted on count nothing any more", () => {
     const node = vouched(changed(1, 5, 1, "running"))
-    adoptMemo(stepAt(node, 2000), told(changed(1, 5, 1, "running"), [plan]))
+    adoptMemo(stepAt(node, 2000), reported(changed(1, 5, 1, "running"), [plan]))
     expect(node.ordered.confirmations).toEqual([])
   })
 
   test("[S5] they stay where the memo has nothing new: a coordinator that took over has received it", () => {
     const node = vouched(changed(1, 5, 1, "running"))
-    adoptMemo(stepAt(node, 2000), told(changed(1, 5, 1, "running")))
+    adoptMemo(stepAt(node, 2000), reported(changed(1, 5, 1, "running")))
     expect(node.ordered.confirmations).toEqual(confirmations)
   })
 

@@ -3,14 +3,14 @@ import { describe, expect, test } from "vitest"
 import { acceptUnknown, adoptPin, isTrusted } from "../../../../node-agent/core/quorum/pin.ts"
 import { noteWatch } from "../../../../node-agent/core/quorum/watch.ts"
 import { epoch, millis, siteId } from "../../../../protocol/units.ts"
-import { type LeaseSummary, voiceLease } from "../../../../protocol/witness/lease.ts"
+import { type LeaseSummary, quorumLease } from "../../../../protocol/witness/lease.ts"
 import type { Reply } from "../../../../protocol/witness/summaries.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { at, nodeInView, pendingOf, startedNode, stepAt, type TestNode } from "../node-builder.ts"
 
 const config = configOf("1x2")
 const [pinned, other] = ["a".repeat(32), "b".repeat(32)]
-const name = voiceLease(siteId("north"))
+const name = quorumLease(siteId("north"))
 
 const lease = (of: number, seq: number): LeaseSummary => {
   return { name, holder: undefined, epoch: epoch(of), seq, ttl: millis(10_000), releasedEpoch: epoch(0) }

@@ -1,10 +1,10 @@
 /** SPEC VL1, M1: rights as arithmetic on deadlines. A right without a live deadline is no right. */
 import { describe, expect, test } from "vitest"
-import { hasVoice, voiceUntil } from "../../../../node-agent/core/quorum/rights.ts"
+import { hasQuorum, quorumUntil } from "../../../../node-agent/core/quorum/rights.ts"
 import {
-  hasMandate,
-  mandateUntil,
-  needsMandate,
+  holdsTicket,
+  ticketUntil,
+  needsTicket,
   serviceUntil,
 } from "../../../../node-agent/core/ticket/votes.ts"
 import { epoch, incarnation, nodeId } from "../../../../protocol/units.ts"
@@ -25,22 +25,22 @@ const granted = (until: number | undefined) => ({
 
 describe("quorum", () => {
   test("[VL1] a majority alone: as long as the ring lease", () => {
-    expect(voiceUntil(nodeInView(three, [1, 2]))).toBe(1400)
+    expect(quorumUntil(nodeInView(three, [1, 2]))).toBe(1400)
   })
 
   test("[VL1] with the witness: the earlier of ring lease and quorum lease; without a grant none", () => {
-    expect(voiceUntil(nodeInView(two, [1], { voice: granted(9000) }))).toBe(1400)
-    expect(voiceUntil(nodeInView(two, [1], { voice: granted(1200) }))).toBe(1200)
-    expect(voiceUntil(nodeInView(two, [1], { voice: granted(undefined) }))).toBeUndefined()
+    expect(quorumUntil(nodeInView(two, [1], { voice: granted(9000) }))).toBe(1400)
+    expect(quorumUntil(nodeInView(two, [1], { voice: granted(1200) }))).toBe(1200)
+    expect(quorumUntil(nodeInView(two, [1], { voice: granted(undefined) }))).toBeUndefined()
   })
 
   test("[VL1] a minority has none, whatever it holds", () => {
-    expect(voiceUntil(nodeInView(three, [1], { voice: granted(9000) }))).toBeUndefined()
+    expect(quorumUntil(nodeInView(three, [1], { voice: granted(9000) }))).toBeUndefined()
   })
 
   test("[VL1] not before activateAt, and not at or after the deadline", () => {
     const node = nodeInView(three, [1, 2], { activateAt: at(1100) })
-    expect([1099.9, 1100, 1399.9, 1400].map((now) => hasVoice(node, at(now)))).toEqual([
+    expect([1099.9, 1100, 1399.9, 1400].map((now) => hasQuorum(node, at(now)))).toEqual([
       false,
       true,
       true,
@@ -67,8 +67,8 @@ describe("quorum", () => {
   test.each(lost)("[VL1] none: $what", ({ lose }) => {
     const node = nodeInView(three, [1, 2])
     lose(node)
-    expect(voiceUntil(node)).toBeUndefined()
-    expect(hasVoice(node, at(1200))).toBe(false)
+    expect(quorumUntil(node)).toBeUndefined()
+    expect(hasQuorum(node, at(1200))).toBe(false)
   })
 })
 
@@ -82,11 +82,11 @@ describe("ticket", () => {
     node.tickets = new Map([[main, { ...ticketOf(node), epoch: epoch(3), votes: new Map(entries) }]])
     return node
   }
-  const until = (node: TestNode) => mandateUntil(node, ticketOf(node))
+  const until = (node: TestNode) => ticketUntil(node, ticketOf(node))
 
   test("[M1] a single-site ticket needs none", () => {
     const node = nodeInView(three, [1, 2])
-    expect(needsMandate(node, main)).toBe(false)
+    expect(needsTicket(node, main)).toBe(false)
     expect(serviceUntil(node, ticketOf(node))).toBe(1400)
   })
 
@@ -153,20 +153,20 @@ describe("ticket", () => {
 
   test("[M2] it expires at the deadline", () => {
     const node = withVotes(["north", 3, 5000], ["south", 3, 4000])
-    expect([3999, 4000].map((now) => hasMandate(node, ticketOf(node), at(now)))).toEqual([true, false])
+    expect([3999, 4000].map((now) => holdsTicket(node, ticketOf(node), at(now)))).toEqual([true, false])
   })
 
   test("[M1] votes without a claim, or of a claim that was given up, give no ticket", () => {
     const node = withVotes(["north", 0, 5000], ["south", 0, 4000])
-    expect(mandateUntil(node, { ...ticketOf(node), epoch: epoch(0) })).toBeUndefined()
+    expect(ticketUntil(node, { ...ticketOf(node), epoch: epoch(0) })).toBeUndefined()
     const held = withVotes(["north", 3, 5000], ["south", 3, 4000])
-    expect(mandateUntil(held, { ...ticketOf(held), givenUp: epoch(3) })).toBeUndefined()
+    expect(ticketUntil(held, { ...ticketOf(held), givenUp: epoch(3) })).toBeUndefined()
   })
 
   test("[M1] [I3] old votes give no ticket once the site voted for a higher epoch: it may have acted at that", () => {
     const node = withVotes(["north", 3, 5000], ["south", 3, 4000])
-    expect(mandateUntil(node, { ...ticketOf(node), knownEpoch: epoch(3) })).toBe(4000)
-    expect(mandateUntil(node, { ...ticketOf(node), knownEpoch: epoch(4) })).toBeUndefined()
+    expect(ticketUntil(node, { ...ticketOf(node), knownEpoch: epoch(3) })).toBe(4000)
+    expect(ticketUntil(node, { ...ticketOf(node), knownEpoch: epoch(4) })).toBeUndefined()
   })
 
   test("[S1] a service's deadline is the earliest of all its rights", () => {

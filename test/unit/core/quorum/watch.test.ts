@@ -2,11 +2,11 @@
 import { describe, expect, test } from "vitest"
 import { noteWatch, waitedOut, waitedOutAt } from "../../../../node-agent/core/quorum/watch.ts"
 import { epoch, incarnation, millis, nodeId, siteId } from "../../../../protocol/units.ts"
-import { type LeaseSummary, voiceLease } from "../../../../protocol/witness/lease.ts"
+import { type LeaseSummary, quorumLease } from "../../../../protocol/witness/lease.ts"
 import { configOf } from "../../../support/layouts.ts"
 import { startedNode, stepAt } from "../node-builder.ts"
 
-const name = voiceLease(siteId("north"))
+const name = quorumLease(siteId("north"))
 const tag = (of: number, seq: number) => ({ epoch: epoch(of), seq })
 const lease = (of: number, seq: number, ttl = 10_000): LeaseSummary => ({
   ...tag(of, seq),

@@ -51,16 +51,16 @@ describe("[V12] votes", () => {
 })
 
 describe("[V12] a whole site asks the witness", () => {
-  interface Told {
+  interface Reported {
     readonly forgot?: boolean
     readonly amnesia?: number
     readonly unaided?: boolean
     readonly left?: Report["left"]
   }
-  const lost: Told = { forgot: true, amnesia: 4000 }
-  const over: Told = { forgot: true }
-  const vain: Told = { forgot: true, unaided: true }
-  const knows: Told = {}
+  const lost: Reported = { forgot: true, amnesia: 4000 }
+  const over: Reported = { forgot: true }
+  const vain: Reported = { forgot: true, unaided: true }
+  const knows: Reported = {}
   const from = (sequence: number) => ({
     ring: { sequence, representative: nodeId(1), incarnation: incarnation(1) },
     messages: [],

@@ -135,7 +135,7 @@ describe("a node that an obstacle keeps from running a service", () => {
   })
 
   test("[S23] is passed over, and named if no other node is able", () => {
-    const told = {
+    const reported = {
       phase: "stopped",
       epoch: undefined,
       reason: "",
@@ -145,7 +145,7 @@ describe("a node that an obstacle keeps from running a service", () => {
     const phases = (...ids: readonly number[]) => ({
       phases: new Map([
         ...phase({}).phases,
-        ...ids.map((id) => [nodeId(id), new Map([[ledger, told]])] as const),
+        ...ids.map((id) => [nodeId(id), new Map([[ledger, reported]])] as const),
       ]),
     })
     expect(placed({ view: phases(1) })).toBe("assign 2")

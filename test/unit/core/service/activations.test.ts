@@ -58,7 +58,7 @@ function running(): TestNode {
 }
 
 /** Phases that the node reports in ordered messages. */
-const told = (node: TestNode) =>
+const reported = (node: TestNode) =>
   pendingOf(node)
     .filter((each) => (each as { readonly kind: string }).kind === "phase")
     .map((each) => each as { readonly phase: string; readonly epoch?: string; readonly failed: boolean })
@@ -163,7 +163,7 @@ describe("ending", () => {
     const effects = tell(node, 1120, { kind: "service-stopped", service: ledger, operation: operation(node) })
     expect(kinds(effects)).toEqual([])
     expect(activation(node)).toMatchObject({ phase: "stopped", epoch: undefined })
-    expect(told(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E, failed: true })
+    expect(reported(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E, failed: true })
   })
 
   test("[S10] after a start that failed, the service is stopped and reported as failed", () => {
@@ -177,7 +177,7 @@ describe("ending", () => {
     } as const
     expect(kinds(tell(node, 1030, failed))).toEqual(["lease none", "stop-service"])
     tell(node, 1040, { kind: "service-stopped", service: ledger, operation: operation(node) })
-    expect(told(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E, failed: true })
+    expect(reported(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E, failed: true })
   })
 
   test("[S12] a stop that failed is not reported as stopped, and is tried again after 5 s", () => {
@@ -191,7 +191,7 @@ describe("ending", () => {
     } as const
     tell(node, 1100, stop)
     expect(activation(node)?.phase).toBe("failed")
-    expect(told(node).some(({ phase }) => phase === "stopped")).toBe(false)
+    expect(reported(node).some(({ phase }) => phase === "stopped")).toBe(false)
     expect(kinds(tick(node, 6099))).toEqual([])
     expect(kinds(tick(node, 6100))).toContain("stop-service")
   })
@@ -214,7 +214,7 @@ describe("the gate", () => {
   test("[S14] a service that the gate fences starts only with a gate, and the node reports that it has none", () => {
     const node = assigned(gated)
     expect(kinds(tick(node, 1020))).not.toContain("start-service")
-    expect(told(node).at(-1)).toMatchObject({ phase: "stopped", reason: "no gate here" })
+    expect(reported(node).at(-1)).toMatchObject({ phase: "stopped", reason: "no gate here" })
     expect(kinds(tell(node, 1030, { kind: "gate-changed", missing: undefined }))).toContain("start-service")
   })
 
@@ -270,7 +270,7 @@ describe("the control process", () => {
     const node = nodeInView(config, [1, 2, 3], { coordinator: nodeId(2) })
     expect(activation(node)?.phase).toBe("unknown")
     tick(node, 1100)
-    expect(told(node).some(({ phase }) => phase === "stopped")).toBe(false)
+    expect(reported(node).some(({ phase }) => phase === "stopped")).toBe(false)
   })
 
   test("[S12] [H2] a service that was starting and is found stopped is released, and its lease file is closed", () => {
@@ -280,7 +280,7 @@ describe("the control process", () => {
     tell(node, 1100, { kind: "control-lost" })
     const effects = tell(node, 1200, { kind: "control-connected", found: [found("stopped")] })
     expect(kinds(effects)).toEqual(["lease none"])
-    expect(told(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E })
+    expect(reported(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E })
   })
 
   test("[S12] a service that should run and is found gone is reported as failed", () => {
@@ -289,7 +289,7 @@ describe("the control process", () => {
     tell(node, 1200, { kind: "control-connected", found: [found("stopped")] })
     if (activation(node)?.phase === "stopping")
       tell(node, 1210, { kind: "service-stopped", service: ledger, operation: operation(node) })
-    expect(told(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E, failed: true })
+    expect(reported(node).at(-1)).toMatchObject({ phase: "stopped", epoch: E, failed: true })
   })
 })
 

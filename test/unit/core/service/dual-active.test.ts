@@ -29,7 +29,7 @@ import { activationIn } from "./activation-builder.ts"
 const ledger = serviceName("ledger")
 const operator = { service: [service("ledger", { proof: "operator" })] }
 
-function told(phase: Phase, at?: string, cause?: Cause): ReportedPhase {
+function reported(phase: Phase, at?: string, cause?: Cause): ReportedPhase {
   return { phase, epoch: at, reason: "", cause }
 }
 
@@ -53,24 +53,24 @@ function say(node: TestNode, phases: Readonly<Record<number, ReportedPhase>>): v
 const kinds = (node: TestNode) => node.recent.map(({ kind }) => kind)
 
 describe("[S22] within a membership", () => {
-  const runs = told("running", "0.0.7.5")
+  const runs = reported("running", "0.0.7.5")
 
   test.each<[string, ReportedPhase]>([
-    ["runs as well", told("running", "0.0.7.3")],
-    ["starts it", told("starting", "0.0.7.3")],
-    ["found it running, and stops it", told("stopping", undefined, "found-active")],
-    ["cannot stop what it found", told("failed", undefined, "found-active")],
+    ["runs as well", reported("running", "0.0.7.3")],
+    ["starts it", reported("starting", "0.0.7.3")],
+    ["found it running, and stops it", reported("stopping", undefined, "found-active")],
+    ["cannot stop what it found", reported("failed", undefined, "found-active")],
   ])("another member %s: dual active", (_, other) => {
     const node = saying(configOf("1x3"), { 1: runs, 2: other })
     expect(node.recent.at(-1)).toMatchObject({ kind: "dual-active", severity: "critical", subject: "ledger" })
-    say(node, { 2: told("stopped") })
+    say(node, { 2: reported("stopped") })
     expect(kinds(node)).toEqual(["dual-active", "dual-active-ended"])
   })
 
   test.each<[string, ReportedPhase]>([
-    ["has just started", told("unknown")],
-    ["has stopped", told("stopped")],
-    ["stops what had ended by its lease", told("stopping", "0.0.7.3")],
+    ["has just started", reported("unknown")],
+    ["has stopped", reported("stopped")],
+    ["stops what had ended by its lease", reported("stopping", "0.0.7.3")],
   ])("another member %s: not dual active", (_, other) => {
     expect(kinds(saying(configOf("1x3"), { 1: runs, 2: other }))).toEqual([])
   })
@@ -89,17 +89,17 @@ describe("[S22] within a membership", () => {
   })
 
   test("a copy that is being stopped counts if only an operator could have fenced it", () => {
-    const node = saying(configOf("1x3", operator), { 1: runs, 2: told("stopping", "0.0.7.3") })
+    const node = saying(configOf("1x3", operator), { 1: runs, 2: reported("stopping", "0.0.7.3") })
     expect(kinds(node)).toEqual(["dual-active"])
   })
 
   test("every member notes it, so a new coordinator can report its end", () => {
     const config = configOf("1x3")
     const node = nodeInView(config, [1, 2, 3], { coordinator: nodeId(2) })
-    say(node, { 1: runs, 2: told("running", "0.0.7.3") })
+    say(node, { 1: runs, 2: reported("running", "0.0.7.3") })
     expect(kinds(node)).toEqual([])
     if (node.view !== undefined) node.view = { ...node.view, coordinator: nodeId(1) }
-    say(node, { 2: told("stopped") })
+    say(node, { 2: reported("stopped") })
     expect(kinds(node)).toEqual(["dual-active-ended"])
   })
 
@@ -129,7 +129,7 @@ describe("[S22] within a membership", () => {
       reconcileActivations(stepAt(node, 1020))
       step(node, { kind: "deadline-reached" }, at(1021))
       expect(node.activations.get(ledger)?.phase).toBe("starting")
-      say(node, { 2: told("running", other) })
+      say(node, { 2: reported("running", other) })
       expect(node.activations.get(ledger)?.phase).toBe(stops ? "stopping" : "starting")
     }
   })
@@ -202,7 +202,7 @@ describe("[S22] across sites", () => {
     const services = node.ordered.services.map((record) => ({ ...record, assignment }))
     node.ordered = { ...node.ordered, services }
     setActivation(node, activationIn("running", activation))
-    say(node, { 1: told("running", activation) })
+    say(node, { 1: reported("running", activation) })
     for (let count = 0; count < heartbeats; count += 1) hear(node, [[0, 5]])
     return node
   }
@@ -256,7 +256,7 @@ describe("[S22] across sites", () => {
       ...node.ordered,
       services: node.ordered.services.map((record) => ({ ...record, assignment: undefined })),
     }
-    say(node, { 1: told("stopped") })
+    say(node, { 1: reported("stopped") })
     expect(kinds(node)).toEqual(["dual-active", "dual-active-ended"])
     hear(node, [[0, 5]])
     expect(placement(node)).toEqual({ kind: "hold", reason: { code: "active-elsewhere", site: "south" } })
@@ -281,13 +281,13 @@ describe("[S22] across sites", () => {
       const bound = Array.from({ length: tickets }, (_, index) => [index, 1, millis(10_000)] as const)
       return heartbeatWith({ ...message, tickets: Array.from({ length: tickets }, each), bound }, active)
     }
-    const told = (tickets: number) =>
+    const reported = (tickets: number) =>
       (heartbeat(tickets) as { readonly active?: readonly unknown[] }).active?.length
-    expect(told(1)).toBe(32)
-    expect(told(12)).toBeGreaterThan(10)
-    expect(told(12)).toBeLessThan(32)
+    expect(reported(1)).toBe(32)
+    expect(reported(12)).toBeGreaterThan(10)
+    expect(reported(12)).toBeLessThan(32)
     expect(JSON.stringify(heartbeat(12)).length).toBeLessThanOrEqual(frameLimits.textBytes)
-    expect(told(40)).toBeUndefined()
+    expect(reported(40)).toBeUndefined()
     expect(heartbeat(12)).toHaveProperty("bound")
     expect(heartbeat(40)).not.toHaveProperty("bound")
   })

@@ -33,9 +33,9 @@ const saying =
   (cause: Cause, ...numbers: readonly number[]) =>
   (state: TestNode) => {
     if (state.view === undefined) throw new Error("the node is in a view")
-    const told = { phase: "stopped", epoch: undefined, reason: "", cause } as const
+    const reported = { phase: "stopped", epoch: undefined, reason: "", cause } as const
     const phases = new Map(state.view.phases)
-    for (const number of numbers) phases.set(nodeId(number), new Map([[ledger, told]]))
+    for (const number of numbers) phases.set(nodeId(number), new Map([[ledger, reported]]))
     state.view = { ...state.view, phases }
   }
 

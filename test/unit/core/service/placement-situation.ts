@@ -75,11 +75,11 @@ export const owned = (
   },
 })
 
-export const phase = (told: Partial<Record<number, string>>, members = [1, 2]) => ({
+export const phase = (reported: Partial<Record<number, string>>, members = [1, 2]) => ({
   phases: new Map(
     members.map((id) => [
       nodeId(id),
-      new Map([[ledger, { phase: (told[id] ?? "stopped") as "stopped", epoch: undefined, reason: "" }]]),
+      new Map([[ledger, { phase: (reported[id] ?? "stopped") as "stopped", epoch: undefined, reason: "" }]]),
     ]),
   ),
 })

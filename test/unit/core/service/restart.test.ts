@@ -50,7 +50,7 @@ function orders(node: TestNode, event = died): readonly string[] {
   })
 }
 
-const failuresTold = (node: TestNode) =>
+const failuresReported = (node: TestNode) =>
   pendingOf(node).filter((each) => (each as { readonly kind: string }).kind === "failure")
 
 describe("[S10] a resource that failed", () => {
@@ -58,7 +58,7 @@ describe("[S10] a resource that failed", () => {
     const node = running({}, { restart_limit: 1 })
     expect(orders(node)).toEqual(["start from daemon"])
     expect(node.activations.get(ledger)).toMatchObject({ phase: "starting", epoch: E })
-    expect(failuresTold(node)).toEqual([{ kind: "failure", service: "ledger", count: 1 }])
+    expect(failuresReported(node)).toEqual([{ kind: "failure", service: "ledger", count: 1 }])
   })
 
   test.each([

@@ -4,7 +4,7 @@ import { deliverSafe } from "../../../../node-agent/core/delivery.ts"
 import { mergeTickets } from "../../../../node-agent/core/recovery/install.ts"
 import { logged } from "../../../../node-agent/core/replicated/messages.ts"
 import { onSiteFrame } from "../../../../node-agent/core/site-frames.ts"
-import { answerPledge, driveMandates, wantsToClaim } from "../../../../node-agent/core/ticket/mandate.ts"
+import { answerVoteRequest, driveTickets, wantsToClaim } from "../../../../node-agent/core/ticket/mandate.ts"
 import type { TicketState } from "../../../../node-agent/core/ticket/state.ts"
 import { countVote } from "../../../../node-agent/core/ticket/votes.ts"
 import { epoch, nodeId, siteId } from "../../../../protocol/units.ts"
@@ -83,12 +83,12 @@ describe("worth a claim", () => {
     { what: "not, as far as an older version says", bound: undefined, expected: true },
   ])(
     "[M10] a voter that says that it is bound $what: $expected",
-    ({ bound: told, holds = false, expected }) => {
+    ({ bound: reported, holds = false, expected }) => {
       const node = claimant()
       const tickets = [{ ticket: main, epoch: 1, held: holds }]
       const mark = { checksum: "", version: 1, confirmed: false }
       const heartbeat = { kind: "heartbeat", site: "south", ...mark, members: [], tickets }
-      onSiteFrame(stepAt(node, 19_900), nodeId(3), JSON.stringify({ ...heartbeat, bound: told }))
+      onSiteFrame(stepAt(node, 19_900), nodeId(3), JSON.stringify({ ...heartbeat, bound: reported }))
       expect(wants(node)).toBe(expected)
     },
   )
@@ -102,7 +102,7 @@ describe("worth a claim", () => {
 
 describe("claiming", () => {
   const claimed = (node: TestNode, now = 20_000) => {
-    driveMandates(stepAt(node, now))
+    driveTickets(stepAt(node, now))
     return ticketOf(node)
   }
 
@@ -122,7 +122,7 @@ describe("claiming", () => {
     const node = claimant()
     const [id = 0] = [...claimed(node).requests.keys()]
     const request = { id: 1, ticket: main, site: siteId("south"), epoch: epoch(1) }
-    answerPledge(stepAt(node, 20_010), nodeId(3), request)
+    answerVoteRequest(stepAt(node, 20_010), nodeId(3), request)
     expect(pendingOf(node)).toEqual([])
     countVote(stepAt(node, 20_020), main, id, 1)
     claimed(node, 20_020)

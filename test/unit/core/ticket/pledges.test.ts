@@ -2,16 +2,16 @@
 import { describe, expect, test } from "vitest"
 import { mergeTickets } from "../../../../node-agent/core/recovery/install.ts"
 import type { Message } from "../../../../node-agent/core/replicated/messages.ts"
-import { answerPledge } from "../../../../node-agent/core/ticket/mandate.ts"
+import { answerVoteRequest } from "../../../../node-agent/core/ticket/mandate.ts"
 import {
-  adoptPledge,
-  afterPledge,
-  afterUnpledge,
+  adoptVote,
+  afterVote,
+  afterWithdrawal,
   boundTo,
-  pledgeRecovered,
-  storePledge,
+  voteRecovered,
+  storeVote,
 } from "../../../../node-agent/core/ticket/pledges.ts"
-import { pledgeDuration } from "../../../../node-agent/core/ticket/votes.ts"
+import { voteDuration } from "../../../../node-agent/core/ticket/votes.ts"
 import { epoch, millis, nodeId, siteId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
 import {
@@ -46,7 +46,7 @@ const request = (site: string, of: number) => ({
 /** A coordinator with quorum whose site's vote went to `site` at 1000. */
 function bound(site: string, number = 1, of = 1): TestNode {
   const node = nodeInView(config, [1, 2])
-  afterPledge(stepAt(node, 1000), nodeId(2), pledge(site, number, of))
+  afterVote(stepAt(node, 1000), nodeId(2), pledge(site, number, of))
   return node
 }
 
@@ -55,35 +55,35 @@ const to = (node: TestNode, now: number) => boundTo(ticketOf(node), at(now))?.si
 describe("bound", () => {
   test("[M4] until TTL' after the latest delivery", () => {
     const node = bound("south")
-    expect(pledgeDuration(node)).toBe(ttl)
+    expect(voteDuration(node)).toBe(ttl)
     expect(to(node, 1000 + ttl - 0.1)).toBe("south")
     expect(to(node, 1000 + ttl)).toBeUndefined()
-    afterPledge(stepAt(node, 5000), nodeId(2), pledge("south", 1, 1))
+    afterVote(stepAt(node, 5000), nodeId(2), pledge("south", 1, 1))
     expect(to(node, 5000 + ttl - 0.1)).toBe("south")
   })
 
   test("[M4] a vote for another site while bound is not sent by its origin, should it ever be ordered", () => {
     const node = bound("south")
-    afterPledge(stepAt(node, 2000), nodeId(1), pledge("north", 2, 2))
+    afterVote(stepAt(node, 2000), nodeId(1), pledge("north", 2, 2))
     expect(to(node, 2001)).toBe("south")
     expect(ticketOf(node).pledgeNumber).toBe(2)
   })
 
   test("[M5] a member goes by the number: the origin's clock has judged whether the site was free", () => {
     const node = bound("south")
-    afterPledge(stepAt(node, 2000), nodeId(2), pledge("north", 2, 2))
+    afterVote(stepAt(node, 2000), nodeId(2), pledge("north", 2, 2))
     expect(to(node, 2001)).toBe("north")
   })
 
   test("[M5] one number names one vote: another site under it is never trusted", () => {
     const node = bound("south", 4, 2)
-    pledgeRecovered(stepAt(node, 2000), pledge("north", 4, 3))
+    voteRecovered(stepAt(node, 2000), pledge("north", 4, 3))
     expect(to(node, 2001)).toBe("south")
   })
 
   test("[M7] one that was received and not delivered binds all the same, and is written", () => {
     const node = nodeInView(config, [1, 2])
-    pledgeRecovered(stepAt(node, 1000), pledge("south", 1, 1))
+    voteRecovered(stepAt(node, 1000), pledge("south", 1, 1))
     expect(to(node, 1001)).toBe("south")
     expect(node.durable.state.pledges).toEqual([{ ticket: "main", site: "south", number: 1, epoch: 1 }])
   })
@@ -93,7 +93,7 @@ describe("asked for", () => {
   /** What is ordered or answered when `from` of `site` asks at `now`. */
   function asked(node: TestNode, site: string, of: number, now = 1200): string {
     if (node.ring !== undefined) node.ring = { ...node.ring, lease: at(now + 400) }
-    answerPledge(stepAt(node, now), nodeId(site === "north" ? 1 : 3), request(site, of))
+    answerVoteRequest(stepAt(node, now), nodeId(site === "north" ? 1 : 3), request(site, of))
     const ordered = pendingOf(node).at(-1) as { readonly number: number; readonly epoch: number } | undefined
     return ordered === undefined ? "nothing" : `number ${ordered.number} epoch ${ordered.epoch}`
   }
@@ -170,9 +170,9 @@ describe("asked for", () => {
   test("[M6] while one is ordered and not delivered, none to an older epoch comes after it", () => {
     const node = nodeInView(config, [1, 2])
     expect(asked(node, "south", 3)).toBe("number 7168 epoch 3")
-    answerPledge(stepAt(node, 1201), nodeId(3), request("south", 2))
+    answerVoteRequest(stepAt(node, 1201), nodeId(3), request("south", 2))
     expect(pendingOf(node)).toHaveLength(1)
-    answerPledge(stepAt(node, 1202), nodeId(3), request("south", 3))
+    answerVoteRequest(stepAt(node, 1202), nodeId(3), request("south", 3))
     expect(pendingOf(node)).toMatchObject([{ number: 7168 }, { number: 7168, epoch: 3 }])
   })
 
@@ -186,7 +186,7 @@ describe("asked for", () => {
       stopped: false,
       next: undefined,
     } as const
-    afterUnpledge(stepAt(node, 1100), inVain)
+    afterWithdrawal(stepAt(node, 1100), inVain)
     expect(ticketOf(node)).toMatchObject({ knownEpoch: 2, heardEpoch: 5 })
     expect(asked(node, "south", 2)).toBe("number 4 epoch 2")
   })
@@ -194,7 +194,7 @@ describe("asked for", () => {
   test("[M4] while one is ordered and not delivered, no other site gets one", () => {
     const node = nodeInView(config, [1, 2])
     expect(asked(node, "south", 1)).toBe("number 7168 epoch 1")
-    answerPledge(stepAt(node, 1201), nodeId(1), request("north", 2))
+    answerVoteRequest(stepAt(node, 1201), nodeId(1), request("north", 2))
     expect(pendingOf(node)).toHaveLength(1)
   })
 
@@ -220,12 +220,12 @@ describe("asked for", () => {
 describe("durable", () => {
   test("[M3] a new vote waits for its write, a renewal does not", () => {
     const node = nodeInView(config, [1, 2])
-    const write = storePledge(stepAt(node, 1000), pledge("south", 1, 1))
+    const write = storeVote(stepAt(node, 1000), pledge("south", 1, 1))
     expect(write).toBe(node.durable.pledgeWrite)
-    expect(storePledge(stepAt(node, 1001), pledge("south", 1, 1))).toBe(write)
+    expect(storeVote(stepAt(node, 1001), pledge("south", 1, 1))).toBe(write)
     node.durable = { ...node.durable, written: write ?? 0 }
-    expect(storePledge(stepAt(node, 1002), pledge("south", 1, 1))).toBeUndefined()
-    expect(storePledge(stepAt(node, 1003), pledge("south", 2, 2))).toBeGreaterThan(write ?? 0)
+    expect(storeVote(stepAt(node, 1002), pledge("south", 1, 1))).toBeUndefined()
+    expect(storeVote(stepAt(node, 1003), pledge("south", 2, 2))).toBeGreaterThan(write ?? 0)
   })
 
   test("[M9] a node that boots treats what is stored as renewed at that instant", () => {
@@ -265,13 +265,13 @@ describe("merging", () => {
     },
   ])("[M5] of two votes $what", ({ number, remaining, expected }) => {
     const node = bound("south", 4, 2)
-    adoptPledge(stepAt(node, 2000), main, { site: south, number, epoch: epoch(2) }, millis(remaining))
+    adoptVote(stepAt(node, 2000), main, { site: south, number, epoch: epoch(2) }, millis(remaining))
     expect(ticketOf(node).pledge).toMatchObject(expected)
   })
 
   test("[L8] votes received while a membership forms are measured from when this node left, numbers and epochs by their highest", () => {
     const node = bound("north", 4, 2)
-    const told = {
+    const reported = {
       ticket: main,
       knownEpoch: epoch(6),
       heardEpoch: epoch(7),
@@ -282,7 +282,7 @@ describe("merging", () => {
       pledge: null,
       votes: [{ voter: "south", epoch: epoch(2), remaining: millis(3000) }],
     }
-    mergeTickets(stepAt(node, 2000), [{ tickets: [told] } as never], at(1500))
+    mergeTickets(stepAt(node, 2000), [{ tickets: [reported] } as never], at(1500))
     const state = ticketOf(node)
     expect(state).toMatchObject({ knownEpoch: 6, heardEpoch: 7, pledgeNumber: 9, releasedEpoch: 1 })
     expect(state.votes.get("south")).toMatchObject({ until: 4500, own: false })
@@ -307,21 +307,21 @@ describe("given up", () => {
       [3, undefined],
     ] as const) {
       const node = bound("south", 4, 2)
-      afterUnpledge(stepAt(node, 2000), unpledge("south", of, false))
+      afterWithdrawal(stepAt(node, 2000), unpledge("south", of, false))
       expect(to(node, 2001)).toBe(expected)
     }
   })
 
   test("[M11] another site's vote stays", () => {
     const node = bound("south", 4, 2)
-    afterUnpledge(stepAt(node, 2000), unpledge("north", 9, false))
+    afterWithdrawal(stepAt(node, 2000), unpledge("north", 9, false))
     expect(to(node, 2001)).toBe("south")
   })
 
   test("[M11] with all owners stopped the epoch is treated as released; the site's own claim ends", () => {
     const node = bound("north", 4, 2)
     node.tickets = new Map([[main, { ...ticketOf(node), epoch: epoch(2), gainedAt: at(1000) }]])
-    afterUnpledge(stepAt(node, 2000), unpledge("north", 2, true))
+    afterWithdrawal(stepAt(node, 2000), unpledge("north", 2, true))
     expect(ticketOf(node)).toMatchObject({
       releasedEpoch: 2,
       epoch: 0,

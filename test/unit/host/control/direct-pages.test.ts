@@ -146,7 +146,7 @@ describe("the file", () => {
     ["with a metadata address", rules("http://169.254.169.254/"), 0o400, "link-local"],
   ])("%s sends no pages and is reported once", (_what, text, mode, reason) => {
     const { pages, log } = pagesWith(text, mode)
-    for (let picture = 0; picture < 3; picture += 1) pages.see(status([nodeDown()]))
+    for (let overview = 0; overview < 3; overview += 1) pages.see(status([nodeDown()]))
     expect(log).toMatchObject([
       { level: "error", event: "file-unusable", fields: { reason: expect.stringContaining(reason) } },
     ])

@@ -17,7 +17,7 @@ import { transitionsBetween } from "../../../../node-agent/host/control/transiti
 import { readStat } from "../../../../node-agent/host/programs/processes.ts"
 import { eventually, temporaryDirectory } from "../fixtures.ts"
 
-interface Picture {
+interface Overview {
   readonly peer?: string
   readonly ring?: string
   readonly voice?: boolean
@@ -27,7 +27,7 @@ interface Picture {
 }
 
 /** The part of a status that transitions use. */
-function status({ peer = "alive", ring, voice = true, mandate = true, service = "running", owner }: Picture) {
+function status({ peer = "alive", ring, voice = true, mandate = true, service = "running", owner }: Overview) {
   return {
     node: { name: "a1", site: "a" },
     ring: ring === undefined ? undefined : { id: ring, members: ["a1", "a2"], representative: "a1" },
@@ -60,7 +60,7 @@ function hooksOf(folder: string, scripts: readonly string[], timeLimit = 10_000)
 }
 
 describe("[H18] transitions", () => {
-  const words = (before: Picture | undefined, after: Picture) =>
+  const words = (before: Overview | undefined, after: Overview) =>
     transitionsBetween(before === undefined ? undefined : status(before), status(after)).map(
       ({ what, subject, from, to }) => `${what} ${subject} ${from}>${to}`,
     )
@@ -77,7 +77,7 @@ describe("[H18] transitions", () => {
 
   it("an unchanged status reports nothing", () => expect(words(whole, whole)).toEqual([]))
 
-  it.each<[string, Picture, readonly string[]]>([
+  it.each<[string, Overview, readonly string[]]>([
     ["a peer", { peer: "down" }, ["peer a2 alive>down"]],
     ["the view", { ring: "5.1.1" }, ["view a 1.1.1>5.1.1"]],
     ["no view", { ring: undefined as never }, ["view a 1.1.1>none"]],

@@ -5,8 +5,8 @@ import {
   backlogSoft,
   ControlLink,
   type ControlProcess,
-  pingPatience,
-  startPatience,
+  pingTimeout,
+  startTimeout,
 } from "../../../../node-agent/host/control/link.ts"
 import type {
   ControlEffect,
@@ -55,10 +55,10 @@ describe("the link to the control process", () => {
     link.supervise(clock.now())
     const [ping] = child().sent.filter((message) => message.kind === "ping")
     child().say({ kind: "pong", id: ping?.id ?? 0 })
-    clock.advance(pingPatience + 1)
+    clock.advance(pingTimeout + 1)
     link.supervise(clock.now())
     expect(child().killed).toBe(false)
-    clock.advance(pingPatience + 1)
+    clock.advance(pingTimeout + 1)
     link.supervise(clock.now())
     expect(child().killed).toBe(true)
   })
@@ -67,10 +67,10 @@ describe("the link to the control process", () => {
     const { link, child, clock } = linked()
     clock.advance(1_500)
     link.supervise(clock.now())
-    clock.advance(pingPatience + 1)
+    clock.advance(pingTimeout + 1)
     link.supervise(clock.now())
     expect(child().killed).toBe(false)
-    clock.advance(startPatience)
+    clock.advance(startTimeout)
     link.supervise(clock.now())
     expect(child().killed).toBe(true)
   })
@@ -152,10 +152,10 @@ describe("the link to the control process", () => {
     vi.useFakeTimers()
     try {
       const { child, events } = linked()
-      const former = child()
-      former.ended("exit status 1")
+      const previous = child()
+      previous.ended("exit status 1")
       vi.advanceTimersByTime(100)
-      former.say({ kind: "event", event: { kind: "control-connected", found: [] } })
+      previous.say({ kind: "event", event: { kind: "control-connected", found: [] } })
       expect(events).toEqual([])
     } finally {
       vi.useRealTimers()

@@ -6,11 +6,11 @@ afterEach(() => vi.useRealTimers())
 
 it("reports a fault that two checks in a row find, once, and when none is left", async () => {
   vi.useFakeTimers()
-  const told: string[] = []
+  const reported: string[] = []
   let answer = ""
   const watch = new MachineWatch({
     check: async () => answer,
-    emit: (event) => told.push(event.kind === "machine-checked" ? (event.fault ?? "sound") : event.kind),
+    emit: (event) => reported.push(event.kind === "machine-checked" ? (event.fault ?? "sound") : event.kind),
     interval: 10,
   })
   const looks = async (...verdicts: readonly string[]): Promise<readonly string[]> => {
@@ -19,7 +19,7 @@ it("reports a fault that two checks in a row find, once, and when none is left",
         verdict === "" ? "" : JSON.stringify([{ id: "optical-power", verdict, found: "eth0: -26 dBm" }])
       await vi.advanceTimersByTimeAsync(10)
     }
-    return told.splice(0)
+    return reported.splice(0)
   }
   expect(await looks("pass", "warn", "pass", "warn", "")).toEqual([])
   expect(await looks("warn", "fail", "warn")).toEqual(["optical-power: eth0: -26 dBm"])

@@ -18,18 +18,18 @@ const affordable = Math.ceil(10 / cost)
 function intakeOf(floods: Floods = { shut: 0 }) {
   let now = adjustedInstant(1_000)
   let changes = 0
-  const told: string[] = []
+  const reported: string[] = []
   const intake = new Intake({
     floods,
     now: () => now,
     changed: () => {
       changes += 1
     },
-    flooded: () => told.push("flooded"),
+    flooded: () => reported.push("flooded"),
   })
   return {
     intake,
-    told,
+    told: reported,
     /** The last filter that the kernel got. */
     filter: () => {
       if (intake.passes === undefined) return "none"

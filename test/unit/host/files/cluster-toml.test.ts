@@ -21,7 +21,7 @@ site = "a"
 public_key = "${key(1)}"
 links = ["127.0.0.1"]
 `
-const patience = millis(10_000)
+const timeout = millis(10_000)
 
 function fileIn(directory: string) {
   const path = join(directory, "cluster.toml")
@@ -33,7 +33,7 @@ test("[LC7] the last of several changes is what stays", async () => {
   const { path, failures, file } = fileIn(temporaryDirectory())
   writeFileSync(path, textOf(1))
   for (const version of [2, 3]) file.replace(documentOf(textOf(version)))
-  await file.finish(patience)
+  await file.finish(timeout)
   expect(readFileSync(path, "utf8")).toBe(textOf(3))
   expect(failures).toEqual([])
 })
@@ -45,7 +45,7 @@ test("[LC7] a disk that does not answer holds up nothing but the file", async ()
   file.replace(documentOf(textOf(2)))
   await file.finish(millis(50))
   await writeFile(path, "what was there")
-  await file.finish(patience)
+  await file.finish(timeout)
   expect(readFileSync(path, "utf8")).toBe(textOf(2))
   expect(failures).toEqual([])
 })
@@ -53,6 +53,6 @@ test("[LC7] a disk that does not answer holds up nothing but the file", async ()
 test("[LC7] a file that cannot be written is reported", async () => {
   const { failures, file } = fileIn(join(temporaryDirectory(), "missing"))
   file.replace(documentOf(textOf(2)))
-  await file.finish(patience)
+  await file.finish(timeout)
   expect(failures).toEqual([expect.stringContaining("ENOENT")])
 })

@@ -27,13 +27,13 @@ describe("[H1] the lock", () => {
 
   it("is kept by a process that got the descriptor, and not by other children", async () => {
     const directory = temporaryDirectory()
-    const heir = `
+    const successor = `
       const { spawn } = await import("node:child_process")
       const other = spawn("sleep", ["60"], { stdio: "ignore", detached: true })
       const heir = spawn("sleep", ["60"], { stdio: ["ignore", "ignore", "ignore", lock.descriptor] })
       console.log(heir.pid, other.pid)
       setInterval(() => {}, 1000)`
-    const { child, words } = await holder(directory, heir)
+    const { child, words } = await holder(directory, successor)
     const [heirPid = 0, otherPid = 0] = (words[1] ?? "").split(" ").map(Number)
     onTestFinished(() => {
       process.kill(otherPid, "SIGKILL")

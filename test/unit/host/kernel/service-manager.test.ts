@@ -57,24 +57,24 @@ describe("the agent tells systemd", () => {
     "over %s that it is ready, and how it is",
     (name) => {
       const { path, received } = manager(name)
-      const told = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-      told.see(statusIn("gather"), start)
+      const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
+      reported.see(statusIn("gather"), start)
       expect(received()).toBe("STATUS=gather, no quorum; 2 of 3 nodes alive; runs web")
-      told.see(statusIn("operational"), start)
+      reported.see(statusIn("operational"), start)
       expect(received()).toBe("READY=1\nSTATUS=operational, has quorum; 2 of 3 nodes alive; runs web")
-      told.see(statusIn("operational"), start)
+      reported.see(statusIn("operational"), start)
       expect(received()).toBeUndefined()
-      told.see(statusIn("gather"), start)
+      reported.see(statusIn("gather"), start)
       expect(received()).toMatch(/^READY=1\nSTATUS=gather, /)
     },
   )
 
   it("that it is ready if the node finds no ring for a long time, because systemd would kill it", () => {
     const { path, received } = manager("notify")
-    const told = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-    told.see(statusIn("gather"), later(start, millis(29_000)))
+    const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
+    reported.see(statusIn("gather"), later(start, millis(29_000)))
     expect(received()).not.toMatch(/READY/)
-    told.see(statusIn("gather"), later(start, millis(30_000)))
+    reported.see(statusIn("gather"), later(start, millis(30_000)))
     expect(received()).toMatch(/^READY=1\n/)
   })
 
@@ -86,10 +86,10 @@ describe("the agent tells systemd", () => {
 
   it("again what it could not tell", () => {
     const path = join(temporaryDirectory(), "late")
-    const told = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
-    told.see(statusIn("operational"), start)
+    const reported = new ServiceManager(native, start, { NOTIFY_SOCKET: path })
+    reported.see(statusIn("operational"), start)
     const { received } = manager(path)
-    told.see(statusIn("operational"), start)
+    reported.see(statusIn("operational"), start)
     expect(received()).toMatch(/^READY=1\n/)
   })
 })

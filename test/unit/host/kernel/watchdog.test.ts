@@ -45,15 +45,15 @@ function nativeOf({ options = 0x8180, identity = "i6300ESB timer", ...driver }: 
 function watchdogOf(driver: Driver | undefined, timeoutSeconds = 5, descriptions = "/nowhere") {
   const device = join(temporaryDirectory(), "watchdog")
   writeFileSync(device, "")
-  const told: string[] = []
+  const reported: string[] = []
   const watchdog = new Watchdog({
     native: driver === undefined ? undefined : nativeOf(driver),
     configured: () => ({ device, timeout: millis(timeoutSeconds * 1000) }),
     descriptions,
-    armed: () => told.push("armed"),
-    failed: (reason) => told.push(`failed: ${reason}`),
+    armed: () => reported.push("armed"),
+    failed: (reason) => reported.push(`failed: ${reason}`),
   })
-  return { watchdog, told, device, written: () => readFileSync(device, "latin1") }
+  return { watchdog, told: reported, device, written: () => readFileSync(device, "latin1") }
 }
 
 describe("the watchdog", () => {
@@ -128,19 +128,19 @@ describe("the watchdog", () => {
   })
 
   it("[WD1] is reported if the device is missing, and tried again on the next request", () => {
-    const told: string[] = []
+    const reported: string[] = []
     const device = join(temporaryDirectory(), "missing")
     const watchdog = new Watchdog({
       native: nativeOf({}),
       configured: () => ({ device, timeout: millis(5_000) }),
-      armed: () => told.push("armed"),
-      failed: (reason) => told.push(reason),
+      armed: () => reported.push("armed"),
+      failed: (reason) => reported.push(reason),
     })
     watchdog.arm()
-    expect(told).toEqual([`ENOENT: no such file or directory, open '${device}'`])
+    expect(reported).toEqual([`ENOENT: no such file or directory, open '${device}'`])
     writeFileSync(device, "")
     watchdog.arm()
-    expect(told).toHaveLength(2)
+    expect(reported).toHaveLength(2)
     expect(watchdog.report).toMatchObject({ state: "armed", reason: "" })
   })
 
@@ -166,17 +166,17 @@ describe("the watchdog", () => {
   })
 
   it("reports a feed that fails", async () => {
-    const told: string[] = []
+    const reported: string[] = []
     const watchdog = new Watchdog({
       native: nativeOf({}),
       configured: () => ({ device: "/dev/full", timeout: millis(5_000) }),
-      armed: () => told.push("armed"),
-      failed: (reason) => told.push(reason),
+      armed: () => reported.push("armed"),
+      failed: (reason) => reported.push(reason),
     })
     watchdog.arm()
     watchdog.feed()
-    await eventually(() => told.length === 2)
-    expect(told[1]).toMatch(/ENOSPC/)
+    await eventually(() => reported.length === 2)
+    expect(reported[1]).toMatch(/ENOSPC/)
     expect(watchdog.report).toMatchObject({ state: "failed", feeds: 0 })
   })
 })

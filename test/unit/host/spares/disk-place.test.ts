@@ -46,9 +46,9 @@ describe("a place on a shared disk", () => {
   it("[SL7] frames of a writer that was started again are new, whatever their numbers", () => {
     const { write, read } = place()
     const reader = new PlaceReader()
-    const former = new PlaceWriter(1)
-    for (let count = 0; count < 5; count += 1) former.add(frame(`${count}`), count)
-    write(former)
+    const previous = new PlaceWriter(1)
+    for (let count = 0; count < 5; count += 1) previous.add(frame(`${count}`), count)
+    write(previous)
     read(reader)
     const next = new PlaceWriter(2)
     next.add(frame("again"), 0)

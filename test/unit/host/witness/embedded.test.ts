@@ -42,8 +42,8 @@ it("the witness accepts the registration that `witness register` sends", () => {
   const config = clusterConfig()
   const key = (id: number): string => Buffer.alloc(32, id).toString("base64url")
   const nodes = config.nodes.map((node) => ({ ...node, publicKey: key(node.id) }))
-  const told = JSON.stringify(registrationOf({ ...config, nodes }))
-  expect(parseConfiguration(told)).toMatchObject({
+  const reported = JSON.stringify(registrationOf({ ...config, nodes }))
+  expect(parseConfiguration(reported)).toMatchObject({
     kind: "ok",
     value: {
       version: 1,

@@ -7,8 +7,8 @@ import { expect, it, onTestFinished } from "vitest"
 import { fetchWitnessKeys } from "../../../../node-agent/host/witness/keys.ts"
 import { keysType } from "../../../../protocol/witness/summaries.ts"
 
-const [former, next, stranger] = [keyPair(), keyPair(), keyPair()]
-const both = [former.publicKey, next.publicKey]
+const [previous, next, stranger] = [keyPair(), keyPair(), keyPair()]
+const both = [previous.publicKey, next.publicKey]
 
 function keyPair() {
   const { privateKey, publicKey } = generateKeyPairSync("ed25519")
@@ -30,9 +30,9 @@ async function witness(answer: object): Promise<string> {
 }
 
 it("those in a list that the known key has signed", async () => {
-  const keys = await Promise.all([former, next].map(({ privateKey }) => signed(both, privateKey)))
-  const url = await witness({ public_key: former.publicKey, keys })
-  for (const known of [former.publicKey, next.publicKey, undefined])
+  const keys = await Promise.all([previous, next].map(({ privateKey }) => signed(both, privateKey)))
+  const url = await witness({ public_key: previous.publicKey, keys })
+  for (const known of [previous.publicKey, next.publicKey, undefined])
     expect(await fetchWitnessKeys(url, known)).toEqual({
       kind: "ok",
       value: { all: both, newest: next.publicKey },
@@ -41,19 +41,19 @@ it("those in a list that the known key has signed", async () => {
 })
 
 it("not those that a man in the middle has inserted", async () => {
-  const forged = [former.publicKey, stranger.publicKey]
-  const keys = [await signed(forged, stranger.privateKey), await signed(forged, former.privateKey, "other")]
+  const forged = [previous.publicKey, stranger.publicKey]
+  const keys = [await signed(forged, stranger.privateKey), await signed(forged, previous.privateKey, "other")]
   const url = await witness({ public_key: stranger.publicKey, keys })
-  expect(await fetchWitnessKeys(url, former.publicKey)).toMatchObject({
+  expect(await fetchWitnessKeys(url, previous.publicKey)).toMatchObject({
     kind: "error",
-    error: expect.stringContaining(`the witness does not have the key ${former.publicKey}`),
+    error: expect.stringContaining(`the witness does not have the key ${previous.publicKey}`),
   })
 })
 
 it("the only one of an older witness", async () => {
-  const url = await witness({ public_key: former.publicKey })
-  const only = { kind: "ok", value: { all: [former.publicKey], newest: former.publicKey } }
-  expect(await fetchWitnessKeys(url, former.publicKey)).toEqual(only)
+  const url = await witness({ public_key: previous.publicKey })
+  const only = { kind: "ok", value: { all: [previous.publicKey], newest: previous.publicKey } }
+  expect(await fetchWitnessKeys(url, previous.publicKey)).toEqual(only)
   expect(await fetchWitnessKeys(url)).toEqual(only)
   expect(await fetchWitnessKeys(await witness({ status: "ok" }))).toMatchObject({ kind: "error" })
 })

@@ -5,8 +5,8 @@ import type { SplitPolicy } from "../../../../protocol/configuration/cluster.ts"
 import {
   expectedVotes,
   majority,
-  mandateMajority,
-  mandateVoters,
+  ticketMajority,
+  ticketVoters,
   rivalQuorums,
   siteLayout,
   type VoteLayout,
@@ -335,13 +335,13 @@ describe("tickets", () => {
     [5, false, 5, 3],
   ])("[V9] [V10] %i sites, witness %s: %i voters, a ticket needs %i", (count, witness, voters, needed) => {
     const votingConfig = voting(count, witness)
-    expect(mandateVoters(votingConfig, ticket)).toHaveLength(voters)
-    expect(mandateMajority(votingConfig, ticket)).toBe(needed)
+    expect(ticketVoters(votingConfig, ticket)).toHaveLength(voters)
+    expect(ticketMajority(votingConfig, ticket)).toBe(needed)
     expect(2 * needed).toBeGreaterThan(voters)
   })
 
   test("[V9] the ticket's sites vote in order, the witness last", () => {
-    expect(mandateVoters(voting(2, true), ticket)).toEqual([
+    expect(ticketVoters(voting(2, true), ticket)).toEqual([
       { kind: "site", site: "a" },
       { kind: "site", site: "b" },
       { kind: "witness" },

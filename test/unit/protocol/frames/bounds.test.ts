@@ -66,13 +66,13 @@ describe("bounds", () => {
   test("[F4] in turn, with one visit after the other, every entry is sent although only some fit", () => {
     const names = Array.from({ length: 9 }, (_, i) => `mandate:ticket-${i}`)
     const watches = names.map((name) => ({ owner: nodeId(1), name, witness: "00c0ffee", epoch: 1, seq: 1 }))
-    const told = new Set<string>()
+    const reported = new Set<string>()
     for (let visit = 100; visit < 109; visit += 1) {
       const fits = fitting(inTurn(watches, visit), tokenLists.watches)
       expect(fits.length).toBeGreaterThan(1)
-      for (const watch of fits) told.add(watch.name)
+      for (const watch of fits) reported.add(watch.name)
     }
-    expect([...told].toSorted()).toEqual(names)
+    expect([...reported].toSorted()).toEqual(names)
     expect(inTurn([], 3)).toEqual([])
   })
 

@@ -243,7 +243,7 @@ describe("frames and bytes", () => {
 })
 
 describe("what remains of a right", () => {
-  const told = (value: number): number => {
+  const reported = (value: number): number => {
     const rights = [{ owner: nodeId(1), right: "voice", epoch: 1, remaining: millis(value) }]
     const decoded = decodeFrame(encodeFrame({ ...emptyToken, rights }))
     if (decoded.kind !== "ok" || decoded.value.kind !== "token") throw new Error("not a token")
@@ -253,8 +253,8 @@ describe("what remains of a right", () => {
   test("[F5] [Q3] a right never grows on the wire and loses less than 1/16 ms", () => {
     fc.assert(
       fc.property(fc.double({ min: 0, max: 86_400_000, noNaN: true }), (value) => {
-        expect(told(value)).toBeLessThanOrEqual(value)
-        expect(value - told(value)).toBeLessThan(1 / 16)
+        expect(reported(value)).toBeLessThanOrEqual(value)
+        expect(value - reported(value)).toBeLessThan(1 / 16)
       }),
     )
   })
@@ -262,12 +262,12 @@ describe("what remains of a right", () => {
   test("[F5] a right passed on does not shrink further", () => {
     fc.assert(
       fc.property(fc.double({ min: 0, max: 86_400_000, noNaN: true }), (value) => {
-        expect(told(told(value))).toBe(told(value))
+        expect(reported(reported(value))).toBe(reported(value))
       }),
     )
   })
 
   test("[F5] a right longer than 74 hours is sent as 74 hours", () => {
-    expect(told(Number.POSITIVE_INFINITY)).toBe(0xffff_ffff / 16)
+    expect(reported(Number.POSITIVE_INFINITY)).toBe(0xffff_ffff / 16)
   })
 })

@@ -29,8 +29,8 @@ import {
 } from "../../../../protocol/witness/summaries.ts"
 import {
   mandate,
-  releaseOfMandate,
-  releaseOfVoice,
+  releaseOfTicket,
+  releaseOfQuorum,
   tag,
   voice,
   waited,
@@ -71,8 +71,8 @@ const summary: Summary = {
   claims: [
     voice([1, 2], 5, { seen: tag(2, 9), waited: waited(tag(2, 9), 20.5), memo: { base: 4, text: "pledge" } }),
     mandate("a", 3),
-    releaseOfVoice([11, 12], 7, 2, true),
-    { ...releaseOfMandate("a", 3), name: "mandate:other" },
+    releaseOfQuorum([11, 12], 7, 2, true),
+    { ...releaseOfTicket("a", 3), name: "mandate:other" },
   ],
 }
 

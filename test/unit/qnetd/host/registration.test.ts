@@ -30,22 +30,22 @@ async function witness(answers: { readonly registered: object; readonly keys: ob
 }
 
 it("[W20] takes the next key of a witness that is being given another one, if the current one has signed it", async () => {
-  const [former, next] = [newKey(), newKey()]
-  const list = JSON.stringify({ public_keys: [former.publicKey, next.publicKey] })
-  const signed = (key: typeof former) =>
+  const [previous, next] = [newKey(), newKey()]
+  const list = JSON.stringify({ public_keys: [previous.publicKey, next.publicKey] })
+  const signed = (key: typeof previous) =>
     new CompactSign(Buffer.from(list))
       .setProtectedHeader({ alg: "Ed25519", typ: keysType })
       .sign(key.privateKey)
-  const registered = { witness: "w".repeat(32), public_key: former.publicKey }
+  const registered = { witness: "w".repeat(32), public_key: previous.publicKey }
   const registeredWith = async (keys: readonly string[]) => {
-    const url = await witness({ registered, keys: { public_key: former.publicKey, keys } })
+    const url = await witness({ registered, keys: { public_key: previous.publicKey, keys } })
     const corosync = { cluster: "office", nodes: [{ id: 1, name: "n1" }], version: undefined }
     const api = { url, cluster: "office", credential: "credential" }
     return registerCorosync({ api, corosync, version: 1, present: undefined, known: undefined })
   }
   const taken = { kind: "ok", value: { public_key: next.publicKey } }
-  expect(await registeredWith([await signed(former)])).toMatchObject(taken)
-  const kept = { kind: "ok", value: { public_key: former.publicKey } }
+  expect(await registeredWith([await signed(previous)])).toMatchObject(taken)
+  const kept = { kind: "ok", value: { public_key: previous.publicKey } }
   expect(await registeredWith([await signed(next)])).toMatchObject(kept)
   expect(await registeredWith([])).toMatchObject(kept)
 })

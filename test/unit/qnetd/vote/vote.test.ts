@@ -148,9 +148,9 @@ test("[QD3] an answer that names an earlier claim is measured from that claim", 
 
 test("[QD3] a grant for an old ring is ignored", () => {
   const node = new OneNode().report(partition([1], 2))
-  const former = node.posts.at(-1)
+  const previous = node.posts.at(-1)
   node.report(partition([1], 2, 12))
-  const claim = { node: nodeId(1), incarnation: incarnation(1), counter: former?.post ?? 0 }
+  const claim = { node: nodeId(1), incarnation: incarnation(1), counter: previous?.post ?? 0 }
   const tag = { epoch: epoch(1), seq: 1, ttl: millis(45_000) }
   node.reply([{ kind: "repeated", name: "voice:main", ...tag, claim, memo: undefined }]).pass(10_000)
   expect(node.votes).toEqual(["nack"])

@@ -60,8 +60,8 @@ function run(disk: Disk, verb: string, ...more: readonly string[]) {
     status = Number(cause.status)
     printed = String(cause.stdout)
   }
-  const told = readFileSync(join(folder, "told"), "utf8").trim().split("\n").join("; ")
-  return { status, printed: printed.trim(), told }
+  const reported = readFileSync(join(folder, "told"), "utf8").trim().split("\n").join("; ")
+  return { status, printed: printed.trim(), told: reported }
 }
 
 const connected = "cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----"
@@ -90,8 +90,8 @@ test.each([
     "0.0.1.1 1",
     "disconnect --force data",
   ],
-])("position: %s", (_, disk, printed, told) => {
-  expect(run(disk, "position")).toEqual({ status: 0, printed, told })
+])("position: %s", (_, disk, printed, reported) => {
+  expect(run(disk, "position")).toEqual({ status: 0, printed, told: reported })
 })
 
 test("[DR1] writes continue once the primary waits for no node", () => {

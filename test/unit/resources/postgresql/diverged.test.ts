@@ -3,7 +3,7 @@ import { userInfo } from "node:os"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import type { Instance } from "../../../../node-agent/resources/postgresql/instance.ts"
-import { keepJournal, whatToKeep } from "../../../../node-agent/resources/postgresql/standby/diverged.ts"
+import { keepWal, whatToKeep } from "../../../../node-agent/resources/postgresql/standby/diverged.ts"
 import type { AskedServer } from "../../../../node-agent/resources/postgresql/standby/lineage.ts"
 import { Work } from "../../../../node-agent/resources/postgresql/work.ts"
 import { contextOf, signal } from "../../../support/driver-context.ts"
@@ -43,6 +43,6 @@ it("[RS16] what cannot be kept takes no room, and neither does what an interrupt
     facts: { lineage: [{ timeline: 1, begin: 0, end: 48 }], segmentBytes: 16 },
   } as unknown as AskedServer
   const work = new Work(contextOf(directory))
-  await expect(keepJournal(instance, server, 16, work, signal)).rejects.toThrow("cp: ")
+  await expect(keepWal(instance, server, 16, work, signal)).rejects.toThrow("cp: ")
   expect(readdirSync(`${data}.diverged`)).toEqual([])
 })

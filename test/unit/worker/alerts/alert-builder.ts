@@ -92,7 +92,7 @@ export class Router {
     }
     this.now = wallTime(end)
     this.take()
-    return this.sent.slice(before).map(told)
+    return this.sent.slice(before).map(reported)
   }
 
   incident(kind: string): Incident {
@@ -102,6 +102,6 @@ export class Router {
   }
 }
 
-export function told({ action, receiver, incidents }: Notification): string {
+export function reported({ action, receiver, incidents }: Notification): string {
   return `${receiver} ${action}: ${incidents.map(({ title }) => title).join(", ")}`
 }

@@ -66,15 +66,15 @@ describe("verification by consumers", () => {
 
   it("while a secret is being changed, both the old and the new one verify a request", async () => {
     const now = wallTime(Date.now())
-    const former = `whsec_${Buffer.alloc(24, 1).toString("base64")}`
-    const receiver = { ...receivers.webhook, previous_secret: former }
+    const previous = `whsec_${Buffer.alloc(24, 1).toString("base64")}`
+    const receiver = { ...receivers.webhook, previous_secret: previous }
     const request = await requestFor(notification(), receiver, {
       now,
       reference: undefined,
       rendering: "full",
     })
     const { headers, body } = request ?? { headers: {}, body: "" }
-    for (const secret of [webhookSecret, former]) {
+    for (const secret of [webhookSecret, previous]) {
       expect(new Webhook(secret).verify(body, { ...headers })).toBeTruthy()
     }
   })

@@ -5,8 +5,8 @@ import { documentAge, entryOf } from "../../../../worker/arbiter/arbiter.ts"
 import {
   emptyState,
   mandate,
-  releaseOfMandate,
-  releaseOfVoice,
+  releaseOfTicket,
+  releaseOfQuorum,
   rules,
   submission,
   TestArbiter,
@@ -43,7 +43,7 @@ describe("rule 1: vacant or released", () => {
   it("[W8] a claim for a ticket whose epoch is not above the stored one is refused", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, mandate("a", 17))
-    arbiter.claim(1, releaseOfMandate("a", 17))
+    arbiter.claim(1, releaseOfTicket("a", 17))
     expect(arbiter.claim(11, mandate("b", 17))).toMatchObject({ kind: "refused", reason: "epoch-too-low" })
     expect(arbiter.claim(11, mandate("b", 18))).toMatchObject({ kind: "granted", ...tag(18, 3) })
   })
@@ -352,7 +352,7 @@ describe("releases", () => {
   it("[W13] after a release of a quorum lease the entry is vacant with a higher seq and the same epoch", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, voice([1, 2], 5))
-    expect(arbiter.claim(2, releaseOfVoice([1, 2], 5, 1, false))).toEqual({
+    expect(arbiter.claim(2, releaseOfQuorum([1, 2], 5, 1, false))).toEqual({
       kind: "released",
       name: "voice:a",
       ...tag(1, 2),
@@ -364,34 +364,34 @@ describe("releases", () => {
   it("[VL7] [W13] a later membership releases a quorum lease only with a majority of its own, a greater sequence and an old member", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, voice([1, 2], 5))
-    const refusedBecause = (node: number, claim: ReturnType<typeof releaseOfVoice>) =>
+    const refusedBecause = (node: number, claim: ReturnType<typeof releaseOfQuorum>) =>
       expect(arbiter.claim(node, claim)).toMatchObject({ kind: "refused" })
-    refusedBecause(1, releaseOfVoice([1, 2, 3], 6, 1, false))
-    refusedBecause(1, releaseOfVoice([1, 2, 3], 4, 1, true))
-    refusedBecause(3, releaseOfVoice([1, 2, 3], 6, 1, true))
-    expect(arbiter.claim(1, releaseOfVoice([1, 2, 3], 6, 1, true))).toMatchObject({ kind: "released" })
+    refusedBecause(1, releaseOfQuorum([1, 2, 3], 6, 1, false))
+    refusedBecause(1, releaseOfQuorum([1, 2, 3], 4, 1, true))
+    refusedBecause(3, releaseOfQuorum([1, 2, 3], 6, 1, true))
+    expect(arbiter.claim(1, releaseOfQuorum([1, 2, 3], 6, 1, true))).toMatchObject({ kind: "released" })
   })
 
   it("[W13] only the site that holds a ticket releases it, with its epoch, and a proof that services stopped is recorded", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, mandate("a", 3))
-    expect(arbiter.claim(11, releaseOfMandate("b", 3))).toMatchObject({ reason: "not-the-holder" })
-    expect(arbiter.claim(1, releaseOfMandate("a", 2))).toMatchObject({ reason: "epoch-mismatch" })
-    expect(arbiter.claim(1, releaseOfMandate("a", 3))).toMatchObject({ kind: "released", ...tag(3, 2) })
+    expect(arbiter.claim(11, releaseOfTicket("b", 3))).toMatchObject({ reason: "not-the-holder" })
+    expect(arbiter.claim(1, releaseOfTicket("a", 2))).toMatchObject({ reason: "epoch-mismatch" })
+    expect(arbiter.claim(1, releaseOfTicket("a", 3))).toMatchObject({ kind: "released", ...tag(3, 2) })
     expect(entryOf(arbiter.state, "mandate:main")).toMatchObject({ grant: undefined, releasedEpoch: 3 })
   })
 
   it("[W13] a release without proof records no released epoch", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, mandate("a", 3))
-    arbiter.claim(1, releaseOfMandate("a", 3, false))
+    arbiter.claim(1, releaseOfTicket("a", 3, false))
     expect(entryOf(arbiter.state, "mandate:main").releasedEpoch).toBe(0)
   })
 
   it("[W13] a repeated release gets the same answer, and a delayed one does not end a later grant", () => {
     const arbiter = new TestArbiter()
     arbiter.claim(1, mandate("a", 3))
-    const release = submission(2, 50, [releaseOfMandate("a", 3)])
+    const release = submission(2, 50, [releaseOfTicket("a", 3)])
     const first = arbiter.submit(release)
     expect(arbiter.submit(release)).toEqual(first)
     arbiter.claim(1, mandate("a", 4))

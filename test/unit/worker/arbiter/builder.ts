@@ -44,8 +44,8 @@ export const rules: ArbiterRules = {
 
 export const emptyState: ArbiterState = { witness: "object-1", rules, leases: {}, lastDocuments: {} }
 
-export type VoiceClaim = Extract<LeaseClaim, { kind: "voice" }>
-export type MandateClaim = Extract<LeaseClaim, { kind: "mandate" }>
+export type QuorumClaim = Extract<LeaseClaim, { kind: "voice" }>
+export type TicketClaim = Extract<LeaseClaim, { kind: "mandate" }>
 export type ReleaseClaim = Extract<LeaseClaim, { kind: "release" }>
 
 /** Node ids are 1..10 in site `a` and above in site `b`. */
@@ -54,8 +54,8 @@ const siteOf = (node: number) => siteId(node > 10 ? "b" : "a")
 export function voice(
   members: readonly number[],
   sequence: number,
-  more: Partial<VoiceClaim> = {},
-): VoiceClaim {
+  more: Partial<QuorumClaim> = {},
+): QuorumClaim {
   const first = members[0] ?? 1
   return {
     kind: "voice",
@@ -72,7 +72,7 @@ export function voice(
   }
 }
 
-export function mandate(site: string, named: number, more: Partial<MandateClaim> = {}): MandateClaim {
+export function mandate(site: string, named: number, more: Partial<TicketClaim> = {}): TicketClaim {
   return {
     kind: "mandate",
     name: "mandate:main",
@@ -85,7 +85,7 @@ export function mandate(site: string, named: number, more: Partial<MandateClaim>
   }
 }
 
-export function releaseOfVoice(
+export function releaseOfQuorum(
   members: readonly number[],
   sequence: number,
   ended: number,
@@ -101,7 +101,7 @@ export function releaseOfVoice(
   }
 }
 
-export function releaseOfMandate(site: string, ended: number, stopped = true): ReleaseClaim {
+export function releaseOfTicket(site: string, ended: number, stopped = true): ReleaseClaim {
   return {
     kind: "release",
     name: "mandate:main",

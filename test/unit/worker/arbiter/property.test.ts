@@ -4,7 +4,7 @@ import { epoch, millis, sameRing } from "../../../../protocol/units.ts"
 import type { LeaseAnswer, LeaseClaim, LeaseHolder, LeaseName } from "../../../../protocol/witness/lease.ts"
 import { type ArbiterState, arbitrate, entryOf, type Submission } from "../../../../worker/arbiter/arbiter.ts"
 import type { LeaseEntry } from "../../../../worker/arbiter/lease-rules.ts"
-import { emptyState, mandate, releaseOfMandate, releaseOfVoice, submission, voice } from "./builder.ts"
+import { emptyState, mandate, releaseOfTicket, releaseOfQuorum, submission, voice } from "./builder.ts"
 
 /** The tag that a claim names: the entry's current one, an older one, or none. */
 type Sight = "current" | "older" | "none"
@@ -128,9 +128,9 @@ function claimOf(state: ArbiterState, each: Step): LeaseClaim {
     case "mandate":
       return mandate(site, named, { seen, waited })
     case "release-voice":
-      return releaseOfVoice(each.members, each.sequence, named, each.flag)
+      return releaseOfQuorum(each.members, each.sequence, named, each.flag)
     case "release-mandate":
-      return releaseOfMandate(site, named, each.flag)
+      return releaseOfTicket(site, named, each.flag)
   }
 }
 
@@ -164,10 +164,10 @@ function mayChange(old: LeaseEntry, by: Submission | undefined, claim: LeaseClai
   if (by === undefined || claim === undefined || claim.kind === "release") return false
   if (old.grant === undefined) return true
   const { holder } = old.grant
-  const isFormer = holder.kind === "view" && holder.members.includes(by.id.node)
+  const isPrevious = holder.kind === "view" && holder.members.includes(by.id.node)
   const isLater =
     claim.kind === "voice" && holder.kind === "view" && claim.ring.sequence > holder.ring.sequence
   const hasSeen = claim.waited?.epoch === old.epoch && claim.waited.seq === old.seq
   const hasWaited = hasSeen && (claim.waited?.waited ?? 0) >= (old.ttl * 1.001) / 0.999
-  return (isFormer && isLater) || hasWaited
+  return (isPrevious && isLater) || hasWaited
 }

@@ -197,10 +197,10 @@ describe("restarts", () => {
   })
 
   test("[K5] recorded hellos between the steps of an exchange only prolong it", () => {
-    const former = [start(a), start(b)] as const
-    connect(...former)
-    const fromA = [hello(former[0], former[1]), hello(former[0], former[1])]
-    const fromB = [hello(former[1], former[0]), hello(former[1], former[0])]
+    const previous = [start(a), start(b)] as const
+    connect(...previous)
+    const fromA = [hello(previous[0], previous[1]), hello(previous[0], previous[1])]
+    const fromB = [hello(previous[1], previous[0]), hello(previous[1], previous[0])]
     const [first, second] = [start(a, { incarnation: 2 }), start(b, { incarnation: 2 })]
     deliver(second, hello(first, second))
     for (const bytes of fromA) deliver(second, bytes)

@@ -24,9 +24,9 @@ function clonesOf() {
   })
   const [node] = config.nodes
   if (node === undefined) throw new Error("the cluster has nodes")
-  const told: string[] = []
+  const reported: string[] = []
   const emit = (event: ControlEvent) => {
-    if (event.kind === "clone-told") told.push(event.runs ? "runs" : event.reason)
+    if (event.kind === "clone-told") reported.push(event.runs ? "runs" : event.reason)
   }
   const options = {
     config,
@@ -42,7 +42,7 @@ function clonesOf() {
       : []
   const clones = create()
   onTestFinished(() => clones.shutDown())
-  return { directory, config, clones, create, told, notes }
+  return { directory, config, clones, create, told: reported, notes }
 }
 
 test("[S29] runs when the core wants it, and restarts what failed immediately", async () => {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, test } from "vitest"
-import type { ReplicaOrder, ToldInstance } from "../../../../../node-agent/core/step/replica.ts"
+import type { ReplicaOrder, InstanceReport } from "../../../../../node-agent/core/step/replica.ts"
 import { ReplicaKeeper } from "../../../../../node-agent/host/control/services/keeper.ts"
 import { monotonicNow, nanosecondsOf } from "../../../../../node-agent/host/kernel/clock.ts"
 import type { ReplicaResource } from "../../../../../node-agent/resources/replica.ts"
@@ -21,7 +21,7 @@ const resource = config.services[0]?.resources[0]
 function keeperOf(more: Partial<ReplicaResource> = {}) {
   const verbs: string[] = []
   const runtimeDirectory = mkdtempSync(join(tmpdir(), "quorumbeat-keeper-"))
-  const told: ToldInstance[] = []
+  const reported: InstanceReport[] = []
   const hanging = new Set<string>()
   const diverged = new Set<string>()
   let role: "stopped" | "replica" | "primary" = "stopped"
@@ -61,7 +61,7 @@ function keeperOf(more: Partial<ReplicaResource> = {}) {
   const keeper = new ReplicaKeeper(
     {
       site: siteId("north"),
-      emit: (event) => event.kind === "replica-told" && told.push(event.told),
+      emit: (event) => event.kind === "replica-told" && reported.push(event.told),
     },
     resource,
     replica,
@@ -70,7 +70,7 @@ function keeperOf(more: Partial<ReplicaResource> = {}) {
   const crash = (): void => {
     role = "stopped"
   }
-  return { keeper, verbs, runtimeDirectory, told, hanging, diverged, crash, finish: () => finish() }
+  return { keeper, verbs, runtimeDirectory, told: reported, hanging, diverged, crash, finish: () => finish() }
 }
 
 const deadline = after(monotonicNow(), millis(60_000))

@@ -300,11 +300,11 @@ describe("a service", () => {
     runner.start(1, "1", inMilliseconds(5_000))
     await outcome(1)
     writeFileSync(join(directory, "dead"), "")
-    const told = () => events.filter((event) => event.kind === "service-died")
-    await eventually(() => told().length >= 3)
+    const reported = () => events.filter((event) => event.kind === "service-died")
+    await eventually(() => reported().length >= 3)
     runner.stop(2)
     await outcome(2)
-    expect(new Set(told().map((event) => JSON.stringify(event)))).toEqual(
+    expect(new Set(reported().map((event) => JSON.stringify(event)))).toEqual(
       new Set([
         JSON.stringify({
           kind: "service-died",

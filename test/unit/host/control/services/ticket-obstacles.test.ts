@@ -38,15 +38,15 @@ it.each([
     expected: ["no node of site south is able to run ledger: n3 is unable: no ledgerctl, n4 is in standby"],
   },
 ])("$what", ({ change, expected }) => {
-  const told = { ...status, ...change } as unknown as NodeStatus
-  expect(ticketObstacles(told, configOf("2x2"), "main")).toEqual(expected)
-  expect(ticketObstacles({ ...told, maintenance: false }, configOf("2x2"), "other")).toEqual([])
+  const reported = { ...status, ...change } as unknown as NodeStatus
+  expect(ticketObstacles(reported, configOf("2x2"), "main")).toEqual(expected)
+  expect(ticketObstacles({ ...reported, maintenance: false }, configOf("2x2"), "other")).toEqual([])
 })
 
 it("one service that would start is reason enough for the ticket to come", () => {
   const config = configOf("2x2", { service: ["archive", "ledger"].map((name) => service(name, selfLease)) })
   const other = { node: "n4", cause: "no-program", detail: "no archivectl" }
   const archive = { name: "archive", maintenance: false, unable: [...unable, other] }
-  const told = { ...status, services: [archive, ...status.services] } as unknown as NodeStatus
-  expect(ticketObstacles(told, config, "main")).toEqual([])
+  const reported = { ...status, services: [archive, ...status.services] } as unknown as NodeStatus
+  expect(ticketObstacles(reported, config, "main")).toEqual([])
 })

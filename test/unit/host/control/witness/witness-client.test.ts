@@ -105,15 +105,15 @@ describe("a summary posted to the witness", () => {
 
   it("fails with certificate-unknown-issuer until the authority's file has the right certificate", async () => {
     const directory = temporaryDirectory()
-    const [authority, former] = [new Authority(directory), new Authority(directory, "former")]
+    const [authority, previous] = [new Authority(directory), new Authority(directory, "former")]
     const server = createHttpsServer(authority.issue("localhost"), (_, response) => {
       response.writeHead(503).end()
     })
     const url = `https://localhost:${await listenOn(server)}`
-    const { client, outcome } = clientFor(url, former.file)
+    const { client, outcome } = clientFor(url, previous.file)
     await client.post(postSummary(1))
     expect(await outcome(1)).toMatchObject({ reason: "certificate-unknown-issuer" })
-    copyFileSync(authority.file, former.file)
+    copyFileSync(authority.file, previous.file)
     await client.post(postSummary(2))
     await client.post(postSummary(3))
     expect(await outcome(3)).toMatchObject({ reason: "http-503" })
@@ -151,9 +151,9 @@ describe("a summary posted to the witness", () => {
   })
 
   it("[LC10] goes to another URL once the configuration says so", async () => {
-    const former = await witness(() => undefined)
+    const previous = await witness(() => undefined)
     const present = await witness((_, send) => send(200, replies(signed({}))))
-    const { client, outcome, events, config } = former
+    const { client, outcome, events, config } = previous
     client.watch()
     client.configure({
       ...config,
@@ -161,7 +161,7 @@ describe("a summary posted to the witness", () => {
     })
     await client.post(postSummary(1))
     expect(await outcome(1)).toMatchObject({ kind: "witness-replied" })
-    expect([former.posts, present.posts].map(({ length }) => length)).toEqual([0, 1])
+    expect([previous.posts, present.posts].map(({ length }) => length)).toEqual([0, 1])
     expect(events.map(({ kind }) => kind)).toEqual(["witness-replied"])
   })
 
@@ -283,8 +283,8 @@ function clientFor(url: string, authorityFile?: string) {
   return { client, events, outcome, nodePublicKey, config, keyFile: path }
 }
 
-function postSummary(post: number, patience = 15_000) {
-  return { kind: "post-summary", post, summary: summaryOf(post), timeout: inMilliseconds(patience) } as const
+function postSummary(post: number, timeout = 15_000) {
+  return { kind: "post-summary", post, summary: summaryOf(post), timeout: inMilliseconds(timeout) } as const
 }
 
 function replyOf(more: Partial<Reply>): Reply {
