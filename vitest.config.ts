@@ -2,11 +2,11 @@ import { cloudflareTest } from "@cloudflare/vitest-plugin"
 import { defineConfig } from "vitest/config"
 import type { VitestPluginContext } from "vitest/node"
 import { isLongRun } from "./test/support/long-run.ts"
-import { MixedOrder } from "./test/support/mixed-order.ts"
 import { mayCreateNamespaces } from "./test/support/needs.ts"
-import { ownMachine, patientMachine } from "./test/support/own-machine.ts"
-import { PlainLineReporter } from "./test/support/plain-line-reporter.ts"
-import { shared } from "./test/support/shared-pool.ts"
+import { MixedOrder } from "./test/support/runner/mixed-order.ts"
+import { ownMachine, patientMachine } from "./test/support/runner/own-machine.ts"
+import { PlainLineReporter } from "./test/support/runner/plain-line-reporter.ts"
+import { shared } from "./test/support/runner/shared-pool.ts"
 
 // Secrets of the Worker under test. Production sets the same names with `wrangler secret put`.
 const workerSecretsForTests: Record<string, string> = {}
@@ -24,9 +24,9 @@ const maxWorkers = hasOwnMachines ? 6 : 1
 /** Node imports the files natively: Vitest's module runner takes longer than many tests, and slows the simulator by a third. */
 const native = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  runner: "test/support/native-runner.ts",
+  runner: "test/support/runner/native-runner.ts",
 }
-const sharing = { pool: shared(patientMachine), runner: "test/support/shared-runner.ts" }
+const sharing = { pool: shared(patientMachine), runner: "test/support/runner/shared-runner.ts" }
 const computing = { ...native, maxWorkers, ...(hasOwnMachines ? sharing : {}) }
 
 /** Worker runtimes also run one file at a time. */
@@ -40,7 +40,7 @@ const sharedRuntimes = {
 export default defineConfig({
   test: {
     reporters: ["default", new PlainLineReporter()],
-    globalSetup: "test/support/run-folder.ts",
+    globalSetup: "test/support/runner/run-folder.ts",
     sequence: { sequencer: MixedOrder },
     projects: [
       {
@@ -91,9 +91,9 @@ export default defineConfig({
           name: "e2e",
           include: ["test/e2e/**/*.test.ts"],
           exclude,
-          globalSetup: ["test/support/run-folder.ts", "test/support/prepare-e2e.ts"],
+          globalSetup: ["test/support/runner/run-folder.ts", "test/support/runner/prepare-e2e.ts"],
           ...native,
-          runner: "test/support/needs-runner.ts",
+          runner: "test/support/runner/needs-runner.ts",
           testTimeout: 120_000,
           hookTimeout: 120_000,
           pool: hasOwnMachines ? ownMachine : "forks",

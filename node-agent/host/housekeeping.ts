@@ -1,6 +1,6 @@
 /**
  * The host's periodic work, about once a second: supervise the control process, sample the machine's health
- * and report the status. It runs as one batch when the loop is awake anyway, or at most `beatPatience` late.
+ * and report the status. It runs as one batch when the loop is awake anyway, or at most `beatTimeout` late.
  */
 import { after, earliest, type Instant, millis } from "../../protocol/units.ts"
 import type { NodeState } from "../core/state.ts"

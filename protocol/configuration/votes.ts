@@ -133,12 +133,12 @@ function witnessVotes({ witness }: Pick<ClusterConfig, "witness">, sites: number
   return witness !== undefined && sites % 2 === 0
 }
 
-/** Whether the witness is one of `mandateVoters`. */
+/** Whether the witness is one of `ticketVoters`. */
 export function isWitnessVoter(config: Pick<ClusterConfig, "tickets" | "witness">, ticket: Ticket): boolean {
   return witnessVotes(config, sitesOf(config, ticket).length)
 }
 
-/** How many votes of `mandateVoters` a site needs to hold the ticket. */
+/** How many votes of `ticketVoters` a site needs to hold the ticket. */
 export function ticketMajority(config: Pick<ClusterConfig, "tickets" | "witness">, ticket: Ticket): number {
   const { length } = sitesOf(config, ticket)
   return majority(witnessVotes(config, length) ? length + 1 : length)

@@ -3,9 +3,9 @@
 
 import type { Browser, Page } from "playwright-core"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { accessibilityFaults, startBrowser } from "../support/browser.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../support/cluster/workplace.ts"
+import { accessibilityFaults, startBrowser } from "../support/equipment/browser.ts"
 import { addresses, type MachineName, PageMachines } from "../support/pages/machines.ts"
 
 const nodes = ["a1", "a2", "a3"] as const

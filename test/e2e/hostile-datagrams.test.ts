@@ -10,7 +10,7 @@ import { promisify } from "node:util"
 import { afterAll, describe, expect, it } from "vitest"
 import type { Agent } from "../support/cluster/agent.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
-import { timeout, quickSites, useLab } from "./lab.ts"
+import { quickSites, timeout, useLab } from "./lab.ts"
 import { addressOf, sniffed, WanSniffer } from "./wan-sniffer.ts"
 
 const sniffer = new WanSniffer()

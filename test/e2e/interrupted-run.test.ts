@@ -33,10 +33,7 @@ it.each([
   expect(isProbeThere()).toBe(true)
 
   process.kill(target === "group" ? -pid : pid, signal)
-  await waitFor(
-    { what: "its process is gone", limit: timeout },
-    () => sleeperId() === undefined || undefined,
-  )
+  await waitFor({ what: "its process is gone", limit: timeout }, () => sleeperId() === undefined || undefined)
   await waitFor({ what: "its network is gone", limit: timeout }, () => !isProbeThere() || undefined)
   const what = "its files are gone"
   await waitFor({ what, limit: timeout }, () => readdirSync(directory).length === 0 || undefined)

@@ -130,7 +130,7 @@ describe("quorumbeat doctor --all", () => {
 })
 
 describe("cut between nodes", () => {
-  // The simulation cuts every mesh of four nodes (`test/simulation/meshes.test.ts`).
+  // The simulation cuts every mesh of four nodes (`test/simulation/ring/meshes.test.ts`).
   it("one way, on the token's path: one of the two stays with the third node, and the rings stay as they are", async () => {
     lab.machines.network.drop([{ from: "a1", to: "a2" }])
     let rings: readonly string[] = []

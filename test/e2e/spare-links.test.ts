@@ -7,7 +7,7 @@ import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, describe, expect, it } from "vitest"
 import { now, waitFor } from "../support/cluster/waiting.ts"
-import { type CableState, SerialCable } from "../support/serial-cable.ts"
+import { type CableState, SerialCable } from "../support/equipment/serial-cable.ts"
 import { timeout, useLab } from "./lab.ts"
 
 const names = ["a1", "a2"]

@@ -1,5 +1,5 @@
 // Two sites of two nodes and a witness: whatever is cut or lost, at most one site continues. More cuts, and a witness that
-// restarts during one, are in `test/simulation/quiet-witness.test.ts`.
+// restarts during one, are in `test/simulation/quorum/quiet-witness.test.ts`.
 
 import { readdirSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
@@ -10,7 +10,7 @@ import type { Agent } from "../support/cluster/agent.ts"
 import { serviceName } from "../support/cluster/cluster-toml.ts"
 import type { Write } from "../support/cluster/ledger.ts"
 import { now, pace, waitFor } from "../support/cluster/waiting.ts"
-import { timeout, quickSites, ttl, ttlWaited, twoByTwo, useLab } from "./lab.ts"
+import { quickSites, timeout, ttl, ttlWaited, twoByTwo, useLab } from "./lab.ts"
 import { atWorstMoment } from "./worst-moment.ts"
 
 const lab = useLab({

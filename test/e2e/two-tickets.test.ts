@@ -9,7 +9,7 @@ import { Child } from "../support/cluster/child.ts"
 import type { ClusterLayout } from "../support/cluster/layout.ts"
 import { Ledger, type Write } from "../support/cluster/ledger.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
-import { type Lab, timeout, quickSites, ttlWaited, twoByTwo, useLab } from "./lab.ts"
+import { type Lab, quickSites, timeout, ttlWaited, twoByTwo, useLab } from "./lab.ts"
 
 const kit = join(import.meta.dirname, "../support/cluster")
 const second = "archive"

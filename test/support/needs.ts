@@ -6,7 +6,7 @@
 import { spawnSync } from "node:child_process"
 import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
-import { isNpmCacheComplete } from "./npm-cache.ts"
+import { isNpmCacheComplete } from "./runner/npm-cache.ts"
 
 export interface Need {
   /** Human-readable name of the program, library or privilege that a test uses. */
@@ -14,7 +14,7 @@ export interface Need {
   readonly isThere: () => boolean
   /** The Debian package that provides it. Undefined if none does. */
   readonly package: string | undefined
-  /** Names of files in `test/e2e`, without `.test.ts` or `.long.test.ts`. */
+  /** Names of files below `test/e2e`, without folder and `.test.ts` or `.long.test.ts`. */
   readonly tests: readonly string[]
 }
 
@@ -22,8 +22,8 @@ const databaseUpgrades = ["database-upgrade", "database-upgrade-pairs"]
 
 const withNamespaces = [
   ...databaseUpgrades,
-  ...["former-addresses", "gate-podman", "many-addresses"],
-  ...["address-changes", "dashboard", "docs", "floating-ip", "gate", "gate-forwarding", "haproxy", "hosts"],
+  ...["old-addresses", "gate-podman", "many-addresses"],
+  ...["address-changes", "dashboard", "docs", "failover", "gate", "gate-forwarding", "haproxy", "hosts"],
   "copies",
   "driver-contract",
   "gate-translation",
@@ -62,7 +62,7 @@ export const needs: readonly Need[] = [
   program("nft", "nftables", [...withNamespaces, "watchdog"]),
   program("sysctl", "procps", [...withNamespaces, "fence-devices", "stored-data", "stored-data-previous"]),
   program("ping", "iputils-ping", [
-    "former-addresses",
+    "old-addresses",
     "many-addresses",
     "gate",
     "gate-forwarding",
@@ -151,7 +151,7 @@ export const needs: readonly Need[] = [
   },
 ]
 
-/** Describes what the test file `test/e2e/<name>.test.ts` needs and this machine does not have. */
+/** Describes what the end-to-end test file `<name>.test.ts` needs and this machine does not have. */
 export function missingFor(name: string): readonly string[] {
   return needs
     .filter(({ tests, isThere }) => tests.includes(name) && !isThere())

@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process"
 import { mayCreateNamespaces } from "./needs.ts"
-import { throughOwnMachine } from "./own-machine.ts"
+import { throughOwnMachine } from "./runner/own-machine.ts"
 
 if (!mayCreateNamespaces()) {
   process.stderr.write("needs root, or a container with CAP_SYS_ADMIN\n")

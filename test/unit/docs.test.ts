@@ -1,6 +1,6 @@
 /**
  * README.md, ARCHITECTURE.md, CHANGELOG.md and the pages in `docs/`: their configurations are valid, their commands exist with the
- * options that they show, their links resolve, and their tables say what the program does. `test/e2e/docs.test.ts`
+ * options that they show, their links resolve, and their tables say what the program does. `test/e2e/installation/docs.test.ts`
  * runs the commands themselves. `docs/configuration.md` has a test of its own.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs"

@@ -4,7 +4,7 @@
  * less often than once an hour, so a day costs six times as much.
  *
  * The platform lets an object sleep after ten seconds without a request, so it is evicted before each post. How
- * often agents post is shown by `test/simulation/quiet-witness.test.ts`, and a day in a split by
+ * often agents post is shown by `test/simulation/quorum/quiet-witness.test.ts`, and a day in a split by
  * `test/unit/worker/cluster/meter.test.ts`.
  */
 import { evictDurableObject, runInDurableObject } from "cloudflare:test"

@@ -1,6 +1,6 @@
 /**
  * From an event to the receivers in the real runtime, with alarms and restarts. Requests to receivers are
- * intercepted at `fetch`; `test/e2e/delivery.test.ts` has real servers. The wall clock is fake and far ahead, so
+ * intercepted at `fetch`; `test/e2e/alerts/delivery.test.ts` has real servers. The wall clock is fake and far ahead, so
  * that no alarm fires on its own.
  */
 import { evictDurableObject, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test"
@@ -338,7 +338,8 @@ describe("answers of receivers", () => {
     await report(cluster, "service-failed", "one")
     const alarm = runAlarm(cluster)
     await asked.promise
-    const isReported = ({ receiver, state }: Delivery): boolean => receiver === "fast" && state === "delivered"
+    const isReported = ({ receiver, state }: Delivery): boolean =>
+      receiver === "fast" && state === "delivered"
     while (!(await deliveries(cluster)).some(isReported)) await scheduler.wait(5)
     await report(cluster, "service-failed", "two")
     released.resolve()

@@ -5,8 +5,8 @@ import { describe, expect, it } from "vitest"
 import { millis, stretched } from "../../protocol/units.ts"
 import {
   mandate,
-  releaseOfTicket,
   releaseOfQuorum,
+  releaseOfTicket,
   tag,
   voice,
   waited,

@@ -1,5 +1,5 @@
 /** The lanes of the timeline: the state of each subject over time. */
-import type { TimelineEntry, Tone } from "./picture.ts"
+import type { TimelineEntry, Tone } from "./overview.ts"
 
 export interface Span {
   readonly from: number

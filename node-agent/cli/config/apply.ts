@@ -12,7 +12,7 @@ import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
-import { makeSteps } from "./making.ts"
+import { makeSteps } from "./apply-steps.ts"
 import { readNote } from "./older-agents.ts"
 import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
@@ -61,7 +61,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const previous = await fetchConfigurationText(runtimeDirectory)
   const own = siteId((await fetchStatus(runtimeDirectory)).status.node.site)
   if (destroyed.includes(own)) throw usageFailure(`--destroyed ${own}: this node belongs to that site`)
-  const plan = (next: ClusterConfig, file: string) => stepsTo(active, next, file, previous, { destroyed, own })
+  const plan = (next: ClusterConfig, file: string) =>
+    stepsTo(active, next, file, previous, { destroyed, own })
   const left = stepsOfRepetition(active, change, read.value, plan)
   if (left !== undefined) destroyed = active.nextStep?.destroyed ?? destroyed
   else if (active.nextStep !== undefined) print("this replaces the remaining steps of an unfinished change")

@@ -8,9 +8,9 @@ import { figure, timingProofs } from "../../../protocol/configuration/checks/tim
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import {
   expectedVotes,
+  siteLayout,
   ticketMajority,
   ticketVoters,
-  siteLayout,
 } from "../../../protocol/configuration/votes.ts"
 import { assumed, type FaultBound, faultBounds } from "../../../protocol/proof-sheet/failover.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"

@@ -8,8 +8,8 @@ import type { HistoryEntry } from "../../host/control/history/history.ts"
 import { fetchConfiguration, fetchHistory, fetchStatus } from "../agent-client.ts"
 import { gatherHistory } from "../history/gather.ts"
 import { readPastTime } from "../time.ts"
-import { timelineOf } from "./happenings.ts"
-import { overviewOf } from "./picture.ts"
+import { overviewOf } from "./overview.ts"
+import { timelineOf } from "./timeline.ts"
 
 export type PageName = "overview" | "heartbeats" | "timeline" | "what-if" | "changes"
 

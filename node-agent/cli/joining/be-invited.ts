@@ -1,6 +1,6 @@
 /** `quorumbeat join` without a token: shows a code, and waits for the node on which the user enters it. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { Caller } from "../../host/joining/caller.ts"
+import { Caller } from "../../host/joining/client.ts"
 import { createCode, readCode } from "../../host/joining/code.ts"
 import { discoveryPort } from "../../host/joining/discovery/messages.ts"
 import { isNeighbour } from "../../host/joining/discovery/networks.ts"

@@ -5,7 +5,7 @@ import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { type CodeKeys, readCode } from "../../host/joining/code.ts"
 import { discoveryPort } from "../../host/joining/discovery/messages.ts"
 import { Responder } from "../../host/joining/discovery/responder.ts"
-import type { JoinServer } from "../../host/joining/door.ts"
+import type { JoinServer } from "../../host/joining/server.ts"
 import { print } from "../command.ts"
 
 /** Whether the user can type here. The kernel stops a background job that reads from the terminal. */

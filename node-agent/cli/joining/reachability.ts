@@ -5,10 +5,10 @@ import { formatUdpAddress, parseUdpAddress } from "../../../protocol/configurati
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { parseSpareLink } from "../../../protocol/configuration/spare-links.ts"
 import { type Result, reasonOf } from "../../../protocol/result.ts"
-import type { Caller } from "../../host/joining/caller.ts"
-import type { Welcome } from "../../host/joining/door.ts"
+import type { Caller } from "../../host/joining/client.ts"
 import { bracketed, type NewNode } from "../../host/joining/new-node.ts"
 import { inZoneOf, Listener, type Place, probeCount, sendProbe } from "../../host/joining/reach.ts"
+import type { Welcome } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 

@@ -46,7 +46,8 @@ export function nextFailureLines(
   if (site_loss.length > 0) return ["NOT SURVIVED if the whole site is lost", ...limits]
   if (limits.length > 0) return ["some failures are not covered by this configuration", ...limits]
   const [first] = outlook
-  const successor = first?.next_node ?? (first?.next_site === undefined ? undefined : `site ${first.next_site}`)
+  const successor =
+    first?.next_node ?? (first?.next_site === undefined ? undefined : `site ${first.next_site}`)
   if (outlook.length > 1 || first?.takeover_ms === undefined || successor === undefined) return ["survived"]
   const vote = first.needs_witness ? ", with the witness's vote" : ""
   return [

@@ -16,7 +16,7 @@ import { isConfirmedOff } from "../replicated/confirmations.ts"
 import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
 import { differing, mergedTerms, type ServiceTerms, termsIn } from "../step/service-terms.ts"
-import { ticketUntil, needsTicket } from "../ticket/votes.ts"
+import { needsTicket, ticketUntil } from "../ticket/votes.ts"
 import { siteWithout } from "./other-sites.ts"
 import type { ChangeState } from "./state.ts"
 
@@ -129,7 +129,9 @@ export function refusalOfDroppedOwner(
   name: ServiceName,
   destroyed: readonly SiteId[],
 ): CommandResult | undefined {
-  const [previous, changed] = [config, next].map(({ services }) => services.find((each) => each.name === name))
+  const [previous, changed] = [config, next].map(({ services }) =>
+    services.find((each) => each.name === name),
+  )
   if (previous === undefined || changed === undefined) return undefined
   const ticket = tickets.get(previous.ticket)
   if (ticket === undefined || ticket.epoch > 0 || ticket.heardEpoch === 0) return undefined

@@ -99,7 +99,10 @@ export function clonePhases({ config, clones }: ServiceState) {
   })
 }
 
-export function onCloneReport(step: ServiceStep, reported: NodeEvent & { readonly kind: "clone-told" }): void {
+export function onCloneReport(
+  step: ServiceStep,
+  reported: NodeEvent & { readonly kind: "clone-told" },
+): void {
   const { node } = step
   const { service, runs, reason } = reported
   const before = node.clones.get(service) ?? unknown

@@ -109,10 +109,7 @@ export function fencedAfter(
 }
 
 /** Terms of previous files that may still apply, from the durable record. */
-export function oldTerms(
-  config: ClusterConfig,
-  durable: DurableState | undefined,
-): readonly ServiceTerms[] {
+export function oldTerms(config: ClusterConfig, durable: DurableState | undefined): readonly ServiceTerms[] {
   const { file = [], former = [] } = durable?.configuration?.terms ?? {}
   return mergedTerms([...former, ...differing(file, termsIn(config))])
 }

@@ -37,7 +37,9 @@ export function oldVotes(
   if (hasMoved(config, site, durable)) return []
   const own = votesIn(config, site)
   const previous = (durable?.configuration?.votes ?? []).filter((each) => !isSame(each, own))
-  return previous.length < filesMax ? previous : [...previous.slice(0, filesMax - 1), { ...own, layout: noVotes }]
+  return previous.length < filesMax
+    ? previous
+    : [...previous.slice(0, filesMax - 1), { ...own, layout: noVotes }]
 }
 
 /**

@@ -4,7 +4,6 @@ import { type LeaseSummary, ticketLease } from "../../../protocol/witness/lease.
 import { withSets } from "../replicated/in-sync.ts"
 import { asciiJson, parseJson } from "../step/json.ts"
 import type { InSyncSet } from "../step/replica.ts"
-import { updateTicket } from "./pledges.ts"
 import {
   isAtVoters,
   isOfLineage,
@@ -13,6 +12,7 @@ import {
   silentVoters,
   storedSet,
 } from "./set-voters.ts"
+import { updateTicket } from "./site-vote.ts"
 import type { TicketState, TicketsState } from "./state.ts"
 import { holdsTicket, witnessVoter } from "./votes.ts"
 import { isCertain, isOfThisGrant, noteWord } from "./words.ts"

@@ -3,8 +3,8 @@
  * may be slow, stopped or killed. Nothing here waits for it, and no failure of it extends a right.
  *
  * - The send backlog is limited. Above `backlogSoft`, log lines, status and trace are dropped and counted.
- *   Above `backlogHard`, or if a ping stays unanswered for `pingPatience`, the process is killed. It has
- *   `startPatience` for its first answer.
+ *   Above `backlogHard`, or if a ping stays unanswered for `pingTimeout`, the process is killed. It has
+ *   `startTimeout` for its first answer.
  * - When the process exits, it is restarted. The delay doubles while it keeps exiting soon after its start.
  * - Unanswered requests fail when the process exits, so the core gets exactly one outcome for each post and
  *   each operation.

@@ -20,9 +20,9 @@ import {
   type LeaseAnswer,
   type LeaseClaim,
   type LeaseSummary,
+  quorumLease,
   sameHolder,
   sameTag,
-  quorumLease,
 } from "../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
 import { isHolding } from "./decision.ts"

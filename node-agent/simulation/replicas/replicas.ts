@@ -7,7 +7,7 @@
  */
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
-import type { Primary, ReplicaOrder, InstanceReport } from "../../core/step/replica.ts"
+import type { InstanceReport, Primary, ReplicaOrder } from "../../core/step/replica.ts"
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
 import { Instance } from "./instance.ts"

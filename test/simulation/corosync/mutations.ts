@@ -1,6 +1,6 @@
 /** Mutations that each remove one rule of the Corosync quorum device. Random faults must catch each. */
 import type { Patch } from "../../../node-agent/build.ts"
-import { patch } from "../../support/taken-out.ts"
+import { patch } from "../../support/removed-rules.ts"
 import type { ClusterOptions } from "./world.ts"
 
 export interface CorosyncMutation {

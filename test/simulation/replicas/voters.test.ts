@@ -1,6 +1,6 @@
 /** Voters that lose their state or change (SPEC RS26, RS29): each rule is removed, and a schedule then fails. */
 import { expect, test } from "vitest"
-import { patch } from "../../support/taken-out.ts"
+import { patch } from "../../support/removed-rules.ts"
 import { caught } from "./catch.ts"
 import type { voterSchedules } from "./voter-schedules.ts"
 

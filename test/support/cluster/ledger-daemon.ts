@@ -11,7 +11,7 @@
  *   HOME/primary  the epoch to act at: written by `ledger.sh start`, removed by `ledger.sh stop`
  *   HOME/acting   the epoch that the daemon acts at, as long as it does
  */
-import "../keep-compiled.ts"
+import "../runner/keep-compiled.ts"
 import { appendFileSync, openSync, readFileSync, readlinkSync, rmSync, watch, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { kernelTime } from "../adjusted-clock/adjusted-clock.ts"

@@ -3,7 +3,7 @@
  * the witness for each site, each of which can be cut and slowed down. Started by `network.ts`, which sends the setup as its
  * first argument and commands over the IPC channel; a command is acknowledged once it is in effect.
  */
-import "../keep-compiled.ts"
+import "../runner/keep-compiled.ts"
 import { createSocket, type Socket as UdpSocket } from "node:dgram"
 import { connect, createServer, type Server, type Socket } from "node:net"
 

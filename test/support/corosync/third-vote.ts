@@ -1,9 +1,9 @@
 /** Where the third vote of a Corosync cluster comes from: the original server, or the witness. */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { Authority } from "../certificates.ts"
 import { childrenOf, run } from "../cluster/child.ts"
 import { waitFor } from "../cluster/waiting.ts"
+import { Authority } from "../equipment/certificates.ts"
 import { type CorosyncMachines, third, thirdAddress } from "./machines.ts"
 
 export interface ThirdVote {

@@ -2,7 +2,7 @@
  * A control process without a cluster, for `driver-contract.test.ts`. It calls one action of a driver for each message. A
  * resource with replicas goes through its keeper, so "running" means that it is the primary.
  */
-import "../keep-compiled.ts"
+import "../runner/keep-compiled.ts"
 import { createKeeper } from "../../../node-agent/host/control/services/keeper.ts"
 import { driverOf } from "../../../node-agent/resources/drivers.ts"
 import { failedCheck, failureOf, type Resource } from "../../../node-agent/resources/resource.ts"

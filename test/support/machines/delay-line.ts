@@ -4,7 +4,7 @@
  *
  * Started in the namespace of the router, with the delay in milliseconds. The device must exist.
  */
-import "../keep-compiled.ts"
+import "../runner/keep-compiled.ts"
 import { openSync, readSync, writeSync } from "node:fs"
 import { loadNative } from "../../../node-agent/host/kernel/native.ts"
 

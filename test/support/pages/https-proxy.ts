@@ -2,7 +2,7 @@
  * HTTPS in front of a witness that speaks HTTP, as an operator would set it up: `https-proxy.ts CERTIFICATE KEY PORT`.
  * PORT is the witness's, on 127.0.0.1.
  */
-import "../keep-compiled.ts"
+import "../runner/keep-compiled.ts"
 import { readFileSync } from "node:fs"
 import { connect } from "node:net"
 import { createServer } from "node:tls"

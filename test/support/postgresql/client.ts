@@ -10,7 +10,7 @@
  *
  * Started with the port, the time between two writes in milliseconds, the first number, and the addresses.
  */
-import "../keep-compiled.ts"
+import "../runner/keep-compiled.ts"
 import { Connection } from "./connection.ts"
 
 const [port = "", interval = "", first = "", ...addresses] = process.argv.slice(2)

@@ -4,7 +4,7 @@ import { viewDocument } from "../../../worker/dashboard/document.ts"
 import { h } from "../../../worker/dashboard/element.ts"
 import { toHtml } from "../../../worker/dashboard/html.ts"
 import { lanesOf, stateAt } from "../../../worker/dashboard/lanes.ts"
-import type { TimelineEntry } from "../../../worker/dashboard/picture.ts"
+import type { TimelineEntry } from "../../../worker/dashboard/overview.ts"
 
 const hostile = `</script><img src=x onerror='alert(1)' alt="&">`
 

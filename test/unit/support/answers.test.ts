@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it } from "vitest"
-import { Answers } from "../../support/floating/answers.ts"
+import { Answers } from "../../support/virtual-ips/answers.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
 /** `TIME NODE`, in the order in which they were heard; more can follow. */

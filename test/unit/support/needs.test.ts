@@ -1,5 +1,5 @@
 import { readdirSync } from "node:fs"
-import { join } from "node:path"
+import { basename, join } from "node:path"
 import { expect, test } from "vitest"
 import { needs, treatmentOf } from "../../support/needs.ts"
 
@@ -13,7 +13,8 @@ test.each([
 })
 
 test("each need names end-to-end tests that exist", () => {
-  const files = readdirSync(join(import.meta.dirname, "../../e2e")).map((name) => name.replace(".long.", "."))
+  const paths = readdirSync(join(import.meta.dirname, "../../e2e"), { recursive: true, encoding: "utf8" })
+  const files = paths.map((path) => basename(path).replace(".long.", "."))
   const named = needs.flatMap(({ tests }) => tests.map((name) => `${name}.test.ts`))
   expect(named.filter((name) => !files.includes(name))).toEqual([])
 })

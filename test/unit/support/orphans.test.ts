@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"
-import { keptMark, removeOrphans } from "../../support/orphans.ts"
+import { keptMark, removeOrphans } from "../../support/runner/orphans.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 
 test("directories of processes that have exited are removed, unless they are marked to be kept", () => {

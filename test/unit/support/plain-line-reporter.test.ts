@@ -1,10 +1,10 @@
 import { expect, test } from "vitest"
-import { linesOf, withSkippedAsFailed } from "../../support/plain-line-reporter.ts"
+import { linesOf, withSkippedAsFailed } from "../../support/runner/plain-line-reporter.ts"
 
 const outcome = {
   passed: 3,
   failed: 1,
-  skipped: ["test/e2e/gate.test.ts: needs nft (package nftables)"],
+  skipped: ["test/e2e/virtual-ips/gate.test.ts: needs nft (package nftables)"],
   slow: [{ file: "test/e2e/links.test.ts", duration: 61_230 }],
 }
 
@@ -13,7 +13,7 @@ test("the end of a run names slow files and skipped tests, and the last line has
     "slowest test files:",
     "    61.2 s  test/e2e/links.test.ts",
     "skipped:",
-    "  test/e2e/gate.test.ts: needs nft (package nftables)",
+    "  test/e2e/virtual-ips/gate.test.ts: needs nft (package nftables)",
     "3 passed, 1 failed, 1 skipped",
   ])
 })

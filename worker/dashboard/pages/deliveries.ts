@@ -1,6 +1,6 @@
 /** Notifications with their attempts. */
 import { type Element, h } from "../element.ts"
-import type { Tone } from "../picture.ts"
+import type { Tone } from "../overview.ts"
 import { timeText } from "../words.ts"
 import { badge, button, section, table } from "./parts.ts"
 

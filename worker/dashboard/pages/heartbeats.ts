@@ -1,6 +1,6 @@
 /** One row for each direction of each link, and the controls for adding and removing links. */
 import { type Element, h } from "../element.ts"
-import type { Overview } from "../picture.ts"
+import type { Overview } from "../overview.ts"
 import { milliseconds, percent } from "../words.ts"
 import { button, section, stateBadge, table } from "./parts.ts"
 

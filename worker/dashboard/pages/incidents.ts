@@ -1,6 +1,6 @@
 /** Incidents, with who acknowledged them and who was notified. */
 import { type Element, h } from "../element.ts"
-import type { Tone } from "../picture.ts"
+import type { Tone } from "../overview.ts"
 import { agoText, timeText } from "../words.ts"
 import { badge, button, facts, section } from "./parts.ts"
 

@@ -1,6 +1,6 @@
 /** All pages by name. The server and the browser render them from the same data. */
 import type { Element } from "../element.ts"
-import type { Overview } from "../picture.ts"
+import type { Overview } from "../overview.ts"
 import { type ChangeRow, changes } from "./changes.ts"
 import { type DeliveryRow, deliveries } from "./deliveries.ts"
 import { heartbeats } from "./heartbeats.ts"

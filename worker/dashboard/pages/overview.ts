@@ -1,6 +1,6 @@
 /** The first page: is everything running, what is wrong, and would the cluster survive the next failure? */
 import { type Element, h } from "../element.ts"
-import type { NodeRow, Overview, ServiceRow, SiteRow, TicketRow, Verdict } from "../picture.ts"
+import type { NodeRow, Overview, ServiceRow, SiteRow, TicketRow, Verdict } from "../overview.ts"
 import { agoText } from "../words.ts"
 import { type Action, badge, button, facts, section, stateBadge } from "./parts.ts"
 

@@ -1,6 +1,6 @@
 /** Small pieces that several pages use. Markup only: what a button does is in its `data-` attributes. */
 import { type Child, type Element, h } from "../element.ts"
-import type { Tone } from "../picture.ts"
+import type { Tone } from "../overview.ts"
 
 /** Sent when the button is pressed, after the question in `confirm` if there is one. */
 export interface Action {

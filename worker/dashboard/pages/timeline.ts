@@ -1,7 +1,7 @@
 /** The history of states and events. A cursor shows the state at one instant. */
 import { type Element, h } from "../element.ts"
 import { type Lane, lanesOf, stateAt } from "../lanes.ts"
-import type { TimelineEntry } from "../picture.ts"
+import type { TimelineEntry } from "../overview.ts"
 import { timeText } from "../words.ts"
 import { badge, section, table } from "./parts.ts"
 

@@ -4,15 +4,15 @@ import { eventSentence, incidentLanes, subjectLane } from "../../../protocol/eve
 import type { ClusterWitness } from "../../cluster/cluster.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
+import type { TimelineEntry } from "../../dashboard/overview.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
-import type { TimelineEntry } from "../../dashboard/picture.ts"
 import type { View } from "../../dashboard/view.ts"
 import { whatIfOf } from "../../dashboard/what-if.ts"
 import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
 import { readRegistered } from "./configuration.ts"
-import { type Described, heardAt, overviewOf } from "./picture.ts"
+import { type Described, heardAt, overviewOf } from "./overview.ts"
 
 export const pages = [
   { name: "overview", href: "./", label: "Overview" },

@@ -26,7 +26,7 @@ import type { Assignment } from "../../replicated/state.ts"
 import { fencedAfter } from "../../step/service-terms.ts"
 import { nameOf } from "../../step/step.ts"
 import { isDataLost, moveOf, siteOf } from "../../ticket/in-sync-sites.ts"
-import { oldTermsOf, isTermsOpen } from "../../ticket/open-terms.ts"
+import { isTermsOpen, oldTermsOf } from "../../ticket/open-terms.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { unheardSites } from "../../ticket/words.ts"
@@ -36,7 +36,7 @@ import { dataElsewhere } from "../replicas/accept-loss.ts"
 import { awaitedPositions } from "../replicas/candidates.ts"
 import { whyLeftToSilentSite } from "../replicas/handover.ts"
 import { preparationOf } from "../replicas/preparation.ts"
-import { isOvertaken, currentAssignment } from "../replicas/sets.ts"
+import { currentAssignment, isOvertaken } from "../replicas/sets.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
 import { type Candidacy, failbackOf, isAble, noNodeAble, targetOf } from "./candidates.ts"
@@ -350,7 +350,8 @@ function localSuspects(node: ServiceState, { service, record, view }: Situation)
  * this site gained the ticket, because that assignment needed fencing.
  */
 function remoteSuspects(node: ServiceState, { service, record, ticket }: Situation): readonly NodeId[] {
-  const ownBefore = record.assignment !== undefined && ticketStatusOf(record.assignment.epoch) === ticket.epoch
+  const ownBefore =
+    record.assignment !== undefined && ticketStatusOf(record.assignment.epoch) === ticket.epoch
   const proven = ownBefore || ticket.proven.includes(service.name)
   const released = ticket.releasedEpoch >= ticket.epoch - 1
   // An old file may have put the service on another ticket, or on a ticket with more sites.

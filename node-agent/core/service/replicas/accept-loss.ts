@@ -6,10 +6,10 @@ import { ringVersion } from "../../ring/token.ts"
 import { type Refusal, refused } from "../../step/effects.ts"
 import type { OperatorCommand } from "../../step/events.ts"
 import { isWithoutTicket, newestSet, siteOf } from "../../ticket/in-sync-sites.ts"
-import { isInReach } from "../../ticket/mandate.ts"
+import { isInReach } from "../../ticket/ticket-lease.ts"
 import type { Reason } from "../coordinator/reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
-import { noSet, currentAssignment } from "./sets.ts"
+import { currentAssignment, noSet } from "./sets.ts"
 
 type AcceptLoss = OperatorCommand & { readonly kind: "service-accept-loss" }
 

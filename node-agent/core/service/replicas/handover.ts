@@ -22,8 +22,8 @@ import {
   sendHeartbeatNow,
 } from "../../ticket/in-sync-sites.ts"
 import { isTermsOpen } from "../../ticket/open-terms.ts"
-import { updateTicket } from "../../ticket/pledges.ts"
 import { otherSitesOf } from "../../ticket/set-voters.ts"
+import { updateTicket } from "../../ticket/site-vote.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, needsTicket } from "../../ticket/votes.ts"
 import { isLossAccepted, unheardSites } from "../../ticket/words.ts"
@@ -146,7 +146,9 @@ function isAbleAt(node: ServiceState, service: ServiceConfig, site: SiteId, need
   const reported = abilityAt(node, service, site)
   const set = newestSet(node, service)
   if (reported === undefined || set === undefined || reported.isPaused === true) return false
-  return needed === "ready" ? reported.readyFor === set.number : reported.able.some((id) => set.nodes.includes(id))
+  return needed === "ready"
+    ? reported.readyFor === set.number
+    : reported.able.some((id) => set.nodes.includes(id))
 }
 
 /** The voters' reports (RS19) have not arrived, so another site may have newer data. */

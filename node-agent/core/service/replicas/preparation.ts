@@ -8,7 +8,7 @@ import type { Assignment, ServiceRecord } from "../../replicated/state.ts"
 import { isDeparting, isPresentElsewhere, moveOf } from "../../ticket/in-sync-sites.ts"
 import type { Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { currentAssignment, setOf, reportedBy } from "./sets.ts"
+import { currentAssignment, reportedBy, setOf } from "./sets.ts"
 
 /** Time limit in ms for the preparation. Half of the margin that a leaving node has on top of its stops. */
 export const preparedWithin = millis(15_000)

@@ -8,7 +8,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { isWitnessVoter, ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
 import { elapsed, type Instant, type NodeId, type SiteId } from "../../../../protocol/units.ts"
-import { ticketLease, restTtl } from "../../../../protocol/witness/lease.ts"
+import { restTtl, ticketLease } from "../../../../protocol/witness/lease.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { witnessTrouble } from "../../quorum/witness-trouble.ts"
 import { isInMaintenance, isInStandby } from "../../replicated/apply.ts"
@@ -66,7 +66,9 @@ export function readinessAt(
   now: Instant,
 ): Readiness | undefined {
   const reported = sites.get(site)?.replicas.get(name)?.readiness
-  return reported && elapsed(reported.at, now) <= heartbeatsFresh * config.timings.wanHeartbeat ? reported : undefined
+  return reported && elapsed(reported.at, now) <= heartbeatsFresh * config.timings.wanHeartbeat
+    ? reported
+    : undefined
 }
 
 /** Only the coordinator posts regularly. Until it has seen the vote, the longer takeover is assumed. */

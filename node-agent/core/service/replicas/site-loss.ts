@@ -118,7 +118,8 @@ function outcomeAt(
   now: Instant,
 ): Survived | NotSurvived {
   const { config, self } = node
-  const reported = site === self.site ? readinessHere(node, service, now) : readinessAt(node, service, site, now)
+  const reported =
+    site === self.site ? readinessHere(node, service, now) : readinessAt(node, service, site, now)
   if (reported?.kind === "unready")
     return described(node, reported, reported.cause === "primary-unheard" && site === self.site ? lost : site)
   const nodes = stillInSync(node, service, reported)

@@ -14,7 +14,7 @@ import { silentVoters } from "../../ticket/set-voters.ts"
 import { needsTicket, witnessVoter } from "../../ticket/votes.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { silenceOf, sitesOfTicket } from "./readiness.ts"
-import { currentAssignment, setOf, reportedBy } from "./sets.ts"
+import { currentAssignment, reportedBy, setOf } from "./sets.ts"
 import { siteLossOf } from "./site-loss.ts"
 import type { SiteWatch } from "./state.ts"
 

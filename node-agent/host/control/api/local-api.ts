@@ -28,7 +28,7 @@ import { monotonicNow } from "../../kernel/clock.ts"
 import type { HistoryEntry } from "../history/history.ts"
 import type { HostStatus, StatusReport, UnprovedStop } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
-import type { FailedStop } from "../services/former-services.ts"
+import type { FailedStop } from "../services/old-services.ts"
 
 /** Names the user who gave a command, percent-encoded. Only used for the history. */
 export const userHeader = "quorumbeat-user"

@@ -5,7 +5,7 @@
 
 import { quorumUntil } from "../../../../node-agent/core/quorum/rights.ts"
 import type { NodeState } from "../../../../node-agent/core/state.ts"
-import { ticketUntil, needsTicket } from "../../../../node-agent/core/ticket/votes.ts"
+import { needsTicket, ticketUntil } from "../../../../node-agent/core/ticket/votes.ts"
 import { type Host, trueTime } from "../../../../node-agent/simulation/machine.ts"
 import { type RingId, ringKey, sameRing } from "../../../../protocol/units.ts"
 
@@ -19,10 +19,15 @@ export interface Right {
 }
 
 /**
- * The rights that the node uses if no other event comes. `voiceName`: name of the quorum lease of its
+ * The rights that the node uses if no other event comes. `quorumLeaseName`: name of the quorum lease of its
  * site.
  */
-export function rightsOf(host: Host, node: NodeState, quorumLeaseName: string, now: number): readonly Right[] {
+export function rightsOf(
+  host: Host,
+  node: NodeState,
+  quorumLeaseName: string,
+  now: number,
+): readonly Right[] {
   const rights: Right[] = []
   const voice = quorumUntil(node)
   if (voice === undefined || node.view === undefined) return rights

@@ -55,7 +55,13 @@ describe("[S23] a status is degraded while", () => {
   /** A whole cluster with one service, which these nodes are unable to run. */
   function unable(cause: Inability, ...nodes: readonly number[]): NodeStatus {
     const node = nodeInView(configOf("1x3", { service: [service("web", floating)] }), [1, 2, 3])
-    const reported = { phase: "stopped", epoch: undefined, reason: "", cause, detail: `${cause} there` } as const
+    const reported = {
+      phase: "stopped",
+      epoch: undefined,
+      reason: "",
+      cause,
+      detail: `${cause} there`,
+    } as const
     const phases = new Map(node.view?.phases)
     for (const id of nodes) phases.set(nodeId(id), new Map([[serviceName("web"), reported]]))
     if (node.view !== undefined) node.view = { ...node.view, phases }

@@ -3,9 +3,9 @@ import { describe, expect, test } from "vitest"
 import { hasQuorum, quorumUntil } from "../../../../node-agent/core/quorum/rights.ts"
 import {
   holdsTicket,
-  ticketUntil,
   needsTicket,
   serviceUntil,
+  ticketUntil,
 } from "../../../../node-agent/core/ticket/votes.ts"
 import { epoch, incarnation, nodeId } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"

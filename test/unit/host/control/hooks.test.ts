@@ -27,7 +27,14 @@ interface Overview {
 }
 
 /** The part of a status that transitions use. */
-function status({ peer = "alive", ring, voice = true, mandate = true, service = "running", owner }: Overview) {
+function status({
+  peer = "alive",
+  ring,
+  voice = true,
+  mandate = true,
+  service = "running",
+  owner,
+}: Overview) {
   return {
     node: { name: "a1", site: "a" },
     ring: ring === undefined ? undefined : { id: ring, members: ["a1", "a2"], representative: "a1" },

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import { readAuthorities } from "../../../../node-agent/host/files/authorities.ts"
-import { Authority } from "../../../support/certificates.ts"
+import { Authority } from "../../../support/equipment/certificates.ts"
 import { temporaryDirectory } from "../fixtures.ts"
 
 function read(text: string) {

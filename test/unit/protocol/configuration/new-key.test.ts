@@ -22,7 +22,7 @@ import {
   witness,
 } from "../../../support/config-builder.ts"
 import { importPatched } from "../../../support/patched.ts"
-import { patch } from "../../../support/taken-out.ts"
+import { patch } from "../../../support/removed-rules.ts"
 
 const added = `
   colour: optional("colour", plainName, "").with({ since: 5 }),

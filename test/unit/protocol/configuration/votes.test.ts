@@ -5,10 +5,10 @@ import type { SplitPolicy } from "../../../../protocol/configuration/cluster.ts"
 import {
   expectedVotes,
   majority,
-  ticketMajority,
-  ticketVoters,
   rivalQuorums,
   siteLayout,
+  ticketMajority,
+  ticketVoters,
   type VoteLayout,
   type VotingConfig,
   viewStanding,

@@ -29,8 +29,8 @@ import {
 } from "../../../../protocol/witness/summaries.ts"
 import {
   mandate,
-  releaseOfTicket,
   releaseOfQuorum,
+  releaseOfTicket,
   tag,
   voice,
   waited,

@@ -5,8 +5,8 @@ import { documentAge, entryOf } from "../../../../worker/arbiter/arbiter.ts"
 import {
   emptyState,
   mandate,
-  releaseOfTicket,
   releaseOfQuorum,
+  releaseOfTicket,
   rules,
   submission,
   TestArbiter,

@@ -4,7 +4,7 @@ import { epoch, millis, sameRing } from "../../../../protocol/units.ts"
 import type { LeaseAnswer, LeaseClaim, LeaseHolder, LeaseName } from "../../../../protocol/witness/lease.ts"
 import { type ArbiterState, arbitrate, entryOf, type Submission } from "../../../../worker/arbiter/arbiter.ts"
 import type { LeaseEntry } from "../../../../worker/arbiter/lease-rules.ts"
-import { emptyState, mandate, releaseOfTicket, releaseOfQuorum, submission, voice } from "./builder.ts"
+import { emptyState, mandate, releaseOfQuorum, releaseOfTicket, submission, voice } from "./builder.ts"
 
 /** The tag that a claim names: the entry's current one, an older one, or none. */
 type Sight = "current" | "older" | "none"

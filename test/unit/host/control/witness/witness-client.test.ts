@@ -17,7 +17,7 @@ import {
   type Reply,
   replyType,
 } from "../../../../../protocol/witness/summaries.ts"
-import { Authority } from "../../../../support/certificates.ts"
+import { Authority } from "../../../../support/equipment/certificates.ts"
 import { clusterConfig, eventually, inMilliseconds, summaryOf, temporaryDirectory } from "../../fixtures.ts"
 
 describe("a summary posted to the witness", () => {

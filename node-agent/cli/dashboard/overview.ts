@@ -1,0 +1,131 @@
+/** The status of a node as the dashboard shows it. */
+
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { formatLink, linksOf } from "../../../protocol/configuration/spare-links.ts"
+import type { LinkRow, NodeRow, Overview, ServiceRow, TicketRow } from "../../../worker/dashboard/overview.ts"
+import type { NodeStatus } from "../../core/status.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { nextFailureLines } from "../status/headline.ts"
+import { siteLossWords } from "../status/site-loss.ts"
+import { judge } from "../status/verdict.ts"
+
+/** `now` is this machine's wall-clock time. */
+export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: number): Overview {
+  const { status } = answer
+  const verdict = judge(answer)
+  const { witness, node } = status
+  return {
+    cluster: status.cluster,
+    from: node.name,
+    verdict: {
+      kind: verdict.kind,
+      problems: [...verdict.not_running, ...verdict.faults, ...verdict.threats, ...verdict.site_loss],
+      next: nextFailureLines(status, { ...verdict, threats: [] }),
+    },
+    services: status.services.map((service) => serviceRow(service, status, config)),
+    nodes: nodeRows(status, now),
+    sites:
+      status.sites.length < 2
+        ? []
+        : status.sites.map(({ name, state, heard_ms }) => ({ name, state, heardAt: before(now, heard_ms) })),
+    tickets: status.rights.mandates.map((mandate) => ticketRow(mandate, config)),
+    witness:
+      witness.state === "none"
+        ? undefined
+        : { state: witness.state, detail: witness.reason ?? answer.witness_location ?? "" },
+    maintenance: status.maintenance,
+    links: linkRows(status),
+    addresses: config.nodes
+      .filter(({ site }) => site === node.site)
+      .map((each) => ({ node: each.name, links: linksOf(each).map(formatLink) })),
+  }
+}
+
+function before(now: number, ago: number | undefined): number | undefined {
+  return ago === undefined ? undefined : now - ago
+}
+
+function serviceRow(
+  service: NodeStatus["services"][number],
+  { peers, node, outlook = [] }: NodeStatus,
+  config: ClusterConfig,
+): ServiceRow {
+  const { name, state, owner, ticket, reason, failures, preferred, maintenance, replicas = [] } = service
+  const outlookHere = outlook.find((each) => each.service === name)
+  const able = config.services.find((each) => each.name === name)?.nodes ?? []
+  const here = [
+    { id: node.id, name: node.name, canRun: !node.standby },
+    ...peers
+      .filter(({ site }) => site === node.site)
+      .map((peer) => ({ id: peer.id, name: peer.name, canRun: peer.state === "alive" && !peer.standby })),
+  ]
+  return {
+    ...{ name, state, owner, ticket, maintenance },
+    next: outlookHere?.next_node ?? (outlookHere?.next_site && `site ${outlookHere.next_site}`),
+    remarks: [
+      ...failures.map((each) => `failures on ${each.node}: ${each.count} of ${service.migration_threshold}`),
+      ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
+      ...(reason === undefined ? [] : [reason]),
+      ...(service.site_loss === undefined
+        ? []
+        : siteLossWords(service.site_loss).map((text, index) => (index === 0 ? `site loss ${text}` : text))),
+    ],
+    replicas: replicas.map((replica) => ({
+      node: replica.node,
+      role: replica.role,
+      inSync: replica.in_sync,
+    })),
+    targets: here
+      .filter(
+        ({ id, name: target, canRun }) => canRun && target !== owner && able.some((each) => each === id),
+      )
+      .map(({ id, name: target }) => ({ id, name: target })),
+  }
+}
+
+/** This node comes first. */
+function nodeRows({ node, membership, peers, services }: NodeStatus, now: number): readonly NodeRow[] {
+  const own: NodeRow = {
+    ...{ id: node.id, name: node.name, site: node.site, standby: node.standby, isHere: true },
+    state: membership === "operational" ? "alive" : membership,
+    heardAt: undefined,
+    needsConfirmation: false,
+  }
+  const others = peers.map(
+    ({ id, name, site, state, standby, heard_ms }): NodeRow => ({
+      ...{ id, name, site, state, standby, isHere: site === node.site },
+      heardAt: before(now, heard_ms),
+      needsConfirmation: state !== "alive" && services.some((service) => waitsFor(service, name)),
+    }),
+  )
+  return [own, ...others]
+}
+
+function waitsFor({ reason_code, reason_nodes = [] }: NodeStatus["services"][number], name: string): boolean {
+  return reason_code === "needs-confirmation" && reason_nodes.includes(name)
+}
+
+function ticketRow(
+  { ticket, held, holder, epoch }: NodeStatus["rights"]["mandates"][number],
+  { tickets }: ClusterConfig,
+): TicketRow {
+  const sites = tickets.find(({ name }) => name === ticket)?.sites ?? []
+  return { name: ticket, holder, epoch, targets: held ? sites.filter((site) => site !== holder) : [] }
+}
+
+/** The inbound direction is measured here; the outbound direction is reported by the peer. */
+function linkRows({ node, peers }: NodeStatus): readonly LinkRow[] {
+  return peers.flatMap((peer) =>
+    peer.links.flatMap((link): LinkRow[] => [
+      {
+        ...{ from: peer.name, to: node.name, link: link.link, state: link.in.state, rttMs: link.rtt_ms },
+        ...{ jitterMs: link.in.jitter_ms, lossPercent: link.in.loss_percent, reason: link.reason },
+      },
+      {
+        ...{ from: node.name, to: peer.name, link: link.link, rttMs: link.rtt_ms },
+        state: link.out?.state ?? "unknown",
+        ...{ jitterMs: link.out?.jitter_ms, lossPercent: link.out?.loss_percent, reason: undefined },
+      },
+    ]),
+  )
+}

@@ -1,0 +1,295 @@
+/**
+ * The site's vote for a ticket (SPEC M3-M7; `pledge` in names), bound to one site for a duration. A
+ * vote is an ordered message. Every member stores it before it is sent to the claimant, and it is in
+ * the memo if the view needs the witness. A member treats the site as bound until TTL' after its own latest
+ * delivery. Between two votes, the higher number wins; for equal numbers, the later expiry.
+ */
+
+import {
+  after,
+  type Epoch,
+  epoch,
+  type Instant,
+  type Millis,
+  type NodeId,
+  type Ticket,
+} from "../../../protocol/units.ts"
+import type { Message } from "../replicated/messages.ts"
+import type { DurableVote } from "../step/durable.ts"
+import { report } from "../step/notices.ts"
+import { log, markWrite, persist, withEntry } from "../step/step.ts"
+import { afterMemo } from "./acts.ts"
+import type { SiteVote, TicketState, TicketsState, TicketsStep } from "./state.ts"
+import { risen } from "./stored.ts"
+import { voteDuration } from "./votes.ts"
+
+type VoteMessage = Message & { readonly kind: "pledge" }
+
+type WithdrawalMessage = Message & { readonly kind: "unpledge" }
+
+/** The site that this site's vote is bound to; undefined: the vote is free. */
+export function boundTo(state: TicketState, now: Instant): SiteVote | undefined {
+  return state.pledge !== undefined && state.pledge.until > now ? state.pledge : undefined
+}
+
+export function updateTicket(
+  node: TicketsState,
+  ticket: Ticket,
+  change: (state: TicketState) => Partial<TicketState>,
+): void {
+  const state = node.tickets.get(ticket)
+  if (state !== undefined) node.tickets = withEntry(node.tickets, ticket, { ...state, ...change(state) })
+}
+
+/** A coordinator's claims end with its role and with its view. The next ones wait for the site's turn. */
+export function endClaims(node: TicketsState): void {
+  for (const ticket of node.tickets.keys()) updateTicket(node, ticket, () => ({ claimingSince: undefined }))
+}
+
+/**
+ * At receipt: stores a vote that is not on the disk yet. Returns the write to wait for; undefined:
+ * none.
+ */
+export function storeVote(step: TicketsStep, message: VoteMessage): number | undefined {
+  const { node } = step
+  const { ticket, site, number, epoch: at } = message
+  const stored = node.durable.state.pledges.find((pledge) => pledge.ticket === ticket)
+  const known =
+    stored !== undefined && stored.site === site && stored.number === number && stored.epoch === at
+  if (!known) writeVote(step, { ticket, site, number, epoch: at })
+  return node.durable.written < node.durable.pledgeWrite ? node.durable.pledgeWrite : undefined
+}
+
+function writeVote(step: TicketsStep, pledge: DurableVote): void {
+  const { node } = step
+  const { pledges, tickets } = node.durable.state
+  const known = tickets.find((entry) => entry.ticket === pledge.ticket)
+  const entry = risen(pledge.ticket, known, { epoch: pledge.epoch, pledgeNumber: pledge.number })
+  const pledgeWrite = persist(step, {
+    pledges: [...pledges.filter((each) => each.ticket !== pledge.ticket), pledge],
+    tickets: [...tickets.filter((each) => each.ticket !== pledge.ticket), entry],
+  })
+  markWrite(node, { pledgeWrite })
+}
+
+/** Every member has the vote on its disk, so the coordinator answers the claimant. */
+export function afterVote(step: TicketsStep, origin: NodeId, message: VoteMessage): void {
+  const { node, now } = step
+  const { ticket, site, number, epoch: at, request } = message
+  const before = node.tickets.get(ticket)
+  const bound = before === undefined ? undefined : boundTo(before, now)
+  const mine = origin === node.self.id
+  if (mine && bound !== undefined && bound.site !== site) {
+    // One coordinator checks before it orders, so this is never expected. The vote is bound elsewhere
+    // and is not sent.
+    log(step, "error", "pledge-conflict", { ticket, bound: bound.site, asked: site })
+    updateTicket(node, ticket, (state) => ({
+      ordering: state.ordering?.number === number ? undefined : state.ordering,
+      pledgeNumber: Math.max(state.pledgeNumber, number),
+    }))
+    return
+  }
+  // The other members use only the number, because the origin checked the expiry by its own clock, and theirs
+  // may be slightly behind.
+  noteVote(step, message)
+  if (site !== node.self.site) {
+    reportGivenAway(step, before)
+    updateTicket(node, ticket, (state) => abandoned(state, now))
+  }
+  if (!mine) return
+  updateTicket(node, ticket, (state) => (state.ordering?.number === number ? { ordering: undefined } : {}))
+  if (request.node === node.self.id)
+    afterMemo(step, { kind: "own-vote", ticket, epoch: at, request: request.id })
+  else afterMemo(step, { kind: "pledge-answer", to: request.node, ticket, epoch: at, request: request.id })
+}
+
+/** The site voted for another site. Its own claim ends, and its next claim has a higher epoch. */
+function abandoned(state: TicketState, now: Instant): Partial<TicketState> {
+  return {
+    ...givenAway(now),
+    givenUp: maxEpoch(state.givenUp, state.epoch),
+    heardEpoch: maxEpoch(state.heardEpoch, state.epoch),
+  }
+}
+
+/**
+ * Gives up every ticket that the site holds or claims, because no member knows whether it was given up
+ * before (SPEC V12).
+ */
+export function abandonTickets(step: TicketsStep): void {
+  for (const state of step.node.tickets.values()) {
+    reportGivenAway(step, state)
+    updateTicket(step.node, state.ticket, (each) => abandoned(each, step.now))
+  }
+}
+
+/** A view ordered this vote, but a member did not deliver it. It still binds the site. */
+export function voteRecovered(step: TicketsStep, message: VoteMessage): void {
+  storeVote(step, message)
+  noteVote(step, message)
+}
+
+/** The higher number wins. A number identifies one vote, so another site under the same number is ignored. */
+function displaces(pledge: Pick<SiteVote, "site" | "number">, known: SiteVote | undefined): boolean {
+  if (known === undefined || pledge.number > known.number) return true
+  return pledge.number === known.number && pledge.site === known.site
+}
+
+function noteVote(step: TicketsStep, message: VoteMessage): void {
+  const { node, now } = step
+  const { ticket, site, number, epoch: at } = message
+  updateTicket(node, ticket, (state) => ({
+    knownEpoch: epoch(Math.max(state.knownEpoch, at)),
+    heardEpoch: epoch(Math.max(state.heardEpoch, at)),
+    pledgeNumber: Math.max(state.pledgeNumber, number),
+    pledge: displaces({ site, number }, state.pledge)
+      ? { site, number, epoch: at, until: after(now, voteDuration(node)) }
+      : state.pledge,
+  }))
+}
+
+/**
+ * The release was received and is not delivered yet. From here on this member no longer counts votes
+ * for the ticket. The coordinator informs the voters when it delivers the release, that is, after every
+ * member has received it. Other members may deliver it much later (SPEC M11).
+ */
+function heardWithdrawal(step: TicketsStep, { ticket, site, epoch: at }: WithdrawalMessage): void {
+  const { node, now } = step
+  if (site !== node.self.site) return
+  const before = node.tickets.get(ticket)
+  if ((before?.epoch ?? 0) <= at) reportGivenAway(step, before)
+  updateTicket(node, ticket, (state) => ({
+    givenUp: maxEpoch(state.givenUp, at),
+    heardEpoch: maxEpoch(state.heardEpoch, at),
+    ...(state.epoch <= at ? givenAway(now) : {}),
+  }))
+}
+
+/**
+ * At receipt of a release by the own site: every member stores it before any voter learns of it,
+ * because a member that was away still has live votes (SPEC M11). Returns the write to wait for;
+ * undefined: none.
+ */
+export function storeWithdrawal(step: TicketsStep, message: WithdrawalMessage): number | undefined {
+  const { node } = step
+  const { ticket, site, epoch: at } = message
+  heardWithdrawal(step, message)
+  if (site !== node.self.site) return undefined
+  const { tickets } = node.durable.state
+  const known = tickets.find((entry) => entry.ticket === ticket)
+  if (at > (known?.givenUp ?? 0)) {
+    const others = tickets.filter((each) => each.ticket !== ticket)
+    const pledgeWrite = persist(step, { tickets: [...others, risen(ticket, known, { givenUp: at })] })
+    markWrite(node, { pledgeWrite })
+  }
+  return node.durable.written < node.durable.pledgeWrite ? node.durable.pledgeWrite : undefined
+}
+
+/**
+ * The site that held the vote gave the ticket up, so the vote is free at once. After a restart a voter
+ * does not know this, and waits.
+ */
+export function afterWithdrawal(step: TicketsStep, message: WithdrawalMessage): void {
+  const { ticket, site, epoch: at, stopped } = message
+  heardWithdrawal(step, message)
+  updateTicket(step.node, ticket, (state) => ({
+    pledge: state.pledge?.site === site && state.pledge.epoch <= at ? undefined : state.pledge,
+    releasedEpoch: stopped ? maxEpoch(state.releasedEpoch, at) : state.releasedEpoch,
+    // This epoch was only observed, not voted for, so another site's failed claim does not end a vote that is
+    // being renewed (SPEC M6).
+    heardEpoch: maxEpoch(state.heardEpoch, at),
+  }))
+}
+
+/**
+ * Other members or the memo know this vote. It binds the site for at least `remaining` from now, and is
+ * stored.
+ */
+export function adoptVote(
+  step: TicketsStep,
+  ticket: Ticket,
+  pledge: Omit<DurableVote, "ticket">,
+  remaining: Millis,
+): void {
+  const { node, now } = step
+  const state = node.tickets.get(ticket)
+  if (state === undefined) return
+  const until = after(now, remaining)
+  const { site, number, epoch: at } = pledge
+  const known = state.pledge
+  if (!displaces(pledge, known) || (known?.number === number && known.until >= until)) return
+  updateTicket(node, ticket, () => ({
+    pledge: { site, number, epoch: at, until },
+    pledgeNumber: Math.max(state.pledgeNumber, number),
+    knownEpoch: maxEpoch(state.knownEpoch, at),
+    heardEpoch: maxEpoch(state.heardEpoch, at),
+  }))
+  const stored = node.durable.state.pledges.find((each) => each.ticket === ticket)
+  if (stored === undefined || stored.number < number) writeVote(step, { ticket, site, number, epoch: at })
+}
+
+export function maxEpoch(a: Epoch, b: Epoch): Epoch {
+  return a > b ? a : b
+}
+
+/** Reports a ticket that ends early, by an operator's order or by a vote for another site. */
+function reportGivenAway(step: TicketsStep, state: TicketState | undefined): void {
+  const { node } = step
+  if (state?.gainedAt === undefined || node.view?.coordinator !== node.self.id) return
+  report(step, "mandate-released", `${state.ticket}/${node.self.site}`, `epoch ${state.epoch}`)
+}
+
+/**
+ * A live change removes the ticket. An epoch above all of its epochs is stored, because a ticket of this name
+ * may come back (SPEC LC18).
+ */
+export function removeTicket(step: TicketsStep, state: TicketState): void {
+  reportGivenAway(step, state)
+  storeHigherEpoch(step, state)
+}
+
+/** All other sites of the ticket are destroyed. Services start at an epoch above theirs (SPEC LC21). */
+export function keepAlone(step: TicketsStep, state: TicketState): void {
+  const knownEpoch = storeHigherEpoch(step, state)
+  updateTicket(step.node, state.ticket, () => ({ knownEpoch }))
+}
+
+/** Stores an epoch above all that are known of the ticket, if it had any, and returns it. */
+function storeHigherEpoch(step: TicketsStep, state: TicketState): Epoch {
+  const { ticket } = state
+  const highest = maxEpoch(state.knownEpoch, state.heardEpoch)
+  const { tickets } = step.node.durable.state
+  const known = tickets.find((each) => each.ticket === ticket)
+  const entry = risen(ticket, known, { ...state, epoch: epoch(highest === 0 ? 0 : highest + 1) })
+  persist(step, { tickets: [...tickets.filter((each) => each.ticket !== ticket), entry] })
+  return entry.epoch
+}
+
+/** Removed tickets and their epochs, for other sites that may reuse a name. Undefined if there are none. */
+export function removedTickets({
+  tickets,
+  durable,
+}: TicketsState): readonly (readonly [Ticket, Epoch])[] | undefined {
+  const removed = durable.state.tickets.filter(({ ticket }) => !tickets.has(ticket))
+  return removed.length === 0 ? undefined : removed.map(({ ticket, epoch }) => [ticket, epoch])
+}
+
+export function noteRemovedTickets(
+  step: TicketsStep,
+  reported: ReturnType<typeof removedTickets> = [],
+): void {
+  const { node } = step
+  for (const [ticket, at] of reported) {
+    updateTicket(node, ticket, ({ heardEpoch }) => ({ heardEpoch: maxEpoch(heardEpoch, at) }))
+    const { tickets } = node.durable.state
+    const known = tickets.find((each) => each.ticket === ticket)
+    if (node.tickets.has(ticket) || at <= (known?.epoch ?? 0)) continue
+    const others = tickets.filter((each) => each !== known)
+    persist(step, { tickets: [...others, risen(ticket, known, { epoch: at })] })
+  }
+}
+
+/** State of a ticket that was just given up. */
+function givenAway(now: Instant): Partial<TicketState> {
+  return { epoch: epoch(0), votes: new Map(), gainedAt: undefined, proven: [], otherSeen: now }
+}

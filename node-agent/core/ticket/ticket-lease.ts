@@ -1,0 +1,461 @@
+/**
+ * The ticket (SPEC M; `mandate` in names): which site runs a ticket's services. While a site holds or
+ * wants a ticket, the coordinator of a view with quorum keeps asking every voter for its vote. The site
+ * holds the ticket as long as a majority of votes is live; each vote is timed from the first sending of
+ * its request.
+ */
+
+import { voteRenewal } from "../../../protocol/configuration/checks/timings.ts"
+import { ticketMajority, ticketVoters } from "../../../protocol/configuration/votes.ts"
+import {
+  after,
+  elapsed,
+  epoch,
+  type Instant,
+  instant,
+  type Millis,
+  millis,
+  type NodeId,
+  type SiteId,
+  type Ticket,
+} from "../../../protocol/units.ts"
+import { ticketLease } from "../../../protocol/witness/lease.ts"
+import { sendSiteMessage, sendToSite } from "../link/site-messages.ts"
+import { hasQuorum, layoutsOf, siteStanding } from "../quorum/rights.ts"
+import { isHeldUp } from "../quorum/view.ts"
+import { waitedOut, waitedOutAt } from "../quorum/watch.ts"
+import { postSoon } from "../quorum/witness-state.ts"
+import { markOf } from "../ring/marks.ts"
+import { order } from "../ring/token.ts"
+import { type Derivation, keeping } from "../step/derived.ts"
+import { report } from "../step/notices.ts"
+import { withEntry } from "../step/step.ts"
+import { moveOf } from "./in-sync-sites.ts"
+import { highestEpoch, isOfNoUse } from "./open-terms.ts"
+import { boundTo, updateTicket } from "./site-vote.ts"
+import type { TicketState, TicketsState, TicketsStep, VoteRequest } from "./state.ts"
+import { needsMemo } from "./ticket-memo.ts"
+import { holdsTicket, needsTicket } from "./votes.ts"
+import { isWaking, witnessVotes } from "./waking.ts"
+import { trackWords } from "./words.ts"
+
+/** Requests that may still be answered. Older ones are dropped. */
+const requestsMax = 24
+
+/**
+ * Coordinator of a view with quorum: renews tickets that the site holds and claims those that it wants.
+ */
+export function driveTickets(step: TicketsStep): void {
+  const { node, now } = step
+  for (const state of node.tickets.values()) {
+    if (!needsTicket(node, state.ticket)) continue
+    if (state.claimingSince === undefined && state.nextClaim > now) continue
+    if (!wantsToClaim(step, state)) {
+      if (state.claimingSince !== undefined)
+        updateTicket(node, state.ticket, () => ({ claimingSince: undefined }))
+      continue
+    }
+    if (state.nextClaim > now) continue
+    if (hasClaimTimedOut(node, state, now)) standBack(step, state)
+    else claim(step, state)
+  }
+}
+
+/**
+ * Renewals without a majority after which a site stops claiming, so that two claimants cannot block
+ * each other.
+ */
+const timeout = { first: 4, others: 2 }
+
+function hasClaimTimedOut(node: TicketsState, state: TicketState, now: Instant): boolean {
+  if (state.claimingSince === undefined || holdsTicket(node, state, now)) return false
+  if (lacksOnlyOwnVote(node, state, now)) return false
+  const renewals = rankOf(node, state) === 0 ? timeout.first : timeout.others
+  return elapsed(state.claimingSince, now) > renewals * node.config.timings.renewal
+}
+
+/**
+ * Frees the site's own vote for the other claimant. Votes that were collected for this epoch are void.
+ */
+function standBack(step: TicketsStep, state: TicketState): void {
+  const { node, now } = step
+  const { renewal } = node.config.timings
+  const holdOff = after(now, millis(2 * (rankOf(node, state) + 1) * renewal))
+  updateTicket(node, state.ticket, () => ({ holdOff, claimingSince: undefined, nextClaim: holdOff }))
+  const { ticket, epoch: at } = state
+  order(step, { kind: "unpledge", ticket, site: node.self.site, epoch: at, stopped: false, next: undefined })
+}
+
+/** Position among the ticket's sites: the first one is preferred. */
+function rankOf(node: TicketsState, state: TicketState): number {
+  return Math.max(0, sitesOf(node, state).indexOf(node.self.site))
+}
+
+function isForOwnSite(node: TicketsState, state: TicketState): boolean {
+  return sitesOf(node, state).includes(node.self.site)
+}
+
+function sitesOf(node: TicketsState, { ticket }: TicketState): readonly SiteId[] {
+  return node.config.tickets.find(({ name }) => name === ticket)?.sites ?? []
+}
+
+/**
+ * True if the site renews the ticket, or if a claim may succeed: its own vote is free, it is this site's
+ * turn, and a majority is reachable.
+ */
+export function wantsToClaim(step: TicketsStep, state: TicketState): boolean {
+  const { node, now } = step
+  if (!isForOwnSite(node, state)) return false
+  if (moveOf(node, state.ticket) !== undefined)
+    return holdsTicket(node, state, now) && isPreparing(node, state)
+  if (state.handover === "left") return false
+  if (isOfNoUse(node, state.ticket)) return false
+  if (holdsTicket(node, state, now)) return true
+  // This is the usual case at a site without the ticket, so it precedes the more expensive checks.
+  if (isBoundToOther(node, state, now)) return false
+  // The site's own vote for its last claim was ordered but not yet delivered. A disk may be full or hung.
+  if (state.ordering !== undefined && state.nextClaim <= now) return false
+  // A site in maintenance starts nothing, so it leaves the ticket to others (SPEC S17).
+  if (node.ordered.maintenance === true) return false
+  // A site that lost its stored votes has lost its epochs too. By the end of its voting pause, it has
+  // received the epochs of the other sites.
+  if (!mayVote(node, now)) return false
+  if (state.holdOff !== undefined && state.holdOff > now) return false
+  // A claim in progress no longer waits for a preferred site. Others may already have voted for it.
+  const isClaiming = state.claimingSince !== undefined
+  const from = isClaiming ? unseenFrom(node, state, millis(0)) : claimFrom(node, state)
+  return now >= from && isInReach(step, state)
+}
+
+/** A primary takes writes while it prepares for a move, so its ticket is renewed until then (SPEC RS14). */
+function isPreparing({ config, ordered, view }: TicketsState, { ticket }: TicketState): boolean {
+  return ordered.services.some(({ service, assignment }) => {
+    if (assignment === undefined || assignment.revoked || !view?.members.includes(assignment.owner))
+      return false
+    const primary = view.replicas.get(service)?.get(assignment.owner)?.primary
+    const isOfTicket = config.services.some((each) => each.name === service && each.ticket === ticket)
+    return isOfTicket && primary?.epoch === assignment.epoch && primary.isPrepared !== true
+  })
+}
+
+/** Whether a claim may succeed, because no other site can hold the ticket as far as this one knows. */
+export function isInReach(step: TicketsStep, state: TicketState): boolean {
+  const { node, now } = step
+  if (isBoundToOther(node, state, now)) return false
+  return votesInReach(step, state) >= ticketMajority(node.config, state.ticket)
+}
+
+function isBoundToOther(node: TicketsState, state: TicketState, now: Instant): boolean {
+  const to = boundTo(state, now) ?? state.ordering
+  return to !== undefined && to.site !== node.self.site
+}
+
+/** Whether the site leaves a ticket that it could get to others, because it cannot use it (SPEC RS21). */
+export function isLeftForData(step: TicketsStep, state: TicketState): boolean {
+  const { node, now } = step
+  if (!isForOwnSite(node, state) || holdsTicket(node, state, now)) return false
+  const isLeft = state.handover === "left" || isOfNoUse(node, state.ticket)
+  return isLeft && now >= claimFrom(node, state) && isInReach(step, state)
+}
+
+/** A holder is treated as gone after this many missing heartbeats of the site that reported it. */
+const heartbeatsMissing = 3
+
+/**
+ * Sites claim in the ticket's order of preference, at fixed intervals from when a holder was last seen. A
+ * silent site is skipped, and gets its turn again when it becomes reachable.
+ */
+function claimFrom(node: TicketsState, state: TicketState): Instant {
+  const better = sitesOf(node, state)
+    .slice(0, rankOf(node, state))
+    .flatMap((site) => {
+      const other = node.sites.get(site)
+      return other?.silent === true ? [] : [other?.heardSince ?? instant(0)]
+    })
+  const wait = millis(better.length * node.config.timings.claimStagger)
+  return instant(Math.max(unseenFrom(node, state, wait), ...better.map((since) => after(since, wait))))
+}
+
+function unseenFrom(node: TicketsState, state: TicketState, wait: Millis): Instant {
+  const { wanHeartbeat } = node.config.timings
+  const bound =
+    state.pledge !== undefined && state.pledge.site !== node.self.site ? state.pledge.until : undefined
+  // With three sites, two become free at the same time, and the preferred one claims first.
+  if (sitesOf(node, state).length > 2 && bound !== undefined) return after(bound, wait)
+  if (state.otherSeen !== undefined)
+    return after(state.otherSeen, millis(heartbeatsMissing * wanHeartbeat + wait))
+  return after(node.view?.activateAt ?? instant(Number.POSITIVE_INFINITY), wait)
+}
+
+function votesInReach(step: TicketsStep, state: TicketState): number {
+  return sitesInReach(step, state) + Number(witnessVotes(step.node, state) && witnessInReach(step, state))
+}
+
+/** Number of sites whose votes this site may get, with its own. */
+function sitesInReach({ node, now }: TicketsStep, state: TicketState): number {
+  return ticketVoters(node.config, state.ticket).filter((voter) => {
+    if (voter.kind === "witness") return false
+    if (voter.site === node.self.site) return true
+    const { heard, reported, bound } = node.sites.get(voter.site) ?? {}
+    // It may hold the ticket. A site that has just started would claim above its epoch, without success.
+    if (reported !== true) return false
+    const to = bound?.get(state.ticket)
+    // A site that claims as well may give up. So this site waits as long as the claimant's vote for
+    // itself may bind.
+    const isRival = to !== undefined && to.site === voter.site && !to.held
+    if (to !== undefined && to.site !== node.self.site && !isRival && to.until > now) return false
+    return heard !== undefined && elapsed(heard, now) < node.config.timings.wanSilent
+  }).length
+}
+
+/**
+ * True if the witness's lease is vacant, ours, or waited out. An unknown lease may be vacant, if the
+ * witness answers at all.
+ */
+export function witnessInReach(step: TicketsStep, state: TicketState): boolean {
+  const { node, now } = step
+  const name = ticketLease(state.ticket)
+  const lease = node.witness.watches.get(name)?.lease
+  if (node.witness.failures > 2 || node.witness.lastReply === undefined) return false
+  if (lease?.holder === undefined) return true
+  if (lease.holder.kind === "site" && lease.holder.site === node.self.site) return true
+  return waitedOut(node, name, now) !== undefined
+}
+
+function claim(step: TicketsStep, state: TicketState): void {
+  const { node, now } = step
+  const held = holdsTicket(node, state, now)
+  const isDecided = held || lacksOnlyOwnVote(node, state, now)
+  const at =
+    isDecided || (state.epoch > 0 && state.epoch >= state.heardEpoch)
+      ? state.epoch
+      : epoch(highestEpoch(node, state) + 1)
+  updateTicket(node, state.ticket, () => ({
+    epoch: at,
+    heardEpoch: epoch(Math.max(at, state.heardEpoch)),
+    nextClaim: after(now, millis((held ? 1 : 2) * voteRenewal(node.config.timings))),
+    claimingSince: held ? undefined : (state.claimingSince ?? now),
+  }))
+  if (!held || isWaking(node, state, now) || needsMemo(node, state, now)) postSoon(node)
+  const isOwnLast = !held && !hasOtherVotes(node, { ...state, epoch: at }, now)
+  for (const voter of ticketVoters(node.config, state.ticket)) {
+    if (voter.kind === "witness" || (isOwnLast && voter.site === node.self.site)) continue
+    const id = noteRequest(step, state.ticket, voter.site, at)
+    if (voter.site === node.self.site)
+      answerVoteRequest(step, node.self.id, { ticket: state.ticket, site: node.self.site, epoch: at, id })
+    else askSite(step, voter.site, { id, ticket: state.ticket, site: node.self.site, epoch: at })
+  }
+}
+
+/**
+ * Whether the other votes needed for a majority have arrived. The site withholds its own vote until then, so
+ * that it can still vote for another site that wins theirs. A site that has voted for itself votes for no
+ * other at that epoch (SPEC M6, M10).
+ */
+function hasOtherVotes(node: TicketsState, state: TicketState, now: Instant): boolean {
+  const others = [...state.votes].filter(
+    ([voter, vote]) => voter !== node.self.site && vote.epoch === state.epoch && vote.until > now,
+  )
+  return others.length >= ticketMajority(node.config, state.ticket) - 1
+}
+
+/** The site can complete its majority itself, so the claim continues while the other votes last. */
+function lacksOnlyOwnVote(node: TicketsState, state: TicketState, now: Instant): boolean {
+  return state.epoch > state.knownEpoch && hasOtherVotes(node, state, now)
+}
+
+function noteRequest(step: TicketsStep, ticket: Ticket, voter: string, at: TicketState["epoch"]): number {
+  const { node, now } = step
+  const id = node.incarnation * requestsOfStart + node.nextRequest
+  node.nextRequest = (node.nextRequest + 1) % requestsOfStart
+  updateTicket(node, ticket, (state) => {
+    const kept = [...state.requests].slice(-requestsMax)
+    return { requests: withEntry(new Map(kept), id, { voter, sent: now, epoch: at }) }
+  })
+  return id
+}
+
+/**
+ * The number of request ids per incarnation. An answer may arrive long after its request, because it waits
+ * for the memo, and must not match a request of a later incarnation.
+ */
+const requestsOfStart = 2 ** 21
+
+function askSite(step: TicketsStep, site: SiteId, request: VoteRequest): void {
+  const { checksum, confirmed } = markOf(step.node)
+  const own = confirmed ? { configuration: checksum } : { file: checksum }
+  const ttl = step.node.config.timings.mandateTtl
+  sendToSite(step, site, { kind: "pledge-request", ...request, voter: site, ...own, ttl })
+}
+
+/**
+ * Coordinator: orders the vote that `request` asks for, or answers why not. A site without quorum does
+ * not answer.
+ */
+export function answerVoteRequest(step: TicketsStep, from: NodeId, request: VoteRequest): void {
+  const { node, now } = step
+  const state = node.tickets.get(request.ticket)
+  if (state === undefined || !hasQuorum(node, now) || node.view?.coordinator !== node.self.id) return
+  if (isHeldUp(node.view)) return
+  const refusal = refusalOf(step, state, request)
+  if (refusal !== undefined) {
+    const answer = { granted: false, epoch: request.epoch, known: state.knownEpoch, reason: refusal }
+    if (from !== node.self.id)
+      sendSiteMessage(step, from, {
+        kind: "pledge-answer",
+        id: request.id,
+        ticket: request.ticket,
+        ...answer,
+      })
+    return
+  }
+  const number = pledgeNumber(node, state, request, now)
+  const { ticket, site, epoch: at, id } = request
+  updateTicket(node, ticket, () => ({ ordering: { site, epoch: at, number } }))
+  order(step, { kind: "pledge", ticket, site, number, epoch: at, request: { node: from, id } })
+}
+
+function refusalOf(step: TicketsStep, state: TicketState, request: VoteRequest): string | undefined {
+  const { node, now } = step
+  const bound = boundTo(state, now)
+  if (differs(node, request)) return "configuration-differs"
+  if (isCountedLonger(node, request)) return "counted-longer"
+  if (bound !== undefined && bound.site !== request.site) return "pledged-to-other"
+  if (state.ordering !== undefined && state.ordering.site !== request.site) return "pledging-to-other"
+  if (!mayVote(node, now)) return "amnesia"
+  // If several sites claim at once, the other voters choose one, and this site can then vote for it.
+  if (state.claimingSince !== undefined && request.site !== node.self.site) return "claims-itself"
+  // A vote that is being ordered is treated as given. A returning member may bring an old vote of the site,
+  // which binds the site but is not renewed.
+  const { pledge, ordering, knownEpoch } = state
+  const highest = Math.max(knownEpoch, ordering?.epoch ?? 0)
+  const isRenewal = [pledge, ordering].some(
+    (vote) => vote?.site === request.site && vote.epoch === request.epoch && vote.epoch === highest,
+  )
+  return isRenewal || request.epoch > highest ? undefined : "epoch-too-low"
+}
+
+/**
+ * Each site derives votes and durations from its own configuration. After a live change at either site, both
+ * need the same one, whether a ring ordered it or, after a lost record, it came from a file (SPEC LC7).
+ */
+function differs(
+  node: TicketsState,
+  { site, voter = node.self.site, configuration, file }: VoteRequest,
+): boolean {
+  const { checksum, confirmed } = markOf(node)
+  // The claimant's file places this node in another site, so the vote would be counted for that site.
+  if (voter !== node.self.site) return true
+  if (site === node.self.site || (!confirmed && configuration === undefined)) return false
+  return (configuration ?? file) !== checksum
+}
+
+/** The vote TTL of releases that do not send one, unless their file sets another. */
+const oldTtl = millis(10_000)
+
+/**
+ * A claimant with another file or other defaults may rely on the vote for longer than it binds this site, and
+ * then gets no vote. No other voter would prevent a second holder, because the witness's vote may be idle
+ * (SPEC M2, M12).
+ */
+function isCountedLonger(
+  node: TicketsState,
+  { site, configuration, file, ttl = oldTtl }: VoteRequest,
+): boolean {
+  if (site === node.self.site || (configuration ?? file) === markOf(node).checksum) return false
+  return ttl > node.config.timings.mandateTtl
+}
+
+/** Members that lost their record are left out here: the view needs quorum without them (SPEC M9). */
+function mayVote(node: TicketsState, now: Instant): boolean {
+  const { view } = node
+  if (view === undefined) return false
+  const remembering = view.voters.filter((member) => (view.amnesia.get(member) ?? now) <= now)
+  const standing = siteStanding(layoutsOf(node, view), remembering)
+  return (
+    standing.kind === "majority-alone" ||
+    (standing.kind === "needs-witness" && view.voice.deadline !== undefined && view.voice.deadline > now)
+  )
+}
+
+/**
+ * A renewed vote keeps its number. A new one gets a number above all that are known and all that an
+ * earlier view can have given.
+ */
+function pledgeNumber(node: TicketsState, state: TicketState, request: VoteRequest, now: Instant): number {
+  const { ordering } = state
+  if (ordering !== undefined) return ordering.epoch === request.epoch ? ordering.number : ordering.number + 1
+  const bound = boundTo(state, now)
+  const renewed = bound !== undefined && bound.epoch === request.epoch && bound.number === state.pledgeNumber
+  return renewed ? bound.number : Math.max(state.pledgeNumber + 1, firstNumber(node))
+}
+
+/**
+ * Numbers stay below 2^53: 19 bits of quorum epoch, 24 of ring sequence, 10 for the votes of one view.
+ */
+const votesOfView = 2 ** 10
+
+const ringSequences = 2 ** 24
+
+/**
+ * Quorate views are ordered by quorum epoch and ring sequence, and so are the vote numbers that they issue. A
+ * vote that a broken view ordered, and that no other member received, is therefore never mistaken for a vote
+ * of a later view.
+ */
+function firstNumber(node: TicketsState): number {
+  const sequence = Math.min(node.view?.ring.sequence ?? 0, ringSequences - 1)
+  return (node.ordered.voiceEpoch * ringSequences + sequence) * votesOfView
+}
+
+/**
+ * Records on every member when the site gains or loses the ticket. Fencing delays are timed from the gain
+ * (SPEC S3).
+ */
+export function trackTickets(step: TicketsStep): void {
+  for (const state of step.node.tickets.values()) {
+    if (!needsTicket(step.node, state.ticket)) continue
+    noteGainOrLoss(step, state)
+    trackWords(step, state.ticket)
+  }
+}
+
+function noteGainOrLoss(step: TicketsStep, state: TicketState): void {
+  const { node, now } = step
+  const held = holdsTicket(node, state, now)
+  if (held === (state.gainedAt !== undefined)) return
+  updateTicket(node, state.ticket, () => ({ gainedAt: held ? now : undefined, proven: [] }))
+  if (node.view?.coordinator !== node.self.id) return
+  const subject = `${state.ticket}/${node.self.site}`
+  if (held) report(step, "mandate-gained", subject, `epoch ${state.epoch}`)
+  else report(step, "mandate-lost", subject, `epoch ${state.epoch}`)
+}
+
+/**
+ * Coordinator: no service of the ticket runs here, so the ticket goes to the site `next`. `stopped` means
+ * that no owner at any site can still act. Without it, the next site has to fence for itself.
+ */
+export function releaseTicket(
+  step: TicketsStep,
+  state: TicketState,
+  { next, stopped }: { readonly next: SiteId; readonly stopped: boolean },
+): void {
+  const { node, now } = step
+  const { ticket, epoch: at } = state
+  updateTicket(node, ticket, () => ({ holdOff: after(now, millis(3 * node.config.timings.claimStagger)) }))
+  order(step, { kind: "unpledge", ticket, site: node.self.site, epoch: at, stopped, next })
+}
+
+const occasions: Derivation<TicketsState, readonly (Instant | undefined)[]> = {
+  parts: ({ config, self, view, tickets, sites, witness }) => [config, self, view, tickets, sites, witness],
+  derive: (node) => {
+    const value = [...node.tickets.values()].flatMap((state) => {
+      if (!needsTicket(node, state.ticket)) return []
+      const bound = state.pledge?.site === node.self.site ? undefined : state.pledge?.until
+      return [state.nextClaim, bound, waitedOutAt(node, ticketLease(state.ticket)), claimFrom(node, state)]
+    })
+    return { value, until: undefined }
+  },
+}
+
+/** When the coordinator has work for a ticket. Includes instants that have passed. */
+export const ticketOccasions = keeping(occasions)

@@ -1,0 +1,124 @@
+// Debian's Redis on two machines with real agents, run by the OCF agent. Each machine is a container, whose first process
+// is the agent. When that is killed, everything on the machine dies immediately.
+
+import { spawn } from "node:child_process"
+import { once } from "node:events"
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { expect, it } from "vitest"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { waitFor } from "../../support/cluster/waiting.ts"
+import { useLab } from "../lab.ts"
+
+const names = ["a1", "a2"]
+const cache = serviceName("cache")
+const timeout = 60_000
+const floating = "10.98.0.50"
+const password = "of-the-test"
+
+const settings = [
+  ...["bind * -::*", `requirepass ${password}`, `masterauth ${password}`, "dir /var/lib/redis"],
+  ...["appendonly yes", "repl-diskless-sync-delay 0", ""],
+]
+const timeouts = { start_timeout_ms: 120_000, stop_timeout_ms: 120_000, monitor_timeout_ms: 60_000 }
+
+const lab = useLab({
+  name: "redis",
+  sites: [{ name: "a", nodes: names, tieBreaker: "a2" }],
+  hasWitness: false,
+  machines: {
+    isContainer: true,
+    disks: {
+      data: { place: "/var/lib/redis", owner: "redis", bytes: 100 * 2 ** 20 },
+      configuration: { place: "/etc/redis", owner: "redis" },
+      run: { place: "/run/redis", owner: "redis" },
+    },
+  },
+  services: [
+    {
+      name: cache,
+      keys: { replicas: true, proof: "gate" },
+      resources: [
+        { kind: "ocf", name: "redis", agent: "ocf:heartbeat:redis", ...timeouts },
+        { kind: "ip", name: "address", address: `${floating}/24` },
+      ],
+    },
+  ],
+  companions: ({ machines }) => {
+    machines.addGuest("client")
+    for (const machine of machines.all)
+      writeFileSync(join(machine.folder("configuration"), "redis.conf"), settings.join("\n"))
+  },
+})
+
+type Shown = StatusAnswer["status"]["services"][number]
+
+function shown(what: string, holds: (service: Shown) => boolean): Promise<string> {
+  let last = ""
+  const instead = (): string => last
+  return waitFor({ what, limit: timeout, interval: 100, instead }, async () => {
+    for (const agent of lab.cluster.agents) {
+      const service = (await agent.status())?.status.services.find(({ name }) => name === cache)
+      if (service === undefined) continue
+      last = JSON.stringify([service.state, service.reason, service.replicas])
+      if (service.owner !== undefined && holds(service)) return service.owner
+    }
+    return undefined
+  })
+}
+
+const isInSync = ({ state, replicas = [] }: Shown): boolean =>
+  state === "running" &&
+  replicas.every((each) => each.in_sync) &&
+  replicas
+    .map(({ role }) => role)
+    .sort()
+    .join() === "following,primary"
+
+/** Runs commands at the virtual IP over one connection, and returns one reply for each. */
+function ask(...commands: readonly string[]): readonly string[] {
+  const script = `printf '%s\\n' "$@" | REDISCLI_AUTH=${password} timeout 5 redis-cli -h ${floating}`
+  return lab.machines
+    .of("client")
+    .run("sh", "-c", script, "ask", ...commands)
+    .trim()
+    .split("\n")
+}
+
+it("[RD1] what a replica has confirmed outlives the machine of the primary, which returns as a replica", async () => {
+  // Without a2, a1 has no quorum.
+  expect(await shown("the data on both machines", isInSync)).toBe("a1")
+  const keys = Array.from({ length: 50 }, (_, index) => `key${index}`)
+  const answers = ask(...keys.map((key) => `SET ${key} ${key}`), "WAIT 1 5000")
+  expect(answers.at(-1)).toBe("1")
+  await lab.agent("a1").kill()
+  await shown("a2 is the primary", ({ state, owner }) => state === "running" && owner === "a2")
+  expect(ask(...keys.map((key) => `GET ${key}`))).toEqual(keys)
+  lab.agent("a1").start()
+  await shown("the machine is back and in sync", isInSync)
+})
+
+it("[RD2] a move loses no write that was acknowledged", async () => {
+  const first = await shown("both in sync", isInSync)
+  const target = names.find((name) => name !== first) ?? ""
+  const write = ["redis-cli", "-h", floating, "-r", "-1", "-i", "0.01", "INCR", "counter"]
+  const writer = spawn("ip", ["netns", "exec", lab.machines.network.name("client"), ...write], {
+    env: { ...process.env, REDISCLI_AUTH: password },
+    stdio: ["ignore", "pipe", "ignore"],
+  })
+  let answers = ""
+  writer.stdout.on("data", (text) => {
+    answers += text
+  })
+  const ended = once(writer, "exit")
+  await waitFor({ what: "100 writes", limit: timeout }, () => answers.split("\n").length > 100 || undefined)
+  await lab
+    .agent(first)
+    .command({ kind: "service-move", service: cache, to: nodeId(lab.agent(target).node.id) })
+  await shown("the service moved", ({ state, owner }) => state === "running" && owner === target)
+  writer.kill()
+  await ended
+  const acknowledged = Math.max(...answers.split("\n").map(Number).filter(Number.isInteger))
+  expect(Number(ask("GET counter")[0])).toBeGreaterThanOrEqual(acknowledged)
+})

@@ -1,0 +1,65 @@
+// The Debian package for this machine's architecture: its contents, and its lifecycle on a machine with systemd, which is a container
+// here. `npm run test:vm -- i6300esb:package` shows the same lifecycle in a virtual machine.
+
+import { execFileSync, spawnSync } from "node:child_process"
+import { copyFileSync, readFileSync } from "node:fs"
+import { join } from "node:path"
+import { afterAll, beforeAll, expect, it } from "vitest"
+import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
+import { makeDebian, type SmallDebian } from "../../vm/debian-image.ts"
+import { missingSteps, packageSteps } from "../../vm/verdict.ts"
+
+const limit = 300_000
+const workplace = await createWorkplace("debian")
+let debian: SmallDebian
+
+beforeAll(async () => {
+  debian = await makeDebian(workplace, "none")
+}, limit)
+
+afterAll(() => removeWorkplace(workplace))
+
+it("the program runs on the Node in it, and calls the C library", () => {
+  const program = join(debian.contents, "usr/lib/quorumbeat")
+  const run = (...parameters: readonly string[]): string =>
+    execFileSync(join(program, "quorumbeat-node"), parameters, { cwd: program, encoding: "utf8", env: {} })
+  expect(run("quorumbeat.js", "version")).toMatch(/^quorumbeat .* \(Node 24\./)
+  const call = `import("koffi").then(({ default: koffi }) => console.log(koffi.load("libc.so.6").func("int getpid()")() === process.pid))`
+  expect(run("--input-type=module", "-e", call)).toBe("true\n")
+})
+
+it("it has neither npm nor what only a witness needs", () => {
+  const contents = execFileSync("dpkg-deb", ["-c", debian.file], { encoding: "utf8" })
+  expect(contents).toContain("./usr/bin/quorumbeat -> ../lib/quorumbeat/quorumbeat.js")
+  expect(contents).not.toMatch(/workerd|wrangler|\/npm|witness\.js/)
+})
+
+it("it is installed, started, killed, upgraded, removed and purged, while a second node keeps the service running", {
+  timeout: 2 * limit,
+}, () => {
+  const words = ["--register=no", "--keep-unit", "--private-network", "--boot", "-D", debian.root]
+  const { error } = spawnSync("systemd-nspawn", words, { timeout: limit, killSignal: "SIGKILL" })
+  const lines = readFileSync(join(debian.root, "var/log/scenario"), "utf8").split("\n")
+  expect({ error, missing: missingSteps(lines, packageSteps), lines }).toEqual({ missing: [], lines })
+})
+
+it("lintian finds no errors", () => {
+  // Lintian would look at Node for most of its time, which is as its makers publish it, and then at the manual pages, which all
+  // come from one function.
+  const { contents } = debian
+  const judged = join(workplace.directory, "judged.deb")
+  copyFileSync("/bin/true", join(contents, "usr/lib/quorumbeat/quorumbeat-node"))
+  const others = "find usr/share/man/man1 -type f ! -name quorumbeat.1.gz -delete"
+  const script = `${others}; find etc usr -type f -exec md5sum {} + >DEBIAN/md5sums`
+  execFileSync("sh", ["-ec", script], { cwd: contents })
+  execFileSync("dpkg-deb", ["--root-owner-group", "-Zgzip", "-z1", "--build", contents, judged])
+  const found = execFileSync(
+    "lintian",
+    ["--allow-root", "--fail-on", "none", "--tag-display-limit", "0", judged],
+    {
+      encoding: "utf8",
+      env: { ...process.env, LC_ALL: "C.UTF-8" },
+    },
+  )
+  expect(found.split("\n").filter((line) => line.startsWith("E:"))).toEqual([])
+})

@@ -1,0 +1,67 @@
+// The README's smallest real cluster, set up step by step with the commands and the configuration shown there, and then the
+// commands of the manual on it.
+
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { afterAll, beforeAll, expect, it } from "vitest"
+import { waitFor } from "../../support/cluster/waiting.ts"
+import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
+import { blocksOf } from "../../support/pages/pages.ts"
+import { ReadmeCluster } from "../../support/pages/readme-cluster.ts"
+
+const timeout = 30_000
+
+let workplace: Workplace
+let cluster: ReadmeCluster
+
+beforeAll(async () => {
+  workplace = await createWorkplace("docs")
+  cluster = new ReadmeCluster(workplace)
+  await cluster.setUp()
+})
+
+afterAll(async () => {
+  await cluster.end()
+  removeWorkplace(workplace)
+})
+
+async function addressAnswers(): Promise<void> {
+  await waitFor({ what: "the floating address answers", limit: timeout }, async () => {
+    const { status } = await cluster.on("own", "ping -c 1 -W 1 10.0.0.50")
+    return status === 0 || undefined
+  })
+}
+
+it("the README's cluster answers at its virtual IP", addressAnswers)
+
+it("its status has the lines and columns of the example in docs/operating.md", async () => {
+  const labelsOf = (text: string): readonly string[] =>
+    text
+      .split("\n")
+      .flatMap((line) => /^[a-z ]+?(?= {2})|^[A-Z]{4}.*/.exec(line)?.[0].replaceAll(/ +/g, " ") ?? [])
+  const example = blocksOf("docs/operating.md").find(({ text }) => text.includes("membership "))
+  const { output } = await cluster.on("a1", "quorumbeat status")
+  expect(labelsOf(example?.text ?? "")).not.toEqual([])
+  expect(labelsOf(output)).toEqual(expect.arrayContaining([...labelsOf(example?.text ?? "")]))
+})
+
+it.each(["docs/operating.md", "docs/alerts.md", "docs/http-api.md"])(
+  "%s: its commands work on that cluster, one after the other",
+  async (page) => {
+    const blocks = blocksOf(page)
+    expect(blocks.filter(({ machines }) => machines.length > 0)).not.toEqual([])
+    for (const block of blocks) {
+      if (block.text.startsWith("# alerts.toml"))
+        writeFileSync(join(workplace.directory, "own/home/alerts.toml"), block.text)
+      await cluster.run(block)
+    }
+    await cluster.healthy()
+  },
+)
+
+it("the other machine has the address after the owner's power is cut", async () => {
+  const { output } = await cluster.on("a1", "quorumbeat status --json")
+  const [{ owner }] = JSON.parse(output).status.services
+  await cluster.cutPower(owner)
+  await addressAnswers()
+})

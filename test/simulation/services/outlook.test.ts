@@ -1,0 +1,143 @@
+/** The outlook in the status comes true: the node is powered off in virtual time, and the outcome is compared. */
+import fc from "fast-check"
+import { expect, test } from "vitest"
+import { judge } from "../../../node-agent/cli/status/verdict.ts"
+import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
+import { nodeId } from "../../../protocol/units.ts"
+import { calmRing } from "../../support/calm.ts"
+import { accepted, oneSite, type Plain, parse, service } from "../../support/config-builder.ts"
+import { selfLease } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
+
+function settled(nodes: number, services: Readonly<Record<string, Plain>>, seed = 3): World {
+  const listed = Object.entries(services).map(([name, more]) =>
+    service(name, "proof" in more ? more : { ...selfLease, ...more }),
+  )
+  const config = accepted(parse({ ...oneSite(nodes), service: listed, timings: calmRing }))
+  const world = new World(config, { seed, serviceDelay: 50 })
+  world.start()
+  world.run(8_000)
+  return world
+}
+
+const statusIn = (world: World, id: number): NodeStatus =>
+  statusOf(world.core(id), localTime(world.host(id), world.now))
+
+const verdictOf = (status: NodeStatus) =>
+  judge({ age_ms: 0, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer)
+
+/** Powers the node off. Returns the forecast and the actual new owner of each of its services. */
+function loseNode(world: World, lost: number, asked: number) {
+  const outlook = (statusIn(world, asked).outlook ?? []).filter(({ owner }) => owner === `n${lost}`)
+  world.powerOff(lost)
+  world.run(8_000)
+  const ownerOf = (name: string) => world.active(name).flatMap((id) => (id === lost ? [] : [`n${id}`]))[0]
+  return {
+    forecast: outlook.map(({ service: name, next_node, threats }) => ({
+      name,
+      node: next_node,
+      stops: threats.length > 0,
+    })),
+    actual: outlook.map(({ service: name }) => ({
+      name,
+      node: ownerOf(name),
+      stops: ownerOf(name) === undefined,
+    })),
+  }
+}
+
+test("[S30] a service that follows another one survives the loss of their node", () => {
+  const world = settled(3, { app: { only_with: ["db"] }, db: {} })
+  expect(verdictOf(statusIn(world, 2))).toMatchObject({ kind: "healthy", threats: [], limits: [] })
+  const { forecast, actual } = loseNode(world, 1, 2)
+  expect(actual.map(({ node }) => node)).toEqual(["n2", "n2"])
+  expect(forecast).toEqual(actual)
+})
+
+test("[S28] a service is lost together with the one that it starts after", () => {
+  const world = settled(3, { app: { after: ["db"] }, db: { nodes: ["n1"] } })
+  expect(verdictOf(statusIn(world, 2)).limits).toEqual([
+    "if n1 is lost, app stops: starts after db",
+    "if n1 is lost, db stops: no other node may run it",
+  ])
+  const { forecast, actual } = loseNode(world, 1, 2)
+  expect(actual.map(({ node }) => node)).toEqual([undefined, undefined])
+  expect(forecast).toEqual(actual)
+})
+
+test("a service waits as long as the fencing of the one that it starts after", () => {
+  const outlookWith = (db: Plain) => statusIn(settled(3, { app: { after: ["db"] }, db }), 2).outlook ?? []
+  const [app, db] = outlookWith({ self_lease_margin_ms: 5_000 })
+  expect(app?.takeover_ms).toBeGreaterThan(5_000)
+  expect(app?.takeover_ms).toBe(db?.takeover_ms)
+  expect(outlookWith({ proof: "operator" })[0]).toMatchObject({
+    takeover_ms: undefined,
+    threats: [{ loss: "n1", reason: "starts after db", by_design: true }],
+  })
+})
+
+test("standby warns of exactly the services that find no other node", () => {
+  const world = settled(3, {
+    app: { only_with: ["db"] },
+    db: {},
+    web: { after: ["dns"] },
+    dns: { nodes: ["n1"] },
+  })
+  const request = world.command(2, { kind: "node-standby", node: nodeId(1) })
+  world.run(2_000)
+  expect(world.answers.find((each) => each.request === request)?.result.message).toBe(
+    "node-standby is ordered; dns stops, because no other node may run it; web stops, because it starts after dns",
+  )
+})
+
+const relations = ["none", "none", "after", "only_with", "anti_affinity"] as const
+
+/** Each service has a relation to each earlier one, so there is no cycle. The file lists them in any order. */
+const clusters = fc.integer({ min: 3, max: 5 }).chain((size) => {
+  const names = Array.from({ length: size }, (_, index) => `n${index + 1}`)
+  const drawn = fc.record({
+    nodes: fc.oneof(fc.constant(names), fc.shuffledSubarray(names, { minLength: 1 })),
+    related: fc.array(fc.constantFrom(...relations), { minLength: 4, maxLength: 4 }),
+    position: fc.nat(9),
+  })
+  return fc.record({
+    size: fc.constant(size),
+    services: fc.array(drawn, { minLength: 2, maxLength: 5 }).map((all) => {
+      const services = all.map(({ nodes, related, position }, index) => {
+        const lists = relations.flatMap((relation) => {
+          const others = related
+            .slice(0, index)
+            .flatMap((each, other) => (each === relation ? [`s${other}`] : []))
+          return relation === "none" || others.length === 0 ? [] : [[relation, others]]
+        })
+        return { name: `s${index}`, position, more: { nodes, ...Object.fromEntries(lists) } as Plain }
+      })
+      services.sort((a, b) => a.position - b.position)
+      return Object.fromEntries(services.map(({ name, more }) => [name, more]))
+    }),
+    standby: fc.subarray([1, 2, 3], { maxLength: 1 }),
+    pick: fc.nat(20),
+  })
+})
+
+test("every outlook of a drawn cluster comes true when the node is lost", () => {
+  const outcomes = new Set<boolean>()
+  const property = fc.property(clusters, ({ size, services, standby, pick }) => {
+    const listed = Object.entries(services).map(([name, more]) => service(name, { ...selfLease, ...more }))
+    // Some draws contradict themselves (SPEC C18).
+    fc.pre(parse({ ...oneSite(size), service: listed }).kind === "ok")
+    const world = settled(size, services, pick)
+    for (const id of standby) world.command(1, { kind: "node-standby", node: nodeId(id) })
+    world.run(standby.length * 3_000)
+    const owners = Object.keys(services).flatMap((name) => world.active(name))
+    const lost = owners[pick % owners.length]
+    fc.pre(lost !== undefined)
+    const { forecast, actual } = loseNode(world, lost, 1 + (pick % size))
+    expect(forecast).toEqual(actual)
+    for (const { stops } of actual) outcomes.add(stops)
+  })
+  fc.assert(property, { seed: 1, numRuns: 50 })
+  expect(outcomes).toEqual(new Set([true, false]))
+})

@@ -1,0 +1,86 @@
+/** [O7] The error that an operator gets when the target of a command cannot take the work. */
+import { expect, test } from "vitest"
+import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
+import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
+import { calmConfigOf } from "../../support/calm.ts"
+import { service } from "../../support/config-builder.ts"
+import { selfLease } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
+
+const ledger = serviceName("ledger")
+
+function formed(layout: "1x3" | "2x3"): World {
+  const world = new World(calmConfigOf(layout), { seed: 1 })
+  world.start()
+  expect(world.runUntil(() => world.active("ledger").join() === "1", 30_000)).toBe(true)
+  world.run(3000)
+  return world
+}
+
+function answerTo(world: World, command: OperatorCommand): string {
+  const request = world.command(1, command)
+  const answer = () => world.answers.find((each) => each.request === request)?.result
+  world.runUntil(() => answer() !== undefined, 15_000)
+  const { kind, message } = answer() ?? { kind: "none", message: "" }
+  return `${kind}: ${message}`
+}
+
+test("[O7] a ticket stays if the other site is down, or has no quorum", () => {
+  const world = formed("2x3")
+  const epoch = world.epochOf(1, "ledger")
+  const move = { kind: "ticket-move", ticket: ticketName("main"), to: siteId("south") } as const
+  world.powerOff(5, 6)
+  world.run(10_000)
+  expect(answerTo(world, move)).toBe(
+    "refused: site south has no quorum, so ticket main and its services stay here",
+  )
+  world.powerOff(4)
+  world.run(10_000)
+  expect(answerTo(world, move)).toBe(
+    "refused: site south is unreachable, so ticket main and its services stay here",
+  )
+  expect(world.epochOf(1, "ledger")).toBe(epoch)
+  world.start(4, 5, 6)
+  world.run(20_000)
+  expect(answerTo(world, move)).toBe("done: ticket-move is ordered")
+  expect(world.runUntil(() => [4, 5, 6].includes(world.active("ledger")[0] ?? 0), 10_000)).toBe(true)
+})
+
+test("[O7] a ticket moves for those of its services that have a node there", () => {
+  const archive = service("archive", { ...selfLease, nodes: ["n1", "n4"] })
+  const world = new World(calmConfigOf("2x3", { service: [archive, service("ledger", selfLease)] }), {
+    seed: 1,
+  })
+  world.start()
+  expect(world.runUntil(() => world.active("archive").length === 1, 30_000)).toBe(true)
+  world.run(3000)
+  world.powerOff(4)
+  world.run(10_000)
+  const move = { kind: "ticket-move", ticket: ticketName("main"), to: siteId("south") } as const
+  expect(answerTo(world, move)).toBe(
+    "done: ticket-move is ordered; archive will wait there, because no node that may run it is up",
+  )
+  expect(world.runUntil(() => [5, 6].includes(world.active("ledger")[0] ?? 0), 15_000)).toBe(true)
+})
+
+test("[O7] a preference for a node that is away is accepted, and the answer says what happens", () => {
+  const world = formed("1x3")
+  world.powerOff(3)
+  world.run(10_000)
+  const move = { kind: "service-move", service: ledger, to: nodeId(3) } as const
+  expect(answerTo(world, { ...move, once: true })).toBe("refused: n3 is offline, so ledger stays")
+  expect(answerTo(world, move)).toBe(
+    "done: service-move is ordered; n3 is offline, so ledger moves there once that is resolved",
+  )
+  expect(world.active("ledger")).toEqual([1])
+  expect(answerTo(world, { kind: "node-standby", node: nodeId(2) })).toBe("done: node-standby is ordered")
+  expect(answerTo(world, { kind: "node-standby", node: nodeId(1) })).toBe(
+    "done: node-standby is ordered; ledger stops, because n2 is in standby, n3 is offline",
+  )
+  world.run(2000)
+  expect(answerTo(world, { kind: "service-start", service: ledger })).toContain(
+    "no node of this site is able to run ledger now: n1 is in standby, n2 is in standby, n3 is offline",
+  )
+  world.start(3)
+  expect(world.runUntil(() => world.active("ledger").join() === "3", 20_000)).toBe(true)
+})

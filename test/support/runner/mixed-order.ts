@@ -1,0 +1,82 @@
+/**
+ * The order of test files. End-to-end tests mostly wait and most others compute, so they take turns. Then the files that run
+ * at the same time use the CPUs evenly. The longest files start first, so that none of them runs alone at the end.
+ */
+import { relative, resolve } from "node:path"
+import { BaseSequencer, type TestSpecification } from "vitest/node"
+
+const root = resolve(import.meta.dirname, "../../..")
+
+/**
+ * Files that take long, the slowest first. Vitest knows durations only from an earlier run on the same machine, and otherwise
+ * starts with the largest files. Some of these are small.
+ */
+export const longest: readonly string[] = [
+  "test/e2e/databases/postgresql-cluster.test.ts",
+  "test/simulation/model-check.test.ts",
+  "test/e2e/virtual-ips/failover.test.ts",
+  "test/simulation/mutations.test.ts",
+  "test/e2e/dashboard.test.ts",
+  "test/e2e/upgrades/rolling-upgrade.test.ts",
+  "test/e2e/upgrades/rolling-upgrade-first.test.ts",
+  "test/simulation/replicas/replicas.test.ts",
+  "test/e2e/hosts/hosts.test.ts",
+  "test/simulation/ring/size.test.ts",
+  "test/e2e/hosts/fence-devices.test.ts",
+  "test/simulation/quorum/quiet-witness.test.ts",
+  "test/simulation/ring/meshes.test.ts",
+  "test/e2e/changes/configuration-changes.test.ts",
+  "test/simulation/seeds.test.ts",
+  "test/e2e/one-site.test.ts",
+  "test/simulation/derived.test.ts",
+  "test/e2e/witness/witness.test.ts",
+  "test/e2e/spare-links.test.ts",
+  "test/e2e/two-sites.test.ts",
+  "test/e2e/links.test.ts",
+  "test/e2e/qnetd/qnetd.test.ts",
+  "test/e2e/databases/postgresql.test.ts",
+  "test/e2e/installation/npm-install.test.ts",
+  "test/e2e/installation/debian-package.test.ts",
+  "test/e2e/witness/false-witness.test.ts",
+  "test/e2e/hosts/adjusted-clocks.test.ts",
+  "test/e2e/hosts/watchdog.test.ts",
+  "test/e2e/hostile-datagrams.test.ts",
+  "test/e2e/virtual-ips/gate.test.ts",
+]
+
+export class MixedOrder extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const sorted = longestFirst(await super.sort(files))
+    const apart = ["e2e", "worker"]
+    const lists = [
+      ...apart.map((name) => sorted.filter(({ project }) => project.name === name)),
+      sorted.filter(({ project }) => !apart.includes(project.name)),
+    ]
+    const placed = lists.flatMap(spread)
+    return placed.sort((a, b) => a.place - b.place).map(({ file }) => file)
+  }
+}
+
+/** Between 0 and 1, each file's position is the share of its list's work that precedes it. */
+function spread(
+  files: readonly TestSpecification[],
+): readonly { readonly file: TestSpecification; readonly place: number }[] {
+  const total = files.reduce((sum, file) => sum + workOf(file), 0)
+  let before = 0
+  return files.map((file) => {
+    const place = before / total
+    before += workOf(file)
+    return { file, place }
+  })
+}
+
+/** A simulation takes about five times as long as other files that compute. */
+const workOf = ({ project }: TestSpecification): number => (project.name === "simulation" ? 5 : 1)
+
+function longestFirst(files: readonly TestSpecification[]): readonly TestSpecification[] {
+  const rankOf = ({ moduleId }: TestSpecification) => {
+    const rank = longest.indexOf(relative(root, moduleId))
+    return rank === -1 ? longest.length : rank
+  }
+  return files.toSorted((a, b) => rankOf(a) - rankOf(b))
+}

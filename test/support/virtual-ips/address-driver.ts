@@ -1,0 +1,52 @@
+/**
+ * A virtual IP with no cluster behind it, for tests: `start`, `stop`, `monitor` and `elsewhere` as lines on standard
+ * input, one line of output each. Started with the address, the prefix and, if one is configured, the device.
+ */
+import "../runner/keep-compiled.ts"
+import { createInterface } from "node:readline"
+import type { NodeStatus } from "../../../node-agent/core/status.ts"
+import { IpResource } from "../../../node-agent/resources/ip/driver.ts"
+import { failedCheck, failureOf } from "../../../node-agent/resources/resource.ts"
+import { millis, serviceName } from "../../../protocol/units.ts"
+import { contextOf, rightOf, signal } from "../driver-context.ts"
+
+const [address = "", prefix = "", device] = process.argv.slice(2)
+const limit = millis(5_000)
+const resource = new IpResource(
+  {
+    kind: "ip",
+    name: "address",
+    address,
+    prefix: Number(prefix),
+    device,
+    startTimeout: limit,
+    stopTimeout: limit,
+    monitorTimeout: limit,
+    monitorInterval: limit,
+  },
+  contextOf("/nowhere", { service: serviceName("floating") }, (text) => say(`printed ${text}`)),
+)
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`)
+}
+
+async function obey(line: string): Promise<void> {
+  if (line === "start") {
+    const began = performance.now()
+    const failure = await failureOf(resource.start(rightOf("0.0.1.1"), signal))
+    say(failure === undefined ? `started ${Math.round(performance.now() - began)}` : `failed ${failure}`)
+  } else if (line === "stop") say((await failureOf(resource.stop())) ?? "stopped")
+  else if (line === "elsewhere") {
+    // Only what the resource reads of a status in which another node runs the service.
+    const services = [{ name: "floating", state: "running", owner: "far", epoch: "0.0.1.0" }]
+    resource.see({ node: { name: "near" }, peers: [], services } as unknown as NodeStatus)
+    say("seen")
+  } else if (line === "monitor") {
+    const finding = await resource.monitor("0.0.1.1").catch(failedCheck)
+    say(finding.kind === "failed" ? `failed ${finding.reason}` : finding.kind)
+  } else say(`unknown ${line}`)
+}
+
+say("ready")
+createInterface({ input: process.stdin }).on("line", (line) => void obey(line))
