@@ -24,7 +24,7 @@ export function broken(invariant: string): never {
   throw new BrokenInvariant(invariant)
 }
 
-/** Closes a `switch` over a union: a new case fails to compile wherever it is not handled. */
+/** Makes a `switch` over a union exhaustive: an unhandled case fails to compile. */
 export function never(value: never): never {
   throw new BrokenInvariant(`unexpected case: ${JSON.stringify(value)}`)
 }

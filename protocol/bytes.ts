@@ -32,7 +32,7 @@ export interface ParseFault {
 const pow32 = 0x1_0000_0000
 export const u16Max = 0xffff
 export const u32Max = 0xffff_ffff
-/** For numbers that rise for years: more than 10^14 steps, and still exact in a double. */
+/** For counters that grow for years: more than 10^14 steps, and still exact in a double. */
 export const u48Max = 0xffff_ffff_ffff
 
 /** Printable ASCII has no control characters, so a log line or a shell shows what was sent. */
@@ -151,8 +151,8 @@ export class ByteReader {
 const firstBytes = 256
 
 /**
- * The buffer of the writer that finished last. The next writer uses it, because an allocation costs more than
- * the writing.
+ * The buffer of the last finished writer. The next writer reuses it, because allocating costs more than
+ * writing.
  */
 let spare: Uint8Array | undefined
 
@@ -275,7 +275,7 @@ export function joinBytes(...parts: readonly Uint8Array[]): Uint8Array {
   return joined
 }
 
-/** Size of an allocation that small arrays of bytes share. */
+/** Size of the slab that small byte arrays share. */
 const sharedBytes = 8192
 let shared = new Uint8Array(sharedBytes)
 let used = 0

@@ -1,8 +1,8 @@
 import * as v from "valibot"
 
 /**
- * An array of at most `max` elements. A longer one is refused before its elements are looked at, because a
- * document may have thousands of them and an element may cost a lot to check.
+ * An array of at most `max` elements. A longer one is refused before its elements are validated, because a
+ * document may have thousands of them and each may be expensive to check.
  */
 export function listOf<Item extends v.GenericSchema>(item: Item, max: number) {
   const list = v.array(item)

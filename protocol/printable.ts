@@ -5,7 +5,7 @@
 
 const unsafe = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu
 
-/** Without control characters except line ends, lone surrogates, and changes of the text's direction. */
+/** Has no control characters except newlines, no lone surrogates, and no text direction overrides. */
 export function printable(text: string): string {
   return text
     .replace(/\p{Cs}/gu, "\uFFFD")

@@ -54,7 +54,7 @@ export { ClusterWitness }
 
 interface Variables {
   readonly Bindings: Environment<ClusterWitness>
-  /** What the credential allows, and its name. */
+  /** The credential's scope and name. */
   readonly Variables: { scope: Scope; name: string }
 }
 
@@ -241,7 +241,7 @@ interface Granted {
   readonly name: string
 }
 
-/** What a credential allows. The deployment's own credential has scope admin in every cluster. */
+/** The permissions of a credential. The deployment's own credential has scope admin in every cluster. */
 async function authorize(
   environment: Environment<ClusterWitness>,
   cluster: string,

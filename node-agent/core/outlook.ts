@@ -33,7 +33,7 @@ export interface ServiceOutlook {
   readonly next_site: string | undefined
   /** The longest failover time. Undefined if there is no successor, or an operator has to confirm. */
   readonly takeover_ms: number | undefined
-  /** What would prove that the owner has stopped. */
+  /** The fencing that would prove that the owner has stopped. */
   readonly fencing: Safety["grade"]
   /** The takeover would need the witness's vote. */
   readonly needs_witness: boolean
@@ -134,7 +134,7 @@ function threatBy(
   return failover.leavesSite && "site" in elsewhere ? [] : [{ loss, ...failover.trouble }]
 }
 
-/** What this site would do with a service after the loss of its owner, provided that it keeps quorum. */
+/** How this site would handle a service after the loss of its owner, provided that it keeps quorum. */
 interface Failover {
   readonly to?: NodeId
   readonly takeover_ms?: number | undefined

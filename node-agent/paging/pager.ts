@@ -61,7 +61,7 @@ interface Seen {
   readonly isTaken: boolean
 }
 
-/** What the pager reads from the node's status. */
+/** The part of the node's status that the pager reads. */
 export interface Observation {
   readonly witness: "none" | "reachable" | "away"
   readonly hasVoice: boolean

@@ -1,6 +1,6 @@
 /**
- * Work that becomes due in true time. Work that is due at the same time runs in the order in which it
- * was added.
+ * Tasks scheduled in true time. Tasks that are due at the same time run in the order in which they were
+ * added.
  */
 interface Due {
   readonly at: number
@@ -10,7 +10,7 @@ interface Due {
 export class Agenda {
   readonly #due: Due[] = []
 
-  /** When the first work is due; infinity: there is none. */
+  /** When the next task is due; infinity if there is none. */
   get next(): number {
     return this.#due[0]?.at ?? Number.POSITIVE_INFINITY
   }

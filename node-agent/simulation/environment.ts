@@ -29,12 +29,12 @@ export interface Hooks {
   /** Called before a lease file is written. Returns false if the disk refuses it. */
   acceptsLease(host: Host, service: ServiceName, lease: Pick<LeaseFile, "epoch" | "right">): boolean
   leaseWritten(host: Host, service: ServiceName): void
-  /** The same right was written again. The node may have left the view in which it got the right. */
+  /** The same right was rewritten. The node may have left the view in which it got the right. */
   leaseRewritten(host: Host, service: ServiceName): void
   promoted(host: Host, service: ServiceName): void
   /** Clients can read `data` from the new primary. */
   opened(host: Host, service: ServiceName, data: Data): void
   acknowledged(host: Host, service: ServiceName, write: Write): void
-  /** All instances have written, sent and confirmed once more. */
+  /** All instances have completed another round of writing, sending and confirming. */
   replicated(): void
 }

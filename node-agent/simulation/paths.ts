@@ -12,7 +12,7 @@ export interface Journey {
   readonly from: NodeId
   readonly to: NodeId
   readonly link: LinkId
-  /** The configuration of the sender when it sent. */
+  /** The sender's configuration at the time of sending. */
   readonly by: ClusterConfig | undefined
 }
 

@@ -1,6 +1,6 @@
 /**
  * A cluster in virtual time: real cores, codecs and sealing, and the real arbiter. Only the network, the
- * disks, the path to the witness and the processes are simulated. One seed decides everything.
+ * disks, the path to the witness and the processes are simulated. One seed determines everything.
  *
  * The tests extend this class with more faults and with an oracle that checks every step.
  */
@@ -121,8 +121,8 @@ export class Simulator {
     if (process === undefined) return false
     const { node, effects } = process
     host.node = node
-    // A starting agent closes the lease files of the previous one. A service that still runs uses what it
-    // read before.
+    // A starting agent closes the previous agent's lease files. A service that is still running uses the
+    // deadline that it read earlier.
     for (const service of host.leases.keys()) if (!host.running.has(service)) host.leases.delete(service)
     this.stepped(host, effects, { kind: "started" })
     this.#after(host, 20, () => {
@@ -222,7 +222,7 @@ export class Simulator {
     this.#agenda.add(this.now + delay, run)
   }
 
-  /** Dropped if the process has ended by then. */
+  /** Dropped if the process has exited by then. */
   #after(host: Host, delay: number, run: () => void): void {
     const { life } = host
     this.after(delay, () => {
@@ -230,7 +230,7 @@ export class Simulator {
     })
   }
 
-  /** Ignores effects that only follow a command of an operator. */
+  /** Ignores effects that only result from operator commands. */
   protected effect(host: Host, effect: NodeEffect): void {
     switch (effect.kind) {
       case "send":

@@ -1,4 +1,4 @@
-/** The serial lines and disks of a world, as slow as real ones, with the queue of the agent before a line. */
+/** Simulated serial lines and disks, as slow as real ones, with the agent's send queue for each line. */
 import type { SpareLink } from "../../protocol/configuration/cluster.ts"
 import { draw, type Random } from "../core/step/random.ts"
 

@@ -33,7 +33,7 @@ export const bounds = {
   nodeId: 65_535,
   /** Ten minutes. A takeover waits for three timeouts, which is then half an hour. */
   watchdogSeconds: 600,
-  /** An hour and a day, because a longer time is a mistyped unit. */
+  /** An hour and a day. Anything longer is probably a mistake in the unit. */
   resourceTimeout: 3_600_000,
   monitorInterval: 86_400_000,
   failures: 1_000,

@@ -5,7 +5,7 @@ export type ConfigPath = readonly (string | number)[]
 
 export interface ConfigError {
   readonly path: ConfigPath
-  /** What was found and what was expected. */
+  /** States the value found and the value expected. */
   readonly message: string
 }
 

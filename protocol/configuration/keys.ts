@@ -207,7 +207,7 @@ export const watchdogKeys = {
   device: withDefault("device", watchdogDevice, defaults.watchdogDevice, "Device file of the watchdog.").with(
     { liveSince: changesServices },
   ),
-  /** Whole seconds, because the device counts in seconds. */
+  /** Whole seconds, because the device has no finer resolution. */
   timeout: required(
     "timeout_s",
     seconds(2, bounds.watchdogSeconds),
@@ -382,7 +382,7 @@ export const fileOf = (kinds: Kinds) =>
     ),
   })
 
-/** The readable part of a file, with its errors recorded. */
+/** The parts of a file that could be read. Its errors are recorded. */
 export type Draft = ReturnType<typeof fileOf> extends Shape<unknown, infer Read> ? Read : never
 /** A file in which every individual value is valid. */
 export type ConfigFile = ReturnType<typeof fileOf> extends Shape<infer Valid, unknown> ? Valid : never

@@ -43,7 +43,7 @@ export function endsWithGate(kind: Kind | undefined): boolean {
   return kind?.endsWith === "gate"
 }
 
-/** What the gate closes for the resources of a service. */
+/** The addresses and ports that the gate closes for a service. */
 export function gatedOf({ resources }: Pick<ServiceConfig, "resources">, kinds: Kinds): readonly Gated[] {
   return resources.flatMap((resource) => {
     const kind = kindIn(kinds, resource)
@@ -84,8 +84,8 @@ type Answers<Config, Draft> = Ending<Config> & {
 }
 
 /**
- * What stops the resource on a lost node. The default proof of a service is `gate` only if all its
- * resources end with the gate.
+ * How the resource stops on a lost node. The default proof of a service is `gate` only if the gate stops all
+ * its resources.
  */
 type Ending<Config> =
   /** It has no effect once the gate is closed (SPEC G). */
@@ -93,7 +93,7 @@ type Ending<Config> =
   /** It may act for as long as its node runs, so a failover needs fencing. */
   | { readonly endsWith: "node" }
 
-/** What the gate closes for a resource. A port is that of the primary of a service with replicas. */
+/** The addresses and ports that the gate closes. A port is that of a replicated service's primary. */
 type Gated = { readonly virtualIp: VirtualIp } | { readonly port: number }
 
 /** SPEC C16. */
@@ -117,7 +117,7 @@ interface Replicas<Config, Draft> {
     | { readonly kind: "unsupported"; readonly reason: string }
 }
 
-/** What the rules of a kind may know of the service that a resource is in. */
+/** The service that contains a resource, as the rules of a kind see it. */
 interface ServiceContext {
   readonly table: Table
   /** Whether the service has `replicas = true` and this is its first resource. */

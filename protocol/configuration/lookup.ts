@@ -1,4 +1,4 @@
-/** Finds keys in the descriptions of tables (`schema.ts`): those of one table, of one file, or all. */
+/** Looks up keys in the table descriptions (`schema.ts`): for one table, one file, or all tables. */
 import { isTable } from "./errors.ts"
 import type { Fields, KeyGroup, Keys, TableGroups } from "./schema.ts"
 
@@ -38,7 +38,7 @@ export interface DescribedTable extends KeyGroup {
 }
 
 /**
- * All tables below `top` and `top` itself, each before those in it: for the reference and for completions.
+ * `top` and all tables below it, parents first. Used for the reference and for completions.
  */
 export function describeTables(top: TableGroups): readonly DescribedTable[] {
   return top.groups.flatMap((group) => [

@@ -11,14 +11,14 @@ import type { ProfileName, Timings } from "./cluster.ts"
 const betweenSites = {
   /**
    * 1000 ppm: a crystal is within 100 ppm, and the kernel measures its rate at boot within 500 ppm. Time
-   * daemons add no error, because they do not adjust the clock that counts rights (SPEC Q2).
+   * daemons add no error, because they do not adjust the clock that measures leases (SPEC Q2).
    */
   rho: 0.001,
   /**
-   * 10 s. This vote matters while half a site lives on it, often for hours until a node is repaired. So the
-   * vote should outlive the seconds in which the witness moves or is deployed; a renewal every 2 s leaves it
-   * 8 s. The price is paid only if that half then dies too, because the other half has to wait for TTL'. 10 s
-   * also let `summaryInterval` grow to a third of the TTL near the quota of the free plan.
+   * 10 s. This vote matters while half a site depends on it, often for hours until a node is repaired. So it
+   * should outlast the seconds in which the witness moves or is deployed; a renewal every 2 s leaves it 8 s.
+   * The price is paid only if that half then fails too, because the other half has to wait for TTL'. 10 s
+   * also lets `summaryInterval` grow to a third of the TTL near the quota of the free plan.
    */
   voiceTtl: millis(10_000),
   /**
@@ -37,7 +37,7 @@ const betweenSites = {
   /** 5 s: four heartbeats may be lost before the site is reported. */
   wanSilent: millis(5_000),
   /**
-   * 2 s for each rank: within one summary interval the better choice learns of the free ticket and claims it.
+   * 2 s per rank: within one summary interval, a preferred site learns that the ticket is free and claims it.
    */
   claimStagger: millis(2_000),
   /** 2 s: 86,400 posts a day from two sites, which is within the 100,000 of the free plan. */
@@ -55,7 +55,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
   industrial: {
     heartbeat: millis(200),
     /**
-     * Three sendings 50 ms apart give a late node 100 ms to answer. Without SCHED_FIFO, under full load, one
+     * Three attempts 50 ms apart give a late node 100 ms to answer. Without SCHED_FIFO, under full load, one
      * answer in a thousand was 50 ms late, and the worst 116 ms, which would be too late.
      */
     retransmit: millis(50),
@@ -69,7 +69,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
      */
     lateness: millis(30),
     /**
-     * A join, its repetition, and 50 ms. The bound on a takeover leaves no more: 200 + 150 + 100 = 450 ms.
+     * A join, its retransmission, and 50 ms. The failover bound allows no more: 200 + 150 + 100 = 450 ms.
      */
     gatherWait: millis(100),
     ...betweenSites,
@@ -119,8 +119,8 @@ export const timingsOfNewClusters = {
   /** 3 s, because a site takes a ticket over only from one that is silent. */
   wan_silent_ms: 3_000,
   /**
-   * 40 s: while a site lives on the witness's vote, the witness may be away for half a minute. The price is
-   * paid only if that site is lost too, because the other one then waits for this time.
+   * 40 s: while a site depends on the witness's vote, the witness may be down for half a minute. The price is
+   * paid only if that site is lost too, because the other one then waits this long.
    */
   voice_ttl_ms: 40_000,
 } as const
@@ -131,10 +131,10 @@ export const linkThresholds = {
   jitter: millis(5),
   /** 10 ms: as long as the default profile allows for a whole pass (`pass_ms`). */
   jitterCritical: millis(10),
-  /** 0.1 %: a sound cable loses no frames. */
+  /** 0.1 %: a healthy cable loses no frames. */
   lossPpm: 1_000,
   /**
-   * 50 ms: the default `retransmit_ms`. An answer over a slower link comes after the frame was sent again.
+   * 50 ms: the default `retransmit_ms`. On a slower link, the answer arrives after the retransmission.
    */
   rtt: millis(50),
 }
@@ -173,7 +173,7 @@ export const defaults = {
   /** One failure may be chance, but a third failure on the same node is unlikely to be. */
   migrationThreshold: 3,
   /**
-   * 1 h: a service that fails every few minutes leaves the node, and what happened an hour ago says little. A
+   * 1 h: a service that fails every few minutes leaves the node, and a failure an hour ago means little. A
    * node that fails each time interrupts a service with `failback_after_s` once an hour at most.
    */
   failureTimeout: millis(3_600_000),

@@ -200,8 +200,8 @@ export function oneOf<T extends string>(...words: readonly T[]): Value<T> {
 }
 
 /**
- * A single value. `parse` returns `undefined` if it does not accept the value. `meant` may then guess what
- * the user intended, and returns the correct spelling.
+ * A single value. `parse` returns `undefined` if it rejects the value. `meant` may then guess what the user
+ * intended, and returns the correct spelling.
  */
 export function single<T>(
   expected: string,
@@ -289,7 +289,7 @@ export function entries<T>(
 }
 
 export interface KeyGroup {
-  /** The kind of table that has these keys beside the common ones. */
+  /** The kind of table that has these keys in addition to the common ones. */
   readonly kind?: string
   /** First protocol version whose agents know the kind. */
   readonly since?: number
@@ -323,7 +323,7 @@ export function shape<K extends Keys>(keys: K): Shape<ValidOf<K>, DraftOf<K>> {
 type DraftOfKind<Common extends Keys> = { readonly kind: string | undefined } & DraftOf<Common>
 type ValidOfKind<Common extends Keys> = { readonly kind: string } & ValidOf<Common>
 
-/** Tables with a key `kind`, which decides which other keys they have beside the common ones. */
+/** Tables with a key `kind`, which decides which other keys they have besides the common ones. */
 export function shapeByKind<Common extends Keys>(
   about: string,
   common: Common,

@@ -50,7 +50,7 @@ export function formatSpareLink(spare: SpareLink): string {
 
 export type AnyLink = UdpAddress | SpareLink
 
-/** All links of a node, as its list in the file has them. */
+/** All links of a node, as listed in the file. */
 export function linksOf({ links, spares = [] }: Pick<NodeConfig, "links" | "spares">): readonly AnyLink[] {
   return [...links, ...spares]
 }
@@ -101,7 +101,7 @@ function carriageOf(spare: SpareLink): Carriage {
 export interface SpareTimings {
   readonly spare: SpareLink
   readonly perByte: number
-  /** Those of the configuration, with what the spare link changes. */
+  /** The configured timings, adjusted for the spare link. */
   readonly timings: Timings
   /** The shortest `lease_ms` with which a ring survives on this link alone. */
   readonly leaseMin: Millis
@@ -156,7 +156,7 @@ export function leaseTooShort(
 /** Few frames go over a spare link, so a lower loss rate is not significant. */
 const spareLossMin = 20_000
 
-/** How long frames take over a spare link depends on what else it carries, so only their loss is judged. */
+/** Latency on a spare link depends on its other traffic, so only loss is evaluated. */
 export function spareThresholds({ lossPpm }: LinkThresholds): LinkThresholds {
   const never = millis(Number.POSITIVE_INFINITY)
   return { jitter: never, jitterCritical: never, rtt: never, lossPpm: Math.max(lossPpm, spareLossMin) }

@@ -2,9 +2,9 @@
 
 export type Storage =
   | "none"
-  /** Data that another node could use as well, for example those of a database. */
+  /** Data that another node could use as well, for example a database. */
   | "data"
-  /** Such data on a disk that is destroyed if two nodes use it at once. */
+  /** Such data on a disk, which is corrupted if two nodes use it at once. */
   | "exclusive-disk"
 
 export function storageByName(name: string): Storage {

@@ -59,8 +59,8 @@ export function majority(expected: number): number {
 }
 
 /**
- * w, for a site whose nodes have `siteVotes` votes together, without the extra vote of a tie-breaker, because
- * a cluster with a witness has no tie-breaker.
+ * w, for a site whose nodes have `siteVotes` votes in total. That excludes the extra vote of a tie-breaker,
+ * because a cluster with a witness has none.
  */
 export function witnessWeight(siteVotes: number, policy: SplitPolicy, witnessExists: boolean): number {
   assert(Number.isInteger(siteVotes) && siteVotes >= 1, "a site has a whole, positive number of votes")
@@ -128,7 +128,7 @@ function sitesOf({ tickets }: Pick<ClusterConfig, "tickets">, ticket: Ticket): r
   return found.sites
 }
 
-/** The witness votes where its vote makes the number of voters odd. */
+/** The witness votes only if that makes the number of voters odd. */
 function witnessVotes({ witness }: Pick<ClusterConfig, "witness">, sites: number): boolean {
   return witness !== undefined && sites % 2 === 0
 }

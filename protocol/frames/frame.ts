@@ -39,17 +39,17 @@ export const frameLimits = {
   payloadBytes: 700,
   rights: 20,
   /**
-   * 13 bytes and the name for each: the quorum lease and the three votes for a ticket of two sites. More take
-   * turns.
+   * 13 bytes plus the name each: the quorum lease and the three votes for a ticket of two sites. Further
+   * entries take turns.
    */
   rightBytes: 150,
   watches: 20,
-  /** 19 bytes and the name for each: the quorum lease and three tickets with short names. More take turns. */
+  /** 19 bytes plus the name each: the quorum lease and three tickets with short names. Others take turns. */
   watchBytes: 130,
   health: 32,
   /**
-   * All health entries on one token, with 3 bytes of framing each: the largest and a small one. More take
-   * turns.
+   * All health entries on one token, with 3 bytes of framing each: room for the largest and a small one.
+   * Further entries take turns.
    */
   healthBytes: 125,
   /** Name of a right or a lease: `vote:`, a ticket and a voter of 31 characters each. */
@@ -71,8 +71,8 @@ export interface OrderedMessage {
 }
 
 /**
- * A right that one member has learnt of, sent to the others as the time that is left (SPEC L8). `right` is
- * its name (`voice`, `vote:<ticket>:<voter>`). The owner rewrites or removes its entry at each visit of the
+ * A right that one member has learnt of, sent to the others as its remaining time (SPEC L8). `right` is its
+ * name (`voice`, `vote:<ticket>:<voter>`). The owner rewrites or removes its entry at each visit of the
  * token.
  */
 export interface RightEntry {
@@ -95,7 +95,7 @@ export interface WatchEntry {
   readonly seq: number
 }
 
-/** What a member reports about itself. It is opaque to the ring; `health.ts` has the layout. */
+/** A member's report about itself. It is opaque to the ring; `health.ts` has the layout. */
 export interface HealthSlot {
   readonly owner: NodeId
   readonly bytes: Uint8Array
@@ -187,7 +187,7 @@ export interface PingFrame {
   readonly at: number
   /** Which pings before this one arrived over this link: bit n stands for the id `id - 1 - n`. */
   readonly before: number
-  /** Zero bytes that make the frame as long as the operator wants it. */
+  /** Zero bytes that pad the frame to the size that the operator requested. */
   readonly padding: number
 }
 
@@ -201,7 +201,7 @@ export const pingBytesMin = datagramBytesMax - bodyBytesMax + 18
 export interface QuestionFrame {
   readonly kind: "question"
   readonly id: number
-  /** The part of the answer that is wanted, from 0. */
+  /** The requested part of the answer, from 0. */
   readonly part: number
   /** JSON in printable ASCII. Empty after the first part has arrived. */
   readonly text: string
@@ -234,8 +234,8 @@ export interface Accusation {
 export interface EvidenceFrame {
   readonly kind: "evidence"
   /**
-   * Counts how often the sender began to gather. A node that echoes this round or a later one has heard the
-   * sender.
+   * How many times the sender has started to gather. A node that echoes this round or a later one has heard
+   * the sender.
    */
   readonly round: number
   /** The latest round that the sender has heard from each node. */
@@ -271,7 +271,7 @@ export interface JoinFrame {
   readonly configuration: ConfigurationMark
 }
 
-/** Names a configuration (SPEC LC6). */
+/** Identifies a configuration (SPEC LC6). */
 export interface ConfigurationMark {
   readonly version: number
   /** The first 8 hex digits of its checksum. */

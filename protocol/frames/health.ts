@@ -1,5 +1,5 @@
 /**
- * What a member reports about itself on the token: 15 bytes, and two for each service. It is used for status,
+ * A member's report about itself on the token: 15 bytes, and two for each service. It is used for status,
  * alerts and placement; no right depends on it. A measurement that is out of range is clamped,
  * because a node in trouble must still be able to report.
  *
@@ -51,8 +51,8 @@ export interface HealthEntry {
 }
 
 /**
- * As many as a configuration can have. The entry is then 79 bytes long and fits the health share of one
- * token.
+ * The most services that a configuration can have. The entry is then 79 bytes long and fits the health share
+ * of one token.
  */
 export const healthServicesMax = 32
 

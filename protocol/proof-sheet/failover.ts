@@ -43,11 +43,11 @@ export interface FaultBound {
   readonly isBlocked?: true
 }
 
-/** The longest takeovers without an operator; `undefined` if there is none. */
+/** The longest automatic failovers; `undefined` if there is none. */
 export interface TakeoverBounds {
-  /** By another node of the site. */
+  /** To another node of the site. */
   readonly node: Millis | undefined
-  /** By another site. */
+  /** To another site. */
   readonly site: Millis | undefined
 }
 
@@ -374,7 +374,7 @@ function leavingOf({ order }: Times): number {
   return Math.max(assumed.witnessAnswer, 2 * assumed.wanDelay + order) + 2 * (assumed.write + order)
 }
 
-/** What happens when a primary loses the replicas of another site. */
+/** The outcome when a primary loses the replicas of another site. */
 function withoutOtherSite(
   { config, service, sites, times }: Scene,
   stays: string,
@@ -393,7 +393,7 @@ function withoutOtherSite(
   }
 }
 
-/** Time in ms between two reports of a primary. It takes one to miss a replica, and one to give it up. */
+/** Interval in ms between a primary's reports. One detects a missing replica, and the next drops it. */
 const progressInterval = 250
 
 function witnessFaults({ config, sites }: Scene): readonly FaultBound[] {

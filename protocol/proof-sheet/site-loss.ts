@@ -1,6 +1,6 @@
 /**
- * What the configuration alone says about a service with replicas whose primary's site is lost (SPEC RS27).
- * `core/service/replicas/site-loss.ts` adds what a node knows.
+ * The outcome, by the configuration alone, when a service with replicas loses its primary's site (SPEC RS27).
+ * `core/service/replicas/site-loss.ts` adds a node's runtime state.
  */
 import type { ClusterConfig, ServiceConfig } from "../configuration/cluster.ts"
 import { ticketVoters } from "../configuration/votes.ts"

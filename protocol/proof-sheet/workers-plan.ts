@@ -14,7 +14,7 @@ import { siteLayout } from "../configuration/votes.ts"
  */
 export const freePlan = { rowsWritten: 100_000, requests: 100_000, gigabyteSeconds: 13_000 } as const
 
-/** A month of the paid plan: what the base price includes, and dollars for each further million. */
+/** A month of the paid plan: the usage included in the base price, and dollars per additional million. */
 const paidPlan = {
   base: 5,
   workerRequests: { included: 10_000_000, perMillion: 0.3 },
@@ -27,7 +27,7 @@ const paidPlan = {
   logBytes: { included: 50_000_000_000, perMillion: 0.000_35 },
 } as const
 
-/** What the platform charges for. */
+/** Billable usage. */
 type Charged = Exclude<keyof typeof paidPlan, "base">
 
 /**
@@ -39,7 +39,7 @@ const perPost = { workerMillis: 2.1, objectSeconds: 0.01, rowsRead: 40 } as cons
 const secondsPerWrite = 0.1
 /** An object has 128 MB. */
 const gigabytes = 0.128
-/** One log entry for the request to the Worker and one for that to the object, of which a share is kept. */
+/** One log entry each for the requests to the Worker and to the object. Only a sample is kept. */
 const logBytesPerPost = 2 * 2_000
 const logShare = 0.01
 
@@ -49,14 +49,14 @@ const monthDays = 30
  * The witness's default `dead_man_ms`. A site with nothing to report posts three times in it (SPEC W16).
  */
 const deadManDefault = 90_000
-/** Of the signs of life that a site would send, the share that it sends if another site reports for it. */
+/** Fraction of its keepalives that a site still sends if another site reports for it. */
 const unheardShare = 0.1
 /** The cron trigger calls a cluster when its alarm is overdue by a minute, as far as the trigger knows. */
 const overdueMs = 60_000
 
 /**
- * What the cron trigger uses each day, for all clusters of the account together: the trigger itself, and two
- * calls of the list of clusters, one of which writes a row.
+ * Daily usage of the cron trigger, for all clusters of the account together: the trigger itself, and two
+ * calls to the cluster registry, one of which writes a row.
  */
 export const cronUse = { workerRequests: 1_440, objectRequests: 2_880, rowsWritten: 1_440 } as const
 
@@ -71,7 +71,7 @@ export interface WitnessUse {
 }
 
 export interface WitnessCost {
-  /** Each site has a majority alone and hears the other sites, so sites post only signs of life. */
+  /** Each site has a majority alone and hears the other sites, so sites post only keepalives. */
   readonly healthy: WitnessUse
   /** Each site that can need the witness depends on its vote. */
   readonly degraded: WitnessUse
@@ -81,14 +81,14 @@ export interface WitnessCost {
   readonly fitsFreePlan: boolean
   /** The shortest `summary_interval_ms` with which the cluster fits the free plan. */
   readonly fittingInterval: number
-  /** Dollars a month for one more cluster on the paid plan, if the account has used up what is included. */
+  /** Dollars a month for one more cluster on the paid plan, once the included usage is exhausted. */
   readonly healthyMonth: number
   readonly degradedMonth: number
 }
 
 /**
- * The first site posts signs of life for itself. It hears the others, which post less. Posts set the alarm
- * to a later time once in `dead_man_ms`, and store nothing else.
+ * The first site posts its own keepalives. It hears the others, which post less often. Posts postpone the
+ * alarm once per `dead_man_ms`, and store nothing else.
  */
 export function signsOfLife(sites: number, deadMan: number = deadManDefault): WitnessUse {
   if (sites === 0) return { posts: 0, calls: 0, rowsWritten: 0 }
@@ -132,7 +132,7 @@ function degradedUse(config: ClusterConfig, interval: number): WitnessUse {
   return { posts: postsOf(config.sites.length), calls, rowsWritten: postsOf(writers) + rowsWritten }
 }
 
-/** How many clusters with this use fit one free account. */
+/** How many clusters with this usage fit one free account. */
 function clustersOnFreePlan({ posts, calls, rowsWritten }: WitnessUse): number {
   return Math.min(
     (freePlan.requests - cronUse.workerRequests) / posts,
@@ -153,7 +153,7 @@ function fittingInterval(config: ClusterConfig): number {
   return interval
 }
 
-/** One more cluster on the paid plan, if the account has used up what is included. */
+/** The cost of one more cluster on the paid plan, once the included usage is exhausted. */
 export function monthlyDollars(use: WitnessUse): number {
   const { posts, calls, rowsWritten } = use
   const requests = posts + calls

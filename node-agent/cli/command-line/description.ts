@@ -75,7 +75,7 @@ export interface Description<
   readonly examples?: readonly string[]
   /** Paragraphs below the options. Actions inherit them. */
   readonly notes?: string
-  /** What the exit statuses mean. Actions inherit it. */
+  /** The meaning of the exit statuses. Actions inherit it. */
   readonly exitStatus?: string
   /**
    * Returns the exit status. Throws `CommandFailure` for problems that the user can solve. If there are also

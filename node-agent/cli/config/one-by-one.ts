@@ -8,7 +8,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { SiteId } from "../../../protocol/units.ts"
 import { withoutTieBreakers, withTableOf } from "./text/cluster-text.ts"
 
-/** The files between `former` and `text`, which is the file of `next`. Some may change nothing. */
+/** The files between `previous` and `text`, which is the file of `next`. Some may change nothing. */
 export function filesOneByOne(
   active: ClusterConfig,
   next: ClusterConfig,

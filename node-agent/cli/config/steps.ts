@@ -46,7 +46,7 @@ interface StepContext {
 }
 
 /**
- * `text` is the file of `next`, and `former` that of `active`. If the change is not possible, the only step
+ * `text` is the file of `next`, and `previous` that of `active`. If the change is not possible, the only step
  * has the refusals.
  */
 export function stepsTo(

@@ -30,7 +30,7 @@ export interface ReportedIncident {
 export interface Report {
   readonly cluster: string
   readonly incident: ReportedIncident
-  /** What happened around it, in order. */
+  /** The events around the incident, in order. */
   readonly told: readonly HistoryLine[]
   /** Messages about sources that are missing or incomplete. */
   readonly gaps: readonly string[]

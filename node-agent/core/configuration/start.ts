@@ -1,4 +1,4 @@
-/** What the durable record knows of configurations (SPEC LC7). */
+/** The configuration data in the durable record (SPEC LC7). */
 import type { Instant } from "../../../protocol/units.ts"
 import { oldTerms } from "../step/service-terms.ts"
 import { oldVotes } from "../step/site-votes.ts"

@@ -105,7 +105,7 @@ function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? 0) + upper) / 2
 }
 
-/** The counts are halved after this many frames. Old losses fade, and 0.1 % can be told from 0.2 %. */
+/** The counts are halved after this many frames. Old losses fade, and 0.1 % still differs from 0.2 %. */
 const lossWindow = 10_000
 
 /** Spare links carry few frames, and would show a fault for an hour after it has cleared. */

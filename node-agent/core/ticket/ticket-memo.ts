@@ -52,7 +52,7 @@ function hasWordOn(node: TicketsState, { memo }: TicketState, name: string): boo
   )
 }
 
-/** What the next claim writes into the ticket's memo; undefined: nothing. */
+/** The text that the next claim writes into the ticket's memo, if any. */
 export function memoDue(
   node: TicketsState,
   state: TicketState,

@@ -31,7 +31,7 @@ export class ConfigFile {
     })
   }
 
-  /** Resolves when the file is written, or after `patience`, because a failing disk may never respond. */
+  /** Resolves when the file is written, or after `timeout`, because a failing disk may never respond. */
   async finish(timeout: Millis): Promise<void> {
     await Promise.race([this.#written, sleep(timeout, undefined, { ref: false })])
   }

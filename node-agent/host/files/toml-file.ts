@@ -25,7 +25,7 @@ export interface LocatedConfigError {
   readonly column: number
   /** The key in dotted form, for example `node[2].links[0]`. Empty if the error concerns the whole file. */
   readonly key: string
-  /** What was found and what was expected. */
+  /** States the value found and the value expected. */
   readonly message: string
 }
 

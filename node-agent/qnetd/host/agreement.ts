@@ -1,4 +1,4 @@
-/** Stores what a node knows about the witness's `nodelist`, for a start without the witness (SPEC QD11). */
+/** Stores the last known `nodelist` of the witness, so that a node can start without it (SPEC QD11). */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"

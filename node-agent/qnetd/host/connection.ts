@@ -44,7 +44,7 @@ export type ClosedReason =
 
 /** Timeout in milliseconds for a client to introduce itself. */
 const introductionMax = 15_000
-/** A client is dropped if it sends nothing for this many of its heartbeats. */
+/** A client is dropped after this many heartbeat intervals of silence. */
 const heartbeatsMax = 1.5
 /** A client that does not read is dropped as well. A reply is about 50 bytes. */
 const unsentBytesMax = 65_536
@@ -157,7 +157,7 @@ export class Connection {
     server.emit("connection", raw)
   }
 
-  /** All nodes of a cluster share a certificate, whose name is that of the cluster. */
+  /** All nodes of a cluster share a certificate, issued in the cluster's name. */
   #isOfCluster(socket: TLSSocket): boolean {
     const { subject } = socket.getPeerCertificate()
     return this.#session.phase === "named" && subject?.CN === this.#session.cluster

@@ -6,7 +6,7 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 
 /** The port of this service. No corosync-qnetd listens there, so none can answer in its place. */
 export const ownPort = 5423
-/** The port of corosync-qnetd, and the default of corosync-qdevice. */
+/** The port of corosync-qnetd, which corosync-qdevice uses by default. */
 export const stockPort = 5403
 /** Names the witness in `quorum.device.net` (SPEC QD13). Corosync ignores keys that it does not know. */
 export const witnessKey = "quorumbeat_witness"
@@ -86,7 +86,7 @@ export interface DeviceSection {
 
 /**
  * Adds the quorum device, whose server is `quorumbeat qnetd` on each node, and raises `config_version`.
- * `two_node`, which corosync refuses beside a device, becomes a comment.
+ * `two_node`, which corosync refuses together with a device, becomes a comment.
  */
 export function withDevice(text: string, { algorithm, witness }: DeviceSection): Result<string, string> {
   const quorum = sectionIn(text, "quorum")
@@ -153,7 +153,7 @@ export function withUpdatedDevice(
   if (algorithm === "2nodelms") body = withLine(body, "algorithm", "ffsplit")
   body = withLine(body, witnessKey, witness)
   if (body === before) return ok(text)
-  // ffsplit needs `votes: 1`, which is what a device of two nodes has without that line.
+  // ffsplit needs `votes: 1`, which is the default for two nodes.
   const head = text.slice(0, from)
   const needsVotes = algorithm === "2nodelms" && !/^\s*votes\s*:/m.test(text.slice(device.from, device.to))
   const start = device.from + opening.index
@@ -178,7 +178,7 @@ interface Range {
   readonly to: number
 }
 
-/** The lines between the braces of a section of the top level. */
+/** The lines between the braces of a top-level section. */
 function sectionIn(text: string, name: string): Range | undefined {
   const opening = new RegExp(`^${name}\\s*\\{.*\\r?\\n`, "m").exec(text)
   if (opening === null) return undefined
@@ -187,7 +187,7 @@ function sectionIn(text: string, name: string): Range | undefined {
   return to === undefined ? undefined : { from, to }
 }
 
-/** The whole section `quorum.device`, with its first and its last line. */
+/** The whole `quorum.device` section, including its first and last lines. */
 function deviceIn(text: string): Range | undefined {
   const quorum = sectionIn(text, "quorum")
   if (quorum === undefined) return undefined
@@ -198,7 +198,7 @@ function deviceIn(text: string): Range | undefined {
   return closing === undefined ? undefined : { from, to: text.indexOf("\n", closing) + 1 || text.length }
 }
 
-/** The beginning of the line that closes the section whose first line is at `from`. */
+/** The start of the line that closes the section whose first line is at `from`. */
 function endOfSection(text: string, from: number): number | undefined {
   let depth = 1
   for (const line of text.slice(from).matchAll(/^.*$/gm)) {

@@ -26,14 +26,14 @@ const enrolmentSchema = v.object({
   public_key: v.pipe(v.string(), v.regex(/^[\w-]{43}$/)),
   /** Incarnation of the witness's object. Another object would not know who has the vote. */
   witness: v.pipe(v.string(), v.minLength(1), v.maxLength(128)),
-  /** The configuration that the witness knew when the file was created. Its replies name newer ones. */
+  /** The configuration that the witness knew when the file was created. Replies report newer ones. */
   version: wholeSchema,
   checksum: v.pipe(v.string(), v.minLength(1), v.maxLength(128)),
   /** 32 bytes in base64url. */
   secret: v.pipe(v.string(), v.regex(/^[\w-]{43}$/)),
 })
 
-/** Has the field names of the file. */
+/** The field names are those of the file. */
 export type Enrolment = v.InferOutput<typeof enrolmentSchema>
 
 const ending = ".json"
@@ -116,10 +116,10 @@ function sumOf(body: Buffer): Buffer {
   return createHash("sha256").update(body).digest().subarray(0, sumBytes)
 }
 
-/** An Ed25519 private key in PKCS #8 form is this, and then its 32 bytes (RFC 8410). */
+/** In PKCS #8 form, an Ed25519 private key is this prefix followed by its 32 bytes (RFC 8410). */
 const privateKeyHeader = Buffer.from("302e020100300506032b657004220420", "hex")
 
-/** The key with which a node signs what it sends to the witness. */
+/** The key that signs a node's posts to the witness. */
 export function nodeKeyOf({ secret, cluster }: Pick<Enrolment, "secret" | "cluster">, node: number): NodeKey {
   const purpose = `quorumbeat qnetd node ${node}`
   const bytes = hkdfSync("sha256", Buffer.from(secret, "base64url"), cluster, purpose, 32)

@@ -6,9 +6,9 @@ import { replaceFileNow } from "../../host/files/replace.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 
 /**
- * Returns a number that no earlier start had, after it was stored. It is at least the time in seconds, so it
- * also rises if the file was lost. It is at least `step` above the last one. Throws the error of
- * `node:fs` if it cannot be stored.
+ * Stores and returns a number that no earlier start has used. It is at least the time in seconds, so it
+ * increases even if the file was lost, and at least `step` above the last one. Throws the `node:fs` error if
+ * it cannot be stored.
  */
 export function raiseIncarnation(directory: string, cluster: string, node: number, step = 1): number {
   const path = join(directory, `${cluster}-${node}.starts`)

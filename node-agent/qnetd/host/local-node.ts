@@ -1,6 +1,6 @@
 /**
- * One node of a Corosync cluster. It outlives the connections of its corosync-qdevice, so a vote that the
- * witness has given stays known.
+ * One node of a Corosync cluster. It outlives the connections of its corosync-qdevice, so a vote granted by
+ * the witness survives a reconnect.
  */
 import type { Log } from "../../host/control/log-writer.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
@@ -24,7 +24,7 @@ export class LocalNode {
     this.#options = { ...options, log: this.#log }
   }
 
-  /** Throws if the number of this start cannot be stored. */
+  /** Throws if the new incarnation cannot be stored. */
   connected(connection: Connection, { heartbeat, algorithm }: Device): void {
     const previous = this.#connection
     this.#connection = connection

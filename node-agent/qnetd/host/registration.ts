@@ -13,7 +13,7 @@ import { registeredSettings } from "../vote/state.ts"
 import type { CorosyncConfiguration, CorosyncNode } from "./corosync-conf.ts"
 import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 
-/** All nodes are in one site, because one partition of them may have the vote. */
+/** All nodes form one site, because only one partition may have the vote. */
 export const site = siteId("main")
 /** Maximum clock drift, as for other clusters. */
 export const rho = 0.001
@@ -103,8 +103,7 @@ function idsOf({ nodes }: CorosyncRegistration["corosync"]): readonly number[] {
 }
 
 /**
- * A node's automatic registration (SPEC QD10). `named` are the nodes of its corosync.conf,
- * if it has one.
+ * A node's automatic registration (SPEC QD10). `named` lists the nodes in its corosync.conf, if it has one.
  */
 export function registrationFor(
   enrolment: Enrolment,
@@ -112,7 +111,7 @@ export function registrationFor(
   named: readonly CorosyncNode[] | undefined,
 ): Registration {
   const listed = ids.map((id) => ({ id, name: named?.find((each) => each.id === id)?.name ?? "" }))
-  // The witness keeps what a registration leaves out, so the names that it has are not lost without need.
+  // The witness keeps whatever a registration omits, so its node names are not lost needlessly.
   const nodes = changesNodes || named !== undefined ? entriesOf(enrolment, listed) : undefined
   const text = JSON.stringify({ version, checksum, nodes, nodelist_changed: changesNodes || undefined })
   return { text, document: "", majorityAlone }

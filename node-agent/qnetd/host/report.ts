@@ -27,7 +27,7 @@ export interface ClusterView {
   readonly isStockPortTaken: boolean
 }
 
-/** Has the field names of the JSON. */
+/** The field names are those of the JSON output. */
 export interface ClusterReport {
   readonly cluster: string
   readonly url: string

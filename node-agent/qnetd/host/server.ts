@@ -33,7 +33,7 @@ export interface ServerOptions {
   readonly changed: () => void
 }
 
-/** A node has one corosync-qdevice. More are for several clusters in containers. */
+/** A node has one corosync-qdevice. The rest allows for several clusters in containers. */
 const connectionsMax = 64
 /** Interval for rereading corosync.conf, in milliseconds. */
 const readingPeriod = 2_000
@@ -50,7 +50,7 @@ export class QuorumServer {
   readonly #connections = new Set<Connection>()
   /** By cluster and node. */
   readonly #localNodes = new Map<string, LocalNode>()
-  /** The last reason for which a connection was refused, because clients try again every few seconds. */
+  /** The last reason for refusing a connection. Remembered because clients retry every few seconds. */
   #refusal: string | undefined
 
   constructor(options: ServerOptions) {
@@ -78,7 +78,7 @@ export class QuorumServer {
     return answerQuery(query, this.listing())
   }
 
-  /** What corosync-qnetd-tool shows. */
+  /** The data that corosync-qnetd-tool shows. */
   listing(): Listing {
     const { host, port, certificate } = this.#options
     return {

@@ -1,6 +1,6 @@
 /**
- * A socket for tools: one line, one answer, and the connection ends. `quorumbeat qnetd status` has one, and
- * corosync-qnetd-tool another.
+ * A socket for tools: one request line and one reply per connection. There is one for `quorumbeat qnetd
+ * status` and one for corosync-qnetd-tool.
  */
 import { once } from "node:events"
 import { mkdirSync, rmSync } from "node:fs"
@@ -11,14 +11,14 @@ const queryBytesMax = 4_096
 /** In milliseconds. */
 const timeout = 2_000
 
-/** Rejects with the error of Node. A socket is replaced only if no program listens on it. */
+/** Rejects with Node's error. An existing socket is replaced only if no process listens on it. */
 export async function openToolSocket(path: string, answer: (query: string) => string): Promise<Server> {
   if (await isInUse(path)) throw new Error(`${path}: another program listens there`)
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let query = ""
     socket.setEncoding("utf8")
     socket.setTimeout(timeout, () => socket.destroy())
-    // The tool may exit before it has read the answer, which changes nothing here.
+    // The tool may exit before it has read the reply, which is harmless.
     socket.on("error", () => socket.destroy())
     socket.on("end", () => socket.end())
     socket.on("data", (text: string) => {

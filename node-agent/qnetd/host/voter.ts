@@ -1,6 +1,6 @@
 /**
- * Runs the decision about the vote for one node of a Corosync cluster: posts to the witness, keeps the timer
- * and announces the vote. `vote/` decides, and this class only executes its effects.
+ * Runs the vote state machine for one node of a Corosync cluster: posts to the witness, runs the timer and
+ * announces the vote. `vote/` decides, and this class only executes its effects.
  */
 import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed, incarnation, type Millis, millis, nodeId } from "../../../protocol/units.ts"
@@ -21,13 +21,13 @@ import { registrationFor, rho, site } from "./registration.ts"
 export interface VoterOptions {
   readonly enrolment: Enrolment
   readonly node: number
-  /** Period of the echo requests of corosync-qdevice, in milliseconds. */
+  /** Interval between the echo requests of corosync-qdevice, in milliseconds. */
   readonly heartbeat: number
   readonly stateDirectory: string
   readonly authorityFile: string | undefined
   readonly clock: RightsClock
   readonly log: Log
-  /** The cluster's corosync.conf as it is now; undefined if this service has none. */
+  /** The cluster's current corosync.conf; undefined if this service has none. */
   readonly corosync: () => CorosyncConfiguration | undefined
   /** Something changed that may affect the status. */
   readonly changed: () => void
@@ -40,8 +40,8 @@ const timerMin = 1
 const timerMax = 1_000
 
 /**
- * In seconds: an hour, a day, a month, a year, and more. The number of a start is a time, and an earlier
- * start may have had a clock that was that far ahead (SPEC QD15).
+ * In seconds: an hour, a day, a month, a year, and more. An incarnation is a timestamp, and the clock may
+ * have been that far ahead at an earlier start (SPEC QD15).
  */
 const leaps = [3_600, 86_400, 2_700_000, 32_000_000, 1_000_000_000, 300_000_000_000]
 
@@ -55,7 +55,7 @@ export class Voter {
   /** How many of `leaps` this start has taken. */
   #leaps = 0
 
-  /** Throws if the number of this start cannot be stored. */
+  /** Throws if the new incarnation cannot be stored. */
   constructor(options: VoterOptions) {
     const { enrolment, node, heartbeat, stateDirectory, authorityFile, clock, log } = options
     this.heartbeat = heartbeat
@@ -130,8 +130,8 @@ export class Voter {
   }
 
   /**
-   * Only a start that the witness has never answered overtakes other starts. Otherwise two copies of a node
-   * would overtake each other forever, and both would renew the lease.
+   * A process raises its incarnation only if the witness has never answered it. Otherwise two copies of a
+   * node would overtake each other forever, and both would renew the lease.
    */
   #leap(): void {
     const { enrolment, node, stateDirectory, log } = this.#options

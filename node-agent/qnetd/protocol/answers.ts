@@ -1,4 +1,4 @@
-/** What the server sends to corosync-qdevice. Options have the order of the original server. */
+/** Messages from the server to corosync-qdevice. Options are in the same order as in corosync-qnetd. */
 import { never } from "../../../protocol/assert.ts"
 import { ByteWriter } from "../../../protocol/bytes.ts"
 import {

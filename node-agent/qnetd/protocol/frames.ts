@@ -12,7 +12,7 @@ const headerBytes = 6
 export class FrameReader {
   #rest: Uint8Array = new Uint8Array(0)
 
-  /** Adds what has arrived. */
+  /** Appends received bytes. */
   add(bytes: Uint8Array): void {
     this.#rest = this.#rest.length === 0 ? bytes : joinBytes(this.#rest, bytes)
   }
@@ -29,7 +29,7 @@ export class FrameReader {
     return { type: header.getUint16(0), body: rest.slice(headerBytes, end) }
   }
 
-  /** Takes the bytes that belong to no message yet, for example the beginning of TLS. */
+  /** Takes the bytes that are not part of a message yet, for example the start of a TLS handshake. */
   takeRest(): Uint8Array {
     const rest = this.#rest
     this.#rest = new Uint8Array(0)

@@ -4,9 +4,9 @@
  */
 import { ByteReader, type ByteWriter } from "../../../protocol/bytes.ts"
 
-/** Names one membership of corosync. */
+/** Identifies one Corosync membership. */
 export interface CorosyncRing {
-  /** The member that names the ring. */
+  /** The ring's representative. */
   readonly node: number
   readonly sequence: bigint
 }
@@ -17,7 +17,7 @@ export type TieBreaker =
 
 export interface NodeEntry {
   readonly node: number
-  /** Only in lists about quorum. */
+  /** Only in quorum node lists. */
   readonly state: "member" | "dead" | "leaving" | undefined
 }
 
@@ -42,7 +42,7 @@ export interface Options {
 }
 
 export type Algorithm = (typeof algorithms)[number]
-/** By their numbers on the wire. */
+/** Indexed by their wire codes. */
 export const algorithms = ["test", "ffsplit", "2nodelms", "lms"] as const
 
 export type ListKind = (typeof listKinds)[number]

@@ -1,7 +1,7 @@
-/** What corosync-qdevice sends: a header of six bytes, then options. Pure. */
+/** Messages from corosync-qdevice: a six-byte header followed by options. Pure. */
 import { type ListKind, type NodeEntry, type Options, readOptions } from "./options.ts"
 
-/** Numbers of the messages on the wire, for both directions. */
+/** Wire codes of the message types, in both directions. */
 export const messageNumbers = {
   preinit: 0,
   preinitReply: 1,
@@ -26,7 +26,7 @@ export const messageNumbers = {
 /** All messages of the current protocol version. The server advertises them as supported. */
 export const knownMessages: readonly number[] = Object.values(messageNumbers)
 
-/** Why a message is answered by an error, as its number on the wire. */
+/** Wire codes of the errors with which a message can be answered. */
 export const errorCodes = {
   none: 0,
   unsupportedMessage: 4,
@@ -57,7 +57,7 @@ export type Request =
       Options,
       "heartbeat" | "keepsActivePartition"
     >)
-  /** The answer repeats the body. */
+  /** The reply echoes the body. */
   | { readonly kind: "echo"; readonly body: Uint8Array }
   | NodeListRequest
   | { readonly kind: "ask-for-vote"; readonly sequence: number }
@@ -71,7 +71,7 @@ export interface NodeListRequest extends Pick<Options, "ring" | "version" | "quo
   readonly nodes: readonly NodeEntry[]
 }
 
-/** A message that cannot be used, with what its answer needs. */
+/** An unusable message, with the fields needed for the error reply. */
 export interface Refusal {
   readonly kind: "refused"
   readonly code: ErrorCode

@@ -1,6 +1,6 @@
 /**
  * Answers to corosync-qnetd-tool, in the original server's format, because scripts parse them. A query is
- * a line of words: `status`, or `list`, then perhaps `verbose` and `cluster "NAME"`. Pure.
+ * a line of words: `status`, or `list`, optionally followed by `verbose` and `cluster "NAME"`. Pure.
  */
 import type { Device } from "./session.ts"
 

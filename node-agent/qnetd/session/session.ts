@@ -3,12 +3,12 @@
  *
  *   greeting --PREINIT--> named --INIT--> ready
  *
- * Votes are always pushed, so a list is answered by `no-change`, which leaves corosync-qdevice waiting. If it
- * repeats the list of a ring that has a vote already, the answer has that vote.
+ * Votes are always pushed, so a list is answered with `no-change`, which leaves corosync-qdevice waiting. If
+ * it repeats the list of a ring that already has a vote, the reply carries that vote.
  *
- * A client that gets an error exits, and systemd stops restarting it after a few attempts. So errors answer
- * only messages that no corosync-qdevice sends. Everything else that is wrong closes the connection, and the
- * client connects again.
+ * A client that gets an error exits, and systemd stops restarting it after a few attempts. So errors are sent
+ * only for messages that no corosync-qdevice sends. Any other problem closes the connection, and the client
+ * reconnects.
  */
 import { never } from "../../../protocol/assert.ts"
 import type { Answer, Vote } from "../protocol/answers.ts"
@@ -35,14 +35,14 @@ export interface Device {
   readonly node: number
   readonly algorithm: Exclude<Algorithm, "test">
   readonly tieBreaker: TieBreaker
-  /** Period of its echo requests, in milliseconds. */
+  /** Interval between its echo requests, in milliseconds. */
   readonly heartbeat: number
   readonly keepsActivePartition: boolean
   readonly ring: CorosyncRing
   readonly configured: readonly number[]
   /** `totem.config_version` of corosync.conf, if it has one. */
   readonly version: bigint | undefined
-  /** Undefined until it sent its first list of members. */
+  /** Undefined until it has sent its first membership list. */
   readonly members: readonly number[] | undefined
   readonly heuristics: "pass" | "fail" | "undefined"
   readonly quorate: boolean
@@ -62,12 +62,12 @@ export type SessionEvent =
 
 export type SessionEffect =
   | { readonly kind: "send"; readonly answer: Answer }
-  /** What follows on the connection is TLS. */
+  /** The connection switches to TLS. */
   | { readonly kind: "start-tls" }
   | { readonly kind: "close"; readonly reason: CloseReason }
   /** The client has identified itself. */
   | { readonly kind: "introduced"; readonly device: Device }
-  /** Both lists are there, and at least one of them is new, or the result of the heuristics. */
+  /** Both lists have arrived, and one of them or the result of the heuristics has changed. */
   | { readonly kind: "partition-reported"; readonly device: Device }
   | { readonly kind: "quorum-reported"; readonly quorate: boolean }
 

@@ -1,7 +1,7 @@
 /**
  * Corosync's `nodelist` as the configuration that the witness knows (SPEC QD10 to QD12). The checksum of a
- * registration spells out the list and its `config_version`, and each reply has the checksum. So a node can
- * compare its own list with it, and W14 and W15 do the rest. Pure.
+ * registration spells out the list and its `config_version`, and each reply carries the checksum. So a node
+ * can compare its own list with it, and W14 and W15 do the rest. Pure.
  */
 import { sameRing } from "../../../protocol/units.ts"
 import { isWhole, type Partition, type Standing, standingOf } from "./partition.ts"
@@ -21,7 +21,7 @@ export function nodelistOf(nodes: readonly number[], version?: bigint): Nodelist
   return { ids: ids.length <= idsCharactersMax ? ids : `#${hashOf(ids)}`, version }
 }
 
-/** FNV-1a with 64 bits. It only has to tell apart the lists of one cluster. */
+/** 64-bit FNV-1a. It only has to distinguish the lists of one cluster. */
 function hashOf(text: string): string {
   let hash = 0xcbf2_9ce4_8422_2325n
   for (const character of text)

@@ -49,7 +49,7 @@ export function standingOf({ algorithm, members, configured }: Partition): Stand
   }
 }
 
-/** Whether the partition is quorate without the vote, because it has all nodes. A single node is not. */
+/** Whether the partition has all nodes, and so is quorate without the vote. False for a single node. */
 export function isWhole({ members, configured }: Partition): boolean {
   return configured.length > 1 && configured.every((node) => members.includes(node))
 }
@@ -59,7 +59,7 @@ export function keepsVote({ algorithm, waitsForAll }: Pick<Partition, "algorithm
   return algorithm === "2nodelms" || (algorithm === "lms" && waitsForAll === true)
 }
 
-/** Whether the partition has the node that decides between equal partitions. */
+/** Whether the partition contains the tie-breaker node. */
 export function hasTieBreaker({ tieBreaker, members, configured }: Partition): boolean {
   if (tieBreaker.kind === "node") return members.includes(tieBreaker.node)
   const decisive = tieBreaker.kind === "lowest" ? Math.min(...configured) : Math.max(...configured)

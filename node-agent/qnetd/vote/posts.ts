@@ -1,6 +1,5 @@
 /**
- * When a node posts to the witness, what it claims, and what it takes from the reply (SPEC QD3, QD4, QD8).
- * Pure.
+ * Posts to the witness: their schedule, their claims, and the handling of replies (SPEC QD3, QD4, QD8). Pure.
  */
 
 import {
@@ -38,7 +37,7 @@ import {
   voteTtl,
 } from "./state.ts"
 
-/** While corosync waits for an answer, a lost post has to be repeated soon. */
+/** While corosync waits for an answer, a lost post has to be retried quickly. */
 const urgentTimeout = millis(1_000)
 const usualTimeout = millis(5_000)
 const retryFirst = millis(500)
@@ -107,14 +106,14 @@ export function noteReply(state: VoteState, reply: Reply, now: Instant): VoteSta
   const isToPropose = !document.isProposal && proposalOf(next) !== undefined
   // What the node may claim depends on the witness's `nodelist`.
   const isToClaim = isOtherVersion && (isFailure || answer === undefined) && claimOf(next, now) !== undefined
-  // The witness repeated what an earlier start of this service had. A claim with the tag gets its own lease.
+  // The witness repeated its answer to an earlier incarnation. A claim with the tag gets its own lease.
   const isToRepeat = answer?.kind === "repeated" && !isHolding(next, now)
   return isToRelease || isToRepeat || isToPropose || isToClaim
     ? postingNow(next, now)
     : { ...next, nextPost: after(now, intervalOf(next, now)) }
 }
 
-/** Another partition has the vote or gets it. Any other refusal is about the document, and is repeated. */
+/** Another partition has or is getting the vote. Any other refusal concerns the document, and is retried. */
 function isFinal(reason: Extract<LeaseAnswer, { kind: "refused" }>["reason"]): boolean {
   return [
     "lost-arbitration",
@@ -144,8 +143,8 @@ function noteAnswer(state: VoteState, document: SentDocument, answer: LeaseAnswe
   if (answer === undefined || !isForThisRing) return state
   if (answer.kind === "refused") return isFinal(answer.reason) ? { ...state, isRefused: true } : state
   if (answer.kind === "released") return state
-  // The lease counts from the first transmission of the claim that the witness names, whichever answer brings
-  // it.
+  // The lease is measured from the first transmission of the claim that the witness names, whichever reply
+  // reports it.
   const { node, incarnation, counter } = answer.claim
   const claim = state.sent.get(counter)
   const isOwn = node === options.node && incarnation === options.incarnation
@@ -159,7 +158,7 @@ function intervalOf(state: VoteState, now: Instant): Millis {
   const { partition, options, seen, quiet } = state
   if (partition === undefined || !needsLease(state, partition)) return quiet
   if (isHolding(state, now)) return millis((voteTtl - options.unheard) / 3)
-  // The witness is watched, so that the tag is known when its holder disappears.
+  // Keep polling the witness, so that the tag is known when its holder disappears.
   const watching = after(now, millis(voteTtl / 3))
   const waited = seen && after(seen.since, outlasting(state, seen))
   return elapsed(
@@ -197,7 +196,7 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
   }
 }
 
-/** Where a holder keeps the vote without its service, no wait proves that the vote has ended (SPEC QD14). */
+/** If a holder keeps the vote without this service, no wait proves that it has expired (SPEC QD14). */
 function waitedFor(partition: Partition, since: Instant, now: Instant): Millis {
   return keepsVote(partition) ? millis(0) : elapsed(since, now)
 }
@@ -238,7 +237,7 @@ function summaryOf(state: VoteState, counter: number, { claim, proposal }: Conte
     configuration: { version, checksum, active: configuration.version },
     view: partition && { ring: ringIdOf(partition.ring), members: partition.members.map(nodeId) },
     state: {
-      // Corosync calls a node quorate as before until the node has an answer for its new ring.
+      // Corosync keeps reporting the old quorum state until the node has an answer for its new ring.
       voice: quorate && decision !== "undecided" ? "held" : "not-held",
       tickets: [],
       nodes: partition !== undefined && maySpeak(state, now) ? nodesOf(partition) : [],
@@ -251,7 +250,7 @@ function summaryOf(state: VoteState, counter: number, { claim, proposal }: Conte
   }
 }
 
-/** Of two parts of a ring, the one that gets the vote reports first which nodes are down. */
+/** When a ring splits, the partition that gets the vote is the first to report which nodes are down. */
 function maySpeak({ decision, ringSince }: VoteState, now: Instant): boolean {
   return decision === "ack" || elapsed(ringSince, now) >= speakingAfter
 }

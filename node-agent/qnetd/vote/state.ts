@@ -1,4 +1,4 @@
-/** What a node knows about the vote of its quorum device, in one plain record. */
+/** A node's state for the vote of its quorum device, as one plain record. */
 
 import type { Incarnation, Instant, NodeId, RingId, SiteId } from "../../../protocol/units.ts"
 import { incarnation, type Millis, millis, nodeId } from "../../../protocol/units.ts"
@@ -33,13 +33,13 @@ export interface VoteOptions {
 /** A node without an answer sends nack this long after its ring changed (SPEC QD5). */
 export const timeout = millis(2_000)
 /**
- * Duration of the witness's lease. Longer ones cost fewer posts, and outlast longer failures of the witness.
+ * Duration of the witness's lease. A longer lease needs fewer posts and survives longer witness outages.
  */
 export const voteTtl = millis(45_000)
 /**
- * The settings that a cluster registers at the witness besides its nodes. Two parts of a ring may notice up
- * to 600 ms apart that it broke, so claims wait that long for a rival, and for its claim to reach the
- * witness. A cluster that has not posted for five minutes is silent.
+ * The settings that a cluster registers at the witness besides its nodes. Two partitions may detect the split
+ * up to 600 ms apart, so claims wait that long for a rival, plus the time for its claim to reach the witness.
+ * A cluster that has not posted for five minutes is considered silent.
  */
 export const registeredSettings = {
   voice_ttl_ms: voteTtl,
@@ -47,7 +47,7 @@ export const registeredSettings = {
   arbitration_window_ms: 800,
   dead_man_ms: 300_000,
 } as const
-/** Time between two signs of life until the witness names one. */
+/** Keepalive interval until the witness specifies one. */
 export const quietDefault = millis(100_000)
 
 export interface SentDocument {
@@ -60,9 +60,9 @@ export interface SentDocument {
 
 export interface VoteState {
   readonly options: VoteOptions
-  /** As reported last; `undefined` while corosync-qdevice is not connected. */
+  /** As last reported; `undefined` while corosync-qdevice is not connected. */
   readonly partition: Partition | undefined
-  /** The last ring that was reported, and since when. They outlast a lost connection. */
+  /** The last reported ring, and since when. Both survive a lost connection. */
   readonly ring: Partition["ring"] | undefined
   readonly ringSince: Instant
   readonly quorate: boolean
@@ -73,7 +73,7 @@ export interface VoteState {
   readonly isRefused: boolean
   /** The lease at the witness, and when its current tag was first seen (SPEC W11). */
   readonly seen: (LeaseSummary & { readonly since: Instant }) | undefined
-  /** The witness has forgotten leases. They expire before this instant, and nothing is claimed until then. */
+  /** The witness has lost leases. They expire before this instant, and nothing is claimed until then. */
   readonly claimFrom: Instant | undefined
   /** The witness's configuration. Its checksum names the registered `nodelist`. */
   readonly configuration: RegisteredConfiguration
@@ -81,7 +81,7 @@ export interface VoteState {
   readonly agreed: readonly number[] | undefined
   /** The witness has refused the key of this node, as it does after the node was deleted. */
   readonly isUnregistered: boolean
-  /** When the witness last answered this start of the service. */
+  /** When the witness last answered this incarnation. */
   readonly answeredAt: Instant | undefined
   readonly counter: number
   /** First transmission of each document that may still be answered. */

@@ -5,7 +5,7 @@
  *
  *   undecided -- the witness's lease, and the wait of QD5 --> ack
  *   undecided -- a refusal, or no answer in time -----------> nack
- *   ack       -- the lease ends ----------------------------> nack
+ *   ack       -- the lease expires -------------------------> nack
  *   nack      -- the witness's lease -----------------------> ack
  *   any       -- a new ring that needs the witness ---------> undecided
  *   any       -- any other new ring ------------------------> ack or nack, immediately
@@ -34,14 +34,14 @@ export type VoteEvent =
   | { readonly kind: "device-lost" }
   | { readonly kind: "witness-replied"; readonly post: number; readonly reply: Reply }
   | { readonly kind: "witness-failed"; readonly post: number; readonly reason: string }
-  /** The host has stored a higher number for this start (SPEC QD15). */
+  /** The host has stored a higher incarnation (SPEC QD15). */
   | { readonly kind: "incarnation-raised"; readonly incarnation: Incarnation }
   | { readonly kind: "deadline-reached" }
 
 export type VoteEffect =
-  /** Exactly one event has to follow: `witness-replied` or `witness-failed`, at the latest at `timeout`. */
+  /** Must be followed by exactly one event, `witness-replied` or `witness-failed`, by `timeout`. */
   | ({ readonly kind: "post-summary" } & Post)
-  /** Must reach Corosync immediately. It follows each new ring, and each later change. */
+  /** Must reach Corosync immediately. Sent for each new ring and each later change. */
   | { readonly kind: "answer"; readonly ring: Partition["ring"]; readonly vote: "ack" | "nack" }
 
 export interface VoteStep {

@@ -10,7 +10,7 @@ export class Instance {
   /** Increases when the instance stops, which cancels its pending work. */
   life = 0
   source: Primary | undefined
-  /** As primary: it takes no more writes. */
+  /** As primary: it accepts no more writes. */
   isEnding = false
   /** As primary: it has not made its first write yet. */
   isOpening = false
@@ -23,7 +23,7 @@ export class Instance {
   /** The latest order to wait, and the latest that was carried out. */
   ordered = "0"
   set = "0"
-  /** As primary: how much of its data each replica has confirmed, and when it was heard last. */
+  /** As primary: how much data each replica has confirmed, and when it last responded. */
   readonly confirmed = new Map<NodeId, { readonly length: number; readonly at: number }>()
   /** As primary: how much it has acknowledged. */
   #acknowledged = 0
@@ -37,14 +37,14 @@ export class Instance {
     this.confirmed.clear()
   }
 
-  /** No order outlives the machine. Numbers of sets begin again if all records are lost meanwhile. */
+  /** No order survives the machine. Set numbers restart if all records are lost meanwhile. */
   powerOff(): void {
     this.end()
     this.ordered = "0"
     this.set = "0"
   }
 
-  /** An order that was overtaken by a newer one must not take effect (SPEC RS6). */
+  /** An order that was superseded by a newer one must not take effect (SPEC RS6). */
   waitFor(set: string, nodes: readonly NodeId[], missing: number): boolean {
     if (compareActivations(set, this.set) < 0) return false
     this.set = set

@@ -1,6 +1,6 @@
 /**
- * Services with replicas, as a replicated register (SPEC RS). Instances outlive the agent. They have
- * the network of the agents or one of their own, and clients on each machine, which no gate blocks.
+ * Services with replicas, modelled as a replicated register (SPEC RS). Instances outlive the agent. They use
+ * the agents' network or their own, and have clients on each machine, which no gate blocks.
  *
  * An order of the agent takes time, and one that is under way when the control process exits may still take
  * effect.
@@ -20,7 +20,7 @@ type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 const period = 20
 /** Time in ms between two reports of a primary. */
 const progressEvery = 200
-/** A replica is treated as connected for this long in ms after it was heard. */
+/** A replica is treated as connected for this many ms after its last message. */
 const connectedFor = 150
 const rejoinTime = 400
 const handoverTime = 500
@@ -35,7 +35,7 @@ interface Surroundings {
 export class WorldReplicas {
   /** Directed pairs (`1>2`) between which no data get through. */
   readonly cuts = new Set<string>()
-  /** Each cut between agents cuts replication as well. */
+  /** Each partition between agents cuts replication as well. */
   sharesNetwork = false
   /** Keys `node:service`: the instance does not start, for example because its disk is full. */
   readonly unstartable = new Set<string>()
@@ -82,7 +82,7 @@ export class WorldReplicas {
     }
   }
 
-  /** Dropped if the control process has ended by then. */
+  /** Dropped if the control process has exited by then. */
   #byControl(host: Host, run: () => void, delay = 10): void {
     const { controlLife } = host
     this.#around.after(host, this.#around.varied(delay), () => {
@@ -150,8 +150,8 @@ export class WorldReplicas {
   }
 
   /**
-   * The instance knows whom it waits for before it is promoted (SPEC RS8). Answers once all of them have its
-   * first write (SPEC RS9).
+   * The instance learns which replicas to wait for before it is promoted (SPEC RS8). Answers once all of them
+   * have its first write (SPEC RS9).
    */
   promote(host: Host, service: ServiceName, epoch: string, answer: (failure?: string) => void): void {
     const instance = this.instance(host.id, service)

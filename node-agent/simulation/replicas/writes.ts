@@ -15,7 +15,7 @@ export function written(data: Data, epoch: string): Write {
   return { epoch, length: lengthOf(data) + 1, before: data }
 }
 
-/** Whether `data` has everything that `part` has. */
+/** Whether `data` contains all of `part`. */
 export function contains(data: Data, part: Data): boolean {
   return cutTo(data, lengthOf(part)) === part
 }

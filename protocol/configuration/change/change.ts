@@ -23,7 +23,7 @@ import { isResetLater } from "./watchdogs.ts"
 
 export interface ConfigChange {
   readonly added: NodeConfig | undefined
-  /** A node removed from a site that remains. */
+  /** A node that is removed while its site remains. */
   readonly removed: NodeConfig | undefined
   /** Services that are removed or redefined. They must have stopped everywhere (SPEC LC8). */
   readonly replacedServices: readonly ServiceName[]
@@ -156,7 +156,7 @@ function isOfWan(difference: Difference): boolean {
   )
 }
 
-/** Nodes removed from sites that remain. */
+/** Nodes that are removed while their site remains. */
 export function removedNodes(from: ClusterConfig, to: ClusterConfig): readonly NodeConfig[] {
   const gone = sitesGone(from, to)
   return from.nodes.filter(({ id, site }) => nodeOf(to, id) === undefined && !gone.includes(site))
@@ -197,7 +197,7 @@ function getsWitness(from: ClusterConfig, to: ClusterConfig): boolean {
   return from.witness === undefined && to.witness !== undefined
 }
 
-/** Whether the witness gets another key. */
+/** Whether the witness's key changes. */
 export function changesWitnessKey(
   { witness: before }: ClusterConfig,
   { witness: after }: ClusterConfig,
@@ -301,7 +301,7 @@ function changingSites(from: ClusterConfig, to: ClusterConfig): readonly SiteId[
     )
 }
 
-/** Whether the site gets or loses a node, or its links change. */
+/** Whether the site gains or loses a node, or its links change. */
 function changesNodes(from: ClusterConfig, to: ClusterConfig, site: SiteId): boolean {
   const nodes = ({ nodes }: ClusterConfig) =>
     nodes.filter((node) => node.site === site).map(({ id, links, spares }) => ({ id, links, spares }))

@@ -32,7 +32,7 @@ export interface ChangedKey {
   readonly path: readonly string[]
   /** Name of the resource that has the key. */
   readonly resource?: string
-  /** As the file spells them, undefined where the key is not set. Left out for a secret. */
+  /** Values as written in the file, undefined where the key is not set. Omitted for a secret. */
   readonly values?: readonly [from: string | undefined, to: string | undefined]
 }
 
@@ -172,7 +172,7 @@ function textOf(
   return key.value.show?.(value) ?? (typeof value === "object" ? hidden : String(value))
 }
 
-/** Names of variables are the operator's choice, so one may be `constructor`. */
+/** The operator chooses variable names, so one may be `constructor`. */
 function own<T>(record: Readonly<Record<string, T>>, name: string): T | undefined {
   return Object.hasOwn(record, name) ? record[name] : undefined
 }

@@ -1,6 +1,6 @@
 /**
  * The paths between the nodes of a site (SPEC LC9). A path is the address of one node and that of another on
- * the same link. It stays the same path when its link gets another number.
+ * the same link. It stays the same path when its link is renumbered.
  */
 import type { SiteId } from "../../units.ts"
 import { formatUdpAddress } from "../address.ts"
@@ -37,7 +37,7 @@ export function changesLinks(node: NodeConfig, next: NodeConfig | undefined): bo
   return next !== undefined && text(node) !== text(next)
 }
 
-/** Only pairs of which a node changes its links, because a site may have 435 pairs with eight links each. */
+/** Only pairs in which a node's links change, because a site may have 435 pairs with eight links each. */
 function pairsOf(
   from: ClusterConfig,
   to: ClusterConfig,
@@ -61,7 +61,7 @@ function pairsOf(
   )
 }
 
-/** Pairs of nodes that would have no path left of those that they have. */
+/** Pairs of nodes that would lose all their existing paths. */
 export function severedPairs(
   from: ClusterConfig,
   to: ClusterConfig,
@@ -72,12 +72,12 @@ export function severedPairs(
     .map(({ nodes }) => nodes)
 }
 
-/** Whether a pair of nodes loses a path that it has over a network. */
+/** Whether a pair of nodes loses an existing network path. */
 export function losesPaths(from: ClusterConfig, to: ClusterConfig, site: SiteId): boolean {
   return pairsOf(from, to, site).some(({ before, after }) => before.some((path) => !after.includes(path)))
 }
 
-/** Whether a pair of nodes loses any link that it has, a serial line and a disk included. */
+/** Whether a pair of nodes loses any existing link, including serial lines and disks. */
 export function losesLinks(from: ClusterConfig, to: ClusterConfig, site: SiteId): boolean {
   return pairsOf(from, to, site, linksBetween).some(({ before, after }) =>
     before.some((link) => link !== undefined && !after.includes(link)),

@@ -1,7 +1,7 @@
 /**
- * What a live change does to sites and tickets (SPEC LC18, LC19). Two majorities of a ticket's voters always
- * share a voter. That holds only as long as all sites count the same voters. So a ticket that gets other
- * sites is removed first, with its services, and added again once no site knows the old one.
+ * The effect of a live change on sites and tickets (SPEC LC18, LC19). Two majorities of a ticket's voters
+ * always share a voter, but only as long as all sites agree on the voters. So a ticket whose sites change is
+ * removed first, with its services, and added again once no site knows the old one.
  *
  * Destroyed sites may be removed from a ticket in one step, because they no longer vote (SPEC LC21).
  */

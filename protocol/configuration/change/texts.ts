@@ -42,7 +42,7 @@ export function fileDifferences(
   return [...new Set(lines)]
 }
 
-/** What `config apply` prints before a change, for example `~ node a1: votes 1 -> 2`. */
+/** The lines that `config apply` prints before a change, for example `~ node a1: votes 1 -> 2`. */
 export function changeLines(
   from: ClusterConfig,
   to: ClusterConfig,

@@ -1,13 +1,13 @@
 /**
- * What a live change does to the votes of a site (SPEC LC3). If a set of nodes has a majority under the old
- * configuration, no disjoint set may have one under the new configuration.
+ * The effect of a live change on the votes of a site (SPEC LC3). If a set of nodes has a majority under the
+ * old configuration, no disjoint set may have one under the new configuration.
  */
 import { canonicalJson } from "../../canonical.ts"
 import type { NodeId, SiteId } from "../../units.ts"
 import type { ClusterConfig } from "../cluster.ts"
 import { siteLayout, type VoteLayout } from "../votes.ts"
 
-/** Whether the majority of a site, or who votes there, changes. */
+/** Whether a site's majority or its voters change. */
 export function changesVotes(from: ClusterConfig, to: ClusterConfig, site: SiteId): boolean {
   return canonicalJson(layoutOf(from, site) ?? null) !== canonicalJson(layoutOf(to, site) ?? null)
 }

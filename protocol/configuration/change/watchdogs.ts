@@ -6,8 +6,8 @@ import type { ServiceName } from "../../units.ts"
 import type { ClusterConfig } from "../cluster.ts"
 
 /**
- * Whether an owner of the service that missed the change would be reset later than others then expect: its
- * watchdog gets a shorter timeout, or is another device.
+ * Whether an owner of the service that missed the change would be reset later than other nodes then expect,
+ * because its watchdog gets a shorter timeout or a different device.
  */
 export function isResetLater(from: ClusterConfig, to: ClusterConfig, name: ServiceName): boolean {
   const service = to.services.find((each) => each.name === name)

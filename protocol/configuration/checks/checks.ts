@@ -167,7 +167,7 @@ function checkRestarts({ migrationThreshold, resources }: ServiceDraft): void {
   }
 }
 
-/** The first resource has the data. The others, for example an address, follow the primary. */
+/** The first resource holds the data. The others, for example an address, follow the primary. */
 function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kinds: Kinds): void {
   const [first, ...others] = resources
   const ownKeys = new Set(Object.values(kinds).flatMap((kind) => kind.replicas?.ownKeys ?? []))

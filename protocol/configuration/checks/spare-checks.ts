@@ -60,7 +60,7 @@ function checkOrder(node: NodeDraft): void {
   )
 }
 
-/** Links with the same index connect their nodes through one line or one disk. */
+/** Links with the same index share one line or one disk. */
 function checkJoined(joined: readonly PlacedSpare[]): void {
   const [first, ...others] = joined
   if (first === undefined) return

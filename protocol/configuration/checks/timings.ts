@@ -43,7 +43,7 @@ export function leaseRenewal({ voiceTtl, renewal }: Pick<Timings, "voiceTtl" | "
 
 /** One inequality: `left` is at least the sum of `right`. SPEC T has the reason for each. */
 export interface TimingRule {
-  /** As SPEC.md and test names quote it. */
+  /** The rule's id in SPEC.md and in test names. */
   readonly id: string
   /** The inequality, written with configuration keys. */
   readonly text: string

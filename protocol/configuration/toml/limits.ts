@@ -1,9 +1,9 @@
 /**
- * Refuses TOML that is nested too deep or has too many parts, before it is parsed. A key of many thousand
- * parts costs little to write and much to read. This looks at each character once and builds nothing, so that
- * a refusal is cheap.
+ * Refuses TOML that is nested too deeply or has too many parts, before it is parsed. A key with thousands of
+ * parts is cheap to write and expensive to parse. This scans each character once and builds nothing, so a
+ * refusal is cheap.
  *
- * It knows just enough of TOML to skip strings and comments. What is not TOML is left to the parser.
+ * It knows just enough of TOML to skip strings and comments. Invalid TOML is left to the parser.
  */
 
 /** Limit on key parts, and on nested arrays and inline tables. Configurations and alert rules need six. */

@@ -15,7 +15,7 @@ export type WhatIfAnswer =
 
 export interface WhatIfRow {
   readonly service: string
-  /** What happens to the service, for example `a1 -> a2`. */
+  /** The outcome for the service, for example `a1 -> a2`. */
   readonly outcome: string
   /** The longest downtime. */
   readonly without: string

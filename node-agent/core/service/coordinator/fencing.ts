@@ -14,7 +14,7 @@ import { report } from "../../step/notices.ts"
 import { log, nameOf, withEntry, withoutEntry } from "../../step/step.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 
-/** What a confirmation would cover now: the node's known incarnations, and the ticket epochs. */
+/** The scope of a confirmation given now: the node's known incarnations, and the ticket epochs. */
 export function vouchedNow(node: ServiceState, target: NodeId): Vouched {
   // The ordered state may know an incarnation that this node has never heard from.
   const heard = node.links.peers.get(target)?.incarnation ?? 0

@@ -1,4 +1,4 @@
-/** What this node knows of its own instance of a service with replicas (SPEC RS). */
+/** The state of this node's own instance of a service with replicas (SPEC RS). */
 import type { Instant, NodeId, WallTime } from "../../../../protocol/units.ts"
 import type { ReplicaReport } from "../../replicated/messages.ts"
 import type { InstanceDetails, Position } from "../../step/replica.ts"
@@ -29,7 +29,7 @@ export interface Instance {
   readonly preparation: "none" | "ordered" | "done"
 }
 
-/** What a node has seen of a service with replicas at several sites. No decision depends on it. */
+/** A node's observations of a service with replicas at several sites. No decision depends on them. */
 export interface SiteWatch {
   /** Whether the in-sync set has nodes of several sites, and since when if this node saw that change. */
   readonly isSpread: boolean

@@ -50,7 +50,7 @@ export interface ReplicationStatus {
   readonly awaited_sites?: readonly string[] | undefined
   /** These sites are reachable, but too many voters lost their state. Only an operator can end the wait. */
   readonly needs_decision?: true | undefined
-  /** What the loss of the primary's site would do. Left out if the replicas are meant for one site. */
+  /** The effect of losing the primary's site. Omitted if the replicas are meant for one site. */
   readonly site_loss?: SiteLoss | undefined
 }
 
