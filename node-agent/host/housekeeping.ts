@@ -36,7 +36,7 @@ export interface HousekeeperOptions {
 }
 
 const beatInterval = millis(1_000)
-const beatTimeout = millis(100)
+const beatSlack = millis(100)
 /** Maximum delay between a change and the status that shows it. */
 const statusDelay = millis(200)
 
@@ -65,7 +65,7 @@ export class Housekeeper implements Housekeeping {
   }
 
   next(): Instant {
-    return earliest(after(this.#nextBeat, beatTimeout), this.#statusDue) ?? this.#nextBeat
+    return earliest(after(this.#nextBeat, beatSlack), this.#statusDue) ?? this.#nextBeat
   }
 
   run(now: Instant): void {

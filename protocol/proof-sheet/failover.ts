@@ -38,7 +38,7 @@ export interface FaultBound {
   /** How the bound adds up; empty if there is nothing to add. */
   readonly figures: string
   /** Where the service starts again without an operator. */
-  readonly heir?: "node" | "site"
+  readonly successor?: "node" | "site"
   /** The failover waits until an operator confirms the fencing. */
   readonly isBlocked?: true
 }
@@ -78,9 +78,9 @@ export function faultBounds(config: ClusterConfig, service: ServiceConfig): read
 
 export function takeoverBounds(config: ClusterConfig, service: ServiceConfig): TakeoverBounds {
   const bounds = faultBounds(config, service)
-  const longest = (successor: FaultBound["heir"]): Millis | undefined => {
+  const longest = (successor: FaultBound["successor"]): Millis | undefined => {
     const times = bounds.flatMap((bound) =>
-      bound.heir === successor && bound.worst !== undefined ? [bound.worst] : [],
+      bound.successor === successor && bound.worst !== undefined ? [bound.worst] : [],
     )
     return times.length === 0 ? undefined : millis(Math.max(...times))
   }
@@ -222,7 +222,7 @@ function ownerDies({ times }: Scene, who: string, standing: string): FaultBound 
         : "the other nodes continue",
     worst: millis(total + proof + times.order),
     figures: `${figures} + ${word} ${figure(proof)} + order ${figure(times.order)}`,
-    heir: "node",
+    successor: "node",
   }
 }
 
@@ -365,7 +365,7 @@ function siteLost({ config, sites, service, times }: Scene, fault: string): Faul
     outcome: `the next site in order takes over${isReplicated ? ", with all writes if it is in sync" : ""}`,
     worst: millis(free + claim + times.margin + times.order + set),
     figures: `mandate_ttl' ${figure(ttl)} + seen ${figure(seen)}${ranks} + claim ${figure(claim)} + margin ${figure(times.margin)} + order ${figure(times.order)}${isReplicated ? ` + set ${figure(set)}` : ""}`,
-    heir: "site",
+    successor: "site",
   }
 }
 

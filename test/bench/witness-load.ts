@@ -80,7 +80,7 @@ async function registerFleet({ layout }: Cluster, pool: Pool): Promise<Fleet> {
   return fleet
 }
 
-/** What the clusters need: latency of the renewals, and the CPU time of the witness. */
+/** The figures that matter: latency of the renewals, and the CPU time of the witness. */
 async function steady({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<void> {
   const renewals: number[] = []
   const workerd = workerdOf(cluster)

@@ -13,7 +13,7 @@ export interface Seen {
   readonly milliseconds: number | undefined
 }
 
-/** What was seen is not what was expected. */
+/** A step did not have the expected result. */
 export class StepFailed extends Error {
   override readonly name = "StepFailed"
   readonly milliseconds: number | undefined

@@ -26,7 +26,7 @@ interface Case {
   readonly title: string
   /** The resources of one service, in the order of their start. The folder is empty and the service's own. */
   readonly agents: (folder: string) => readonly OcfResource[]
-  /** What is true of the machine while the service runs, and only then; or why the service does not start. */
+  /** A condition that holds only while the service runs; or why the service does not start. */
   readonly seen: ((folder: string) => boolean) | RegExp
 }
 

@@ -1,4 +1,4 @@
-// What routers see: datagrams leave a node's sockets marked, on the interface that has the address. Two network
+// Traffic class: datagrams leave a node's sockets marked, on the interface that has the address. Two network
 // namespaces, a cable between them, and a packet socket at the far end.
 
 import { execFileSync, spawn } from "node:child_process"

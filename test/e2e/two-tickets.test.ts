@@ -102,7 +102,7 @@ describe("two tickets", () => {
   it("each is active in the site that comes first for it", async () => {
     const [ledger, archive] = await bothActive()
     expect([siteOf(ledger), siteOf(archive)]).toEqual(["north", "south"])
-    // A picture of a node is up to a second old.
+    // A node's status is up to a second old.
     const { rights } = await lab.statusWhen(lab.agent("n1"), "holds a mandate", (status) =>
       status.rights.mandates.some(({ held }) => held),
     )

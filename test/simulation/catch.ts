@@ -8,7 +8,7 @@ import type { Schedule } from "./schedules.ts"
 export interface Caught {
   /** How many seeds it took, or which schedule. */
   readonly by: string
-  /** What broke. */
+  /** The violation. */
   readonly what: string
 }
 
@@ -42,7 +42,7 @@ export async function catchMutation(
   return undefined
 }
 
-/** What broke; a failed assertion counts too, because it would have stopped the node. */
+/** The violation. A failed assertion is one too, because it would have stopped the node. */
 function orAssertion(play: () => string | undefined): string | undefined {
   try {
     return play()

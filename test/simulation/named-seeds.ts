@@ -114,7 +114,7 @@ export const namedSeeds: readonly NamedSeed[] = [
   {
     seed: 200187,
     table: changingFaults,
-    why: "[W6] [I2] a node that had never met the witness believed one that was made anew, against the rest of its site",
+    why: "[W6] [I2] a node that had never met the witness trusted a recreated one, against the rest of its site",
   },
   {
     seed: 502634,

@@ -38,14 +38,14 @@ export function oneWayCuts(count: number): readonly Graph[] {
 export const shapes = (count: number, graphs: readonly Graph[]): readonly Graph[] =>
   differing(graphs, permutations(nodesOf(count)))
 
-/** Those that differ by more than the node at which the ring begins. */
+/** The meshes that differ by more than the node at which the ring begins. */
 export const rings = (count: number, graphs: readonly Graph[]): readonly Graph[] =>
   differing(
     graphs,
     nodesOf(count).map((first) => nodesOf(count).map((id) => ((id + first - 1) % count) + 1)),
   )
 
-/** Those of which no earlier one has a renaming that makes the two equal. */
+/** The meshes that are not isomorphic to an earlier one. */
 function differing(graphs: readonly Graph[], renamings: readonly (readonly number[])[]): readonly Graph[] {
   const seen = new Set<string>()
   return graphs.filter((graph) => {

@@ -13,7 +13,7 @@ import type { Patch } from "../../node-agent/build.ts"
 
 const root = resolve(import.meta.dirname, "../..")
 
-/** What `file` (a path from the root) exports, with `patches` applied to whatever it imports. */
+/** The exports of `file` (a path from the root), with `patches` applied to whatever it imports. */
 export async function importPatched(file: string, patches: readonly Patch[]): Promise<unknown> {
   const entry = resolve(root, file)
   findImporters(entry)

@@ -50,7 +50,7 @@ export const removedRules = {
   rebindForStranger: [
     patch(
       "worker/arbiter/lease-rules.ts",
-      "if (previous && claim.ring.sequence > holder.ring.sequence)",
+      "if (wasMember && claim.ring.sequence > holder.ring.sequence)",
       "if (claim.ring.sequence > holder.ring.sequence)",
     ),
   ],

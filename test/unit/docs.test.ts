@@ -57,7 +57,7 @@ describe("commands on the pages", () => {
     for (const [name, command] of await loadCommands()) help.set(name, helpOf(command))
   })
 
-  /** What of a command is not in the program's help. */
+  /** The parts of a command that are missing from the program's help. */
   function unknownIn(line: string): readonly string[] {
     const [, command = "", ...words] = line.replace(/ -- .*/, "").split(/\s+/)
     const [action = ""] = words

@@ -1,4 +1,4 @@
-/** What the virtual machine measured while its clock was adjusted (clock-probe.ts), as text, with a verdict. */
+/** The virtual machine's measurements while its clock was adjusted (clock-probe.ts), as text, with a verdict. */
 import { profiles } from "../../protocol/configuration/profiles.ts"
 import { outlasted, slowdownMax } from "../../protocol/handover.ts"
 import { millis } from "../../protocol/units.ts"

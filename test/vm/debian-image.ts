@@ -20,7 +20,7 @@ import type { Workplace } from "../support/cluster/workplace.ts"
 import { fetchKernel, type Image, kernelFile } from "./image.ts"
 
 const wanted = ["systemd", "dpkg", "init-system-helpers", "coreutils", "dash", "sed", "grep", "util-linux"]
-/** What every Debian has, so that no package says that it depends on it. */
+/** Essential packages, which no package declares as a dependency. */
 const essential = ["perl-base", "libc-bin", "diffutils"]
 const libraries = ["libc6", "libstdc++6", "libgcc-s1"]
 
@@ -65,7 +65,7 @@ stop = ["/packages/job-of-node.sh", "stop"]
 monitor = ["/packages/job-of-node.sh", "monitor"]
 `
 
-/** Of a Corosync cluster that is not there. */
+/** For a Corosync cluster that does not exist. */
 const enrolment: Enrolment = {
   ...{ format: 1, corosync_cluster: "vm", cluster: "vm", url: "http://127.0.0.1:8787" },
   ...{ public_key: "A".repeat(43), witness: "none", version: 1, checksum: "none", secret: "A".repeat(43) },
@@ -127,7 +127,7 @@ export async function makeDebian(
   return { root, file, contents }
 }
 
-/** What a Debian has after its installation, in place of the packages' own scripts. */
+/** The files of an installed Debian, in place of the packages' own scripts. */
 function configure(root: string): void {
   const file = (path: string, text: string) => writeFileSync(join(root, path), text)
   for (const folder of ["dev", "proc", "sys", "run", "tmp", "root", "var/log"])

@@ -19,7 +19,7 @@ export interface Outcome {
   /** The emulated hardware itself fired. */
   readonly byHardware: boolean
   readonly seconds: number
-  /** What the guest said. */
+  /** The guest's output. */
   readonly lines: readonly string[]
 }
 

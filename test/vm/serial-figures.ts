@@ -1,4 +1,4 @@
-/** What `serial-probe.ts` measured: as text, and whether each frame arrived. */
+/** The measurements of `serial-probe.ts` as text, and whether each frame arrived. */
 import type { SerialFigures } from "./serial-probe.ts"
 
 function figuresIn(lines: readonly string[]): readonly SerialFigures[] {

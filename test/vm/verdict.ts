@@ -48,7 +48,7 @@ export function missingSteps(lines: readonly string[], steps: readonly string[])
     .map((step) => `did not come to: ${step}`)
 }
 
-/** What the guest says of its units, in order (guest-systemd.sh). */
+/** The guest's reports about its units, in order (guest-systemd.sh). */
 const systemdSteps = [
   "booted systemd",
   "unit-active",
@@ -66,7 +66,7 @@ const systemdSteps = [
   "left-in-order 0",
 ]
 
-/** What the guest says of the package, in order (guest-package.sh). */
+/** The guest's reports about the package, in order (guest-package.sh). */
 export const packageSteps = [
   "booted systemd",
   "installed install ok installed, enabled, inactive",

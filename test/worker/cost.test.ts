@@ -26,7 +26,7 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
-/** What a site with quorum says that hears the other one. */
+/** The report of a site that has quorum and hears the other one. */
 const well = (other: string): Partial<Summary> => ({
   state: { voice: "held", tickets: [], nodes: [], services: [], hears: [siteId(other)] },
 })

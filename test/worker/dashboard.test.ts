@@ -47,7 +47,7 @@ describe("the dashboard of the witness", () => {
 
   it.each([
     { what: "no cookie", cookie: "" },
-    { what: "a cookie that somebody made", cookie: "quorumbeat-session=sealed.1.witness.AAAA.AAAA" },
+    { what: "a forged cookie", cookie: "quorumbeat-session=sealed.1.witness.AAAA.AAAA" },
   ])("shows nothing with $what", async ({ cookie }) => {
     const cluster = await TestCluster.create()
     const page = await browse(`/dashboard/${cluster.name}/incidents`, { headers: { cookie } })

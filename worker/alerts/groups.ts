@@ -144,7 +144,7 @@ function firstNotification(view: View): CheckedGroup {
   return notify({ ...view, group: checked }, "trigger", { about: candidates, repeat: 0, remarks })
 }
 
-function laterNotification(before: View, reportedAt: WallTime): CheckedGroup {
+function laterNotification(before: View, notifiedAt: WallTime): CheckedGroup {
   const { members, firing, now } = before
   const { members: reported } = before.group
   const known = firing.filter(({ id }) => wasSent(reported[id]))
@@ -162,8 +162,8 @@ function laterNotification(before: View, reportedAt: WallTime): CheckedGroup {
   const timings = timingsOf(group.route, view.circumstances.rules)
   const hasEnded = members.some((each) => !isFiring(each) && wasSent(reported[each.id]))
   const changed = fresh.length > 0 || hasEnded
-  const changeAt = wallTime(reportedAt + timings.group_interval)
-  const repeatAt = wallTime(reportedAt + timings.repeat_interval)
+  const changeAt = wallTime(notifiedAt + timings.group_interval)
+  const repeatAt = wallTime(notifiedAt + timings.repeat_interval)
   const awaited = withoutSuppressed(view, known).candidates.filter(
     ({ acknowledged }) => acknowledged === undefined,
   )

@@ -27,9 +27,9 @@ export async function rehearseFile(api: WitnessApi, text: string): Promise<Resul
   const silences = await callWitness(api, { method: "GET", path: "/alerts/silences" })
   if (silences.kind === "error") return silences
   // The witness has the same release, and its tests check the shape of its answers.
-  const reported = silences.value as { readonly silences: readonly SilenceAnswer[] }
+  const body = silences.value as { readonly silences: readonly SilenceAnswer[] }
   const from = monotonicNow()
-  const past = { cluster: api.cluster, events: events.value, silences: reported.silences, now: wallNow() }
+  const past = { cluster: api.cluster, events: events.value, silences: body.silences, now: wallNow() }
   const run = dryRun(text, past)
   if (run.kind === "error") return run
   const milliseconds = Math.round(elapsed(from, monotonicNow()))
@@ -43,9 +43,9 @@ async function allEvents(api: WitnessApi): Promise<Result<readonly EventAnswer[]
     const path = `/alerts/events?limit=${eventsPerPage}&after=${encodeURIComponent(after)}`
     const page = await callWitness(api, { method: "GET", path })
     if (page.kind === "error") return err(page.error)
-    const reported = page.value as { readonly events: readonly EventAnswer[]; readonly next?: string }
-    events.push(...reported.events)
-    if (reported.next === undefined) return ok(events)
-    after = reported.next
+    const body = page.value as { readonly events: readonly EventAnswer[]; readonly next?: string }
+    events.push(...body.events)
+    if (body.next === undefined) return ok(events)
+    after = body.next
   }
 }

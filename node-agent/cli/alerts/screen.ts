@@ -82,11 +82,11 @@ export function standing(answer: unknown): string {
 }
 
 export function story(answer: unknown): string {
-  const reported = as<StoryAnswer>(answer)
-  const history = reported.history.map(({ at_ms: at, receiver, text }) => {
+  const incident = as<StoryAnswer>(answer)
+  const history = incident.history.map(({ at_ms: at, receiver, text }) => {
     return `  ${time(at)}  ${(receiver ?? "").padEnd(16)} ${text}`
   })
-  const sent = reported.deliveries.flatMap((each) => [deliveryLine(each), ...attemptLines(each)])
+  const sent = incident.deliveries.flatMap((each) => [deliveryLine(each), ...attemptLines(each)])
   return [
     standing(answer),
     "history:",

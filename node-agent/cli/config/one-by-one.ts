@@ -12,7 +12,11 @@ import { withoutTieBreakers, withTableOf } from "./text/cluster-text.ts"
 export function filesOneByOne(
   active: ClusterConfig,
   next: ClusterConfig,
-  { former, text, own }: { readonly former: string; readonly text: string; readonly own: SiteId | undefined },
+  {
+    previous,
+    text,
+    own,
+  }: { readonly previous: string; readonly text: string; readonly own: SiteId | undefined },
 ): readonly string[] {
   const isIn = ({ nodes }: ClusterConfig, id: number): boolean => nodes.some((node) => node.id === id)
   const added = next.nodes.filter(({ id }) => !isIn(active, id))
@@ -21,7 +25,7 @@ export function filesOneByOne(
   )
   const sites = changedSites(active, next).sort((a, b) => Number(b === own) - Number(a === own))
   const files: string[] = []
-  let file = former
+  let file = previous
   for (const site of sites.length > 1 ? sites : []) {
     file = withTableOf(file, text, "site", site)
     for (const { id, name } of next.nodes.filter((node) => node.site === site))
@@ -35,12 +39,12 @@ export function filesOneByOne(
   }
   // The target file itself removes the last node.
   for (let gone = 1; gone < removed.length; gone++)
-    files.push(removed.slice(gone).reduce((all, { name }) => withTableOf(all, former, "node", name), text))
+    files.push(removed.slice(gone).reduce((all, { name }) => withTableOf(all, previous, "node", name), text))
   const counted = [...added, ...removed].map(({ site }) => site)
   const hasTies = [active, next].some((each) =>
     each.sites.some(({ name, tieBreaker }) => tieBreaker !== undefined && counted.includes(name)),
   )
-  return hasTies ? [former, ...files, text].map((each) => withoutTieBreakers(each, counted)) : files
+  return hasTies ? [previous, ...files, text].map((each) => withoutTieBreakers(each, counted)) : files
 }
 
 /** Sites whose votes or links differ, apart from added and removed nodes. */

@@ -63,7 +63,7 @@ export function stepsTo(
     ...besideOldLinks(active, next, text, previous),
     ...(reduced === undefined ? [] : [[reduced]]),
     ...filesWithoutWitness(active, next, previous, own),
-    filesOneByOne(active, next, { former: previous, text, own }),
+    filesOneByOne(active, next, { previous, text, own }),
   ]
   for (const between of ways) {
     const steps = chained(active, next.version, [...between, text], destroyed)

@@ -25,10 +25,10 @@ export function timelineOf(own: string, sources: readonly Source[]): readonly Ti
         : [],
     ),
   )
-  const reported = mergeHistories(sources).map(
+  const history = mergeHistories(sources).map(
     ({ at_ms, text, severity }): TimelineEntry => ({ at: at_ms, text, severity }),
   )
-  return [...lanes, ...incidents, ...reported].toSorted((a, b) => a.at - b.at)
+  return [...lanes, ...incidents, ...history].toSorted((a, b) => a.at - b.at)
 }
 
 function laneOf({ what, subject, to, more }: Transition): TimelineEntry["lane"] {

@@ -42,10 +42,10 @@ export const history = command("history", {
     const { sources, gaps } = await gatherHistory(runtimeDirectory, since, witness)
     const { service } = values
     const all = mergeHistories(sources, service)
-    const reported = all.some(({ subject }) => service === undefined || subject === service) ? all : []
-    if (reported.length === 0 && !isJson)
+    const lines = all.some(({ subject }) => service === undefined || subject === service) ? all : []
+    if (lines.length === 0 && !isJson)
       print(`nothing happened${service === undefined ? "" : ` to ${service}`} since ${timeText(since)}`)
-    for (const each of reported)
+    for (const each of lines)
       show(each, () => `${timeText(each.at_ms)}  ${oneLine(each.text)}  [${each.by.join(" ")}]`)
     for (const gap of gaps) process.stderr.write(`incomplete: ${oneLine(gap)}\n`)
     return exitStatus.done

@@ -29,21 +29,21 @@ const sameWithinMs = 10_000
 export function mergeHistories(sources: readonly Source[], service?: string): readonly HistoryLine[] {
   const repeated = new Set(sources.flatMap(({ entries }) => repeatedAfterStart(entries)))
   const all = sources
-    .flatMap(({ name, entries }) => entries.flatMap((entry) => reportedBy(name, entry, service)))
+    .flatMap(({ name, entries }) => entries.flatMap((entry) => linesOf(name, entry, service)))
     .filter(({ key }) => !repeated.has(key))
     .toSorted((a, b) => a.at_ms - b.at_ms)
-  const latest = new Map<string, { told: HistoryLine; index: number }>()
+  const latest = new Map<string, { line: HistoryLine; index: number }>()
   const merged: HistoryLine[] = []
-  for (const { key, ...reported } of all) {
+  for (const { key, ...line } of all) {
     const known = latest.get(key)
-    if (known !== undefined && reported.at_ms - known.told.at_ms <= sameWithinMs) {
-      const by = [...new Set([...known.told.by, ...reported.by])].toSorted()
-      known.told = { ...known.told, by }
-      merged[known.index] = known.told
+    if (known !== undefined && line.at_ms - known.line.at_ms <= sameWithinMs) {
+      const by = [...new Set([...known.line.by, ...line.by])].toSorted()
+      known.line = { ...known.line, by }
+      merged[known.index] = known.line
       continue
     }
-    latest.set(key, { told: reported, index: merged.length })
-    merged.push(reported)
+    latest.set(key, { line, index: merged.length })
+    merged.push(line)
   }
   return merged
 }
@@ -68,7 +68,7 @@ function repeatedAfterStart(entries: readonly HistoryEntry[]): readonly string[]
   return [...together.values()].filter((ids) => ids.length >= reportsOfStartMin).flat()
 }
 
-function reportedBy(
+function linesOf(
   name: string,
   entry: HistoryEntry,
   service?: string,

@@ -36,18 +36,18 @@ export function refusalOfMachine(
   replaced: string,
   { nodes }: ClusterConfig,
 ): string | undefined {
-  const previous = nodes.find((each) => each.name === replaced)
-  if (previous === undefined) return `the cluster has no node ${replaced} any more`
-  if (name !== previous.name || site !== previous.site)
-    return `this invitation is for node ${previous.name} of site ${previous.site}: repeat the command with --node ${previous.name}`
-  const own = [...previous.links, previous.wan].flatMap((address) => address?.host ?? [])
+  const old = nodes.find((each) => each.name === replaced)
+  if (old === undefined) return `the cluster has no node ${replaced} any more`
+  if (name !== old.name || site !== old.site)
+    return `this invitation is for node ${old.name} of site ${old.site}: repeat the command with --node ${old.name}`
+  const own = [...old.links, old.wan].flatMap((address) => address?.host ?? [])
   const hostOf = (text: string) => parseUdpAddress(bracketed(text), defaults.firstLinkPort)?.host ?? text
   const other = [...links, ...(wan === undefined ? [] : [wan])]
     .map(hostOf)
     .find((host) => !own.includes(host))
   if (other === undefined) return undefined
   return (
-    `${previous.name} has the address ${own.join(" and ")}, not ${other}: configure it on this machine and ` +
+    `${old.name} has the address ${own.join(" and ")}, not ${other}: configure it on this machine and ` +
     `repeat the command with --link ${own[0]}`
   )
 }

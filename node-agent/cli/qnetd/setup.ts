@@ -40,16 +40,16 @@ export async function register(values: RegisterValues): Promise<number> {
   const enrolments = needed(readEnrolments(directory))
   const previous = enrolments.find((each) => each.corosync_cluster === corosync.cluster)
   const api = { url, cluster: values.name ?? previous?.cluster ?? corosync.cluster, credential }
-  const present = needed(await lookUp(api))
-  const known = enrolments.find((each) => each.cluster === api.cluster && each.witness === present?.witness)
+  const current = needed(await lookUp(api))
+  const known = enrolments.find((each) => each.cluster === api.cluster && each.witness === current?.witness)
   if (known === undefined) checkReplacement(path, corosync, previous, values)
-  if (present !== undefined && isAhead(present, corosync) && !values.replace)
+  if (current !== undefined && isAhead(current, corosync) && !values.replace)
     throw failure(
-      `${path} is older than what the witness has (${present.configuration.checksum}); run the command on a ` +
+      `${path} is older than what the witness has (${current.configuration.checksum}); run the command on a ` +
         "node with the current file, or add --replace if this file is correct",
     )
   const version = Math.floor(wallNow() / 1_000)
-  const enrolment = needed(await registerCorosync({ api, corosync, version, present, known }))
+  const enrolment = needed(await registerCorosync({ api, corosync, version, current, known }))
   needed(writeEnrolment(directory, enrolment, previous))
   const names = corosync.nodes.map(({ name }) => name).join(", ")
   print(`registered cluster ${api.cluster} with the nodes ${names}; the witness's id is ${enrolment.witness}

@@ -31,7 +31,7 @@ export interface Report {
   readonly cluster: string
   readonly incident: ReportedIncident
   /** The events around the incident, in order. */
-  readonly told: readonly HistoryLine[]
+  readonly timeline: readonly HistoryLine[]
   /** Messages about sources that are missing or incomplete. */
   readonly gaps: readonly string[]
 }
@@ -39,9 +39,9 @@ export interface Report {
 /** A fault up to this long before an incident is listed as a possible cause. */
 const leadMs = 60_000
 
-export function reportText({ cluster, incident, told, gaps }: Report): string {
+export function reportText({ cluster, incident, timeline, gaps }: Report): string {
   const { title, state, severity, detail, since_ms, now, history, deliveries } = incident
-  const causes = told.filter(
+  const causes = timeline.filter(
     ({ at_ms, severity: weight }) => weight !== "info" && at_ms <= since_ms && at_ms >= since_ms - leadMs,
   )
   const said = ({ receiver, text: words }: { readonly receiver?: string; readonly text: string }): string =>
@@ -65,7 +65,7 @@ export function reportText({ cluster, incident, told, gaps }: Report): string {
     ]),
     ...chapter(
       "Timeline",
-      told.map((each) => `${time(each.at_ms)}: ${text(each.text)} (${each.by.map(text).join(", ")})`),
+      timeline.map((each) => `${time(each.at_ms)}: ${text(each.text)} (${each.by.map(text).join(", ")})`),
     ),
     ...chapter("Alerts sent", [
       ...deliveries.map(

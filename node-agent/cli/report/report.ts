@@ -34,8 +34,8 @@ were not. INCIDENT is its id, as \`quorumbeat alerts list\` shows it.`,
     const from: WallTime = wallTime(incident.since_ms - marginMs)
     const until = (incident.resolved_at_ms ?? wallNow()) + marginMs
     const { sources, gaps } = await gatherHistory(runtimeDirectory, from, api)
-    const reported = mergeHistories(sources).filter(({ at_ms }) => at_ms <= until)
-    process.stdout.write(reportText({ cluster: api.cluster, incident, told: reported, gaps }))
+    const timeline = mergeHistories(sources).filter(({ at_ms }) => at_ms <= until)
+    process.stdout.write(reportText({ cluster: api.cluster, incident, timeline, gaps }))
     return exitStatus.done
   },
 })

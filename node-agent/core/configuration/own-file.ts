@@ -22,10 +22,10 @@ export function reportDifferences(step: ChangeStep): void {
   const { view, membership } = node
   const { fileDifferences } = node.configuration
   if (view === undefined || membership.kind !== "operational") return
-  const reported = view.fileDifferences.get(node.self.id) ?? []
-  if ((fileDifferences.length === 0 && reported.length === 0) || ringVersion(node) < changesServices) return
+  const announced = view.fileDifferences.get(node.self.id) ?? []
+  if ((fileDifferences.length === 0 && announced.length === 0) || ringVersion(node) < changesServices) return
   const message = fittingMessage(fileDifferences)
-  if (reported.join() !== message.differences.join() && beginAct(node, act)) order(step, message)
+  if (announced.join() !== message.differences.join() && beginAct(node, act)) order(step, message)
 }
 
 /** As many lines as one message has room for. */

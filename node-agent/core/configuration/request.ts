@@ -19,7 +19,7 @@ import { isOver } from "./removed-services.ts"
 import type { ChangeRequest, ChangeState, ChangeStep } from "./state.ts"
 
 /** Longest time that an operator waits. Two rotations, two writes and a post take less. */
-const timeout = 15_000
+const baseTimeout = 15_000
 /** Extra time per piece of the document, as a fraction of the heartbeat interval. A rotation takes less. */
 const pieceShare = 10
 
@@ -70,7 +70,7 @@ function setRequest(node: ChangeState, request: ChangeRequest | undefined): void
 
 function timeoutFor({ config }: ChangeState, document: string): Millis {
   const pieces = piecesOf("configure", document).length
-  return millis(timeout + (pieces * config.timings.heartbeat) / pieceShare)
+  return millis(baseTimeout + (pieces * config.timings.heartbeat) / pieceShare)
 }
 
 /**
@@ -115,8 +115,8 @@ function haveStopped(step: ChangeStep, request: ChangeRequest, ring: string): bo
     setRequest(node, { ...request, stops: { ...stops, ring } })
     for (const service of stops.services) order(step, { kind: "hold", service, version })
   } else if (stops.services.every((name) => isHeld(node, name) && isOver(node, name))) return true
-  else if (elapsed(now, request.deadline) < timeout)
-    setRequest(node, { ...request, deadline: after(now, millis(2 * timeout)) })
+  else if (elapsed(now, request.deadline) < baseTimeout)
+    setRequest(node, { ...request, deadline: after(now, millis(2 * baseTimeout)) })
   return false
 }
 

@@ -27,11 +27,11 @@ import { versionWith } from "./session.ts"
 import type { Link, LinksState, LinksStep, Ping } from "./state.ts"
 
 /** Timeout for an answer. Even in the slowest profile, a round trip takes less than half a second. */
-const timeout = millis(1_000)
+const timeoutMin = millis(1_000)
 
 /** Long frames take ten times as long over a serial line as the token. */
 function timeoutOf({ links: { spares } }: LinksState): Millis {
-  return spares === undefined ? timeout : millis(Math.max(timeout, 10 * spares.timings.retransmit))
+  return spares === undefined ? timeoutMin : millis(Math.max(timeoutMin, 10 * spares.timings.retransmit))
 }
 
 /** Maximum number of outstanding pings from this node. */

@@ -223,10 +223,10 @@ export function configureLinks(
   for (const id of peers.keys()) if (!others.some((peer) => peer.id === id)) peers.delete(id)
   for (const peer of others) {
     const known = peers.get(peer.id) ?? neverHeard
-    const [formerSelf, formerPeer] = [self, peer].map(({ id }) => before.find((node) => node.id === id))
-    const previous = pathsTo(formerSelf, formerPeer)
+    const [oldSelf, oldPeer] = [self, peer].map(({ id }) => before.find((node) => node.id === id))
+    const oldPaths = pathsTo(oldSelf, oldPeer)
     const links = pathsTo(self, peer).map((path) =>
-      path === undefined ? missingLink(now) : (known.links[previous.indexOf(path)] ?? createLink(now)),
+      path === undefined ? missingLink(now) : (known.links[oldPaths.indexOf(path)] ?? createLink(now)),
     )
     peers.set(peer.id, { ...known, links })
   }

@@ -61,8 +61,8 @@ function countIfRestarted(
   )
   const count = failuresHereIn(after, node, name)
   if (!mayRestartAtOnce(node, name, resource, count)) return undefined
-  const reported = withEntry(view.phases.get(self.id) ?? new Map(), name, stopped)
-  const phases = withEntry(view.phases, self.id, reported)
+  const ownPhases = withEntry(view.phases.get(self.id) ?? new Map(), name, stopped)
+  const phases = withEntry(view.phases, self.id, ownPhases)
   const placement = placementOf({ ...node, ordered: after, view: { ...view, phases } }, service, now)
   return placement.kind === "assign" && placement.node === self.id ? count : undefined
 }

@@ -65,12 +65,12 @@ export function driveTickets(step: TicketsStep): void {
  * Renewals without a majority after which a site stops claiming, so that two claimants cannot block
  * each other.
  */
-const timeout = { first: 4, others: 2 }
+const claimRenewals = { first: 4, others: 2 }
 
 function hasClaimTimedOut(node: TicketsState, state: TicketState, now: Instant): boolean {
   if (state.claimingSince === undefined || holdsTicket(node, state, now)) return false
   if (lacksOnlyOwnVote(node, state, now)) return false
-  const renewals = rankOf(node, state) === 0 ? timeout.first : timeout.others
+  const renewals = rankOf(node, state) === 0 ? claimRenewals.first : claimRenewals.others
   return elapsed(state.claimingSince, now) > renewals * node.config.timings.renewal
 }
 

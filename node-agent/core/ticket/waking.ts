@@ -48,7 +48,7 @@ export function isWaking(node: TicketsState, state: TicketState, now: Instant): 
  */
 export function isWakingLate(node: TicketsState, state: TicketState, now: Instant): boolean {
   const { tickets, timings } = node.config
-  const reported = tickets.filter(({ sites }) => sites.length > 1).length
-  const late = reported * (timings.heartbeat + 2 * timings.pass)
+  const sharedTickets = tickets.filter(({ sites }) => sites.length > 1).length
+  const late = sharedTickets * (timings.heartbeat + 2 * timings.pass)
   return holdsTicket(node, state, now) && isWaking(node, state, after(now, millis(-late)))
 }

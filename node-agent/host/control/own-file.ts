@@ -24,7 +24,7 @@ export class OwnFile {
   /** The state at the last comparison. */
   #compared = ""
   #seen = ""
-  #reported = ""
+  #lastReport = ""
 
   constructor(
     path: string,
@@ -52,9 +52,9 @@ export class OwnFile {
     if (!isSettled || state === this.#compared) return
     this.#compared = state
     const found = this.#differences()
-    const reported = found.join("\n")
-    if (reported === this.#reported) return
-    this.#reported = reported
+    const text = found.join("\n")
+    if (text === this.#lastReport) return
+    this.#lastReport = text
     this.#changed(found)
   }
 

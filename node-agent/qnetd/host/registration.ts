@@ -24,7 +24,7 @@ export interface CorosyncRegistration {
   /** Wall time in seconds. It is the lowest version of the registration. */
   readonly version: number
   /** The result of `lookUp`. */
-  readonly present: Registered | undefined
+  readonly current: Registered | undefined
   /** The file of the current registration, whose secret the other nodes know. */
   readonly known: Enrolment | undefined
 }
@@ -35,20 +35,20 @@ const answerSchema = v.object({ witness: v.string(), public_key: v.string() })
 export async function registerCorosync(
   registration: CorosyncRegistration,
 ): Promise<Result<Enrolment, string>> {
-  const { api, corosync, present, known } = registration
+  const { api, corosync, current, known } = registration
   const { cluster, url } = api
   // A registration replaces an earlier one of the same name, so no other cluster may have the name.
-  if (present !== undefined && known === undefined)
+  if (current !== undefined && known === undefined)
     return err(
       `the witness knows a cluster ${cluster} already. If it is this one, run the command on a node where ` +
         "`quorumbeat qnetd install` was run; otherwise choose another name with --name",
     )
   const secret = known?.secret ?? randomBytes(32).toString("base64url")
   const nodes = entriesOf({ secret, cluster }, corosync.nodes)
-  const version = Math.max(registration.version, (present?.configuration.version ?? 0) + 1)
+  const version = Math.max(registration.version, (current?.configuration.version ?? 0) + 1)
   const checksum = checksumOf(nodelistOf(idsOf(corosync), corosync.version))
   const isChanged =
-    present !== undefined && (present.configuration.nodelist_changed || differ(present, corosync))
+    current !== undefined && (current.configuration.nodelist_changed || differ(current, corosync))
   const settings = { rho, ...registeredSettings, ...(isChanged ? { nodelist_changed: true } : {}) }
   const content = { version, checksum, sites: [site], tickets: [], nodes, ...settings }
   const put = await putRegistration(api, content, {})
@@ -89,9 +89,9 @@ export async function lookUp(api: WitnessApi): Promise<Result<Registered | undef
 }
 
 /** Whether the witness has other nodes, from a file with a higher `config_version`. */
-export function isAhead(present: Registered, corosync: CorosyncRegistration["corosync"]): boolean {
-  const version = nodelistIn(present.configuration.checksum)?.version
-  return version !== undefined && version > (corosync.version ?? version) && differ(present, corosync)
+export function isAhead(current: Registered, corosync: CorosyncRegistration["corosync"]): boolean {
+  const version = nodelistIn(current.configuration.checksum)?.version
+  return version !== undefined && version > (corosync.version ?? version) && differ(current, corosync)
 }
 
 function differ({ configuration }: Registered, corosync: CorosyncRegistration["corosync"]): boolean {

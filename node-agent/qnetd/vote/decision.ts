@@ -2,7 +2,7 @@
 
 import { after, earliest, type Instant, stretched } from "../../../protocol/units.ts"
 import { standingIn } from "./nodelist.ts"
-import { type Decision, timeout, type VoteState } from "./state.ts"
+import { answerTimeout, type Decision, type VoteState } from "./state.ts"
 
 export function decide(state: VoteState, now: Instant): VoteState {
   const decision = decisionAt(state, now)
@@ -15,7 +15,7 @@ function decisionAt(state: VoteState, now: Instant): Decision {
   const standing = standingIn(state, partition)
   if (standing !== "rival") return standing === "majority" ? "ack" : "nack"
   if (isHolding(state, now)) return now >= mayActFrom(state) ? "ack" : "undecided"
-  return isRefused || now >= after(ringSince, timeout) ? "nack" : "undecided"
+  return isRefused || now >= after(ringSince, answerTimeout) ? "nack" : "undecided"
 }
 
 export function isHolding({ leaseUntil }: VoteState, now: Instant): boolean {
@@ -24,7 +24,7 @@ export function isHolding({ leaseUntil }: VoteState, now: Instant): boolean {
 
 /** A node that was cut off has sent nack by then, if its ring changed at the same time as this one. */
 function mayActFrom({ ringSince, options }: VoteState): Instant {
-  return after(ringSince, stretched(timeout, options.rho))
+  return after(ringSince, stretched(answerTimeout, options.rho))
 }
 
 /** When the decision changes without a new event. */
@@ -34,5 +34,5 @@ export function decisionFrom(state: VoteState): Instant | undefined {
   if (decision === "ack") return leaseUntil
   if (leaseUntil !== undefined)
     return decision === "nack" ? undefined : earliest(mayActFrom(state), leaseUntil)
-  return decision === "undecided" ? after(ringSince, timeout) : undefined
+  return decision === "undecided" ? after(ringSince, answerTimeout) : undefined
 }

@@ -31,7 +31,7 @@ export interface VoteOptions {
 }
 
 /** A node without an answer sends nack this long after its ring changed (SPEC QD5). */
-export const timeout = millis(2_000)
+export const answerTimeout = millis(2_000)
 /**
  * Duration of the witness's lease. A longer lease needs fewer posts and survives longer witness outages.
  */

@@ -65,12 +65,12 @@ export class CommandReplica implements ReplicaResource {
   }
 
   async position(): Promise<Position> {
-    return (await this.#reported()).position
+    return (await this.#readReport()).position
   }
 
   /** A server may restart its offsets at 0 when it is promoted. */
   async progress(epoch: string | undefined): Promise<Progress> {
-    const { position, replicas } = await this.#reported()
+    const { position, replicas } = await this.#readReport()
     if (epoch === undefined || position.epoch === epoch) return { offset: position.offset, replicas }
     return { offset: 0, replicas: replicas.map(({ name }) => ({ name, offset: 0 })) }
   }
@@ -116,16 +116,16 @@ export class CommandReplica implements ReplicaResource {
     if (status !== 0) throw new Error(`exit status ${status}`)
   }
 
-  async #reported(): Promise<Report> {
+  async #readReport(): Promise<Report> {
     const { replica = [], monitorTimeout: timeLimit, environment } = this.#config
     const verb = "position"
     const { status, stdout } = await this.#context
       .ask({ verb, program: [...replica, verb], timeLimit, environment, logged: "stderr" })
       .catch(failedIn(verb))
     if (status !== 0) throw new Error(`position: exit status ${status}`)
-    const reported = reportedIn(stdout)
-    if (reported === undefined) throw new Error("position: no line EPOCH OFFSET")
-    return reported
+    const report = parseReport(stdout)
+    if (report === undefined) throw new Error("position: no line EPOCH OFFSET")
+    return report
   }
 }
 
@@ -135,7 +135,7 @@ interface Report {
 }
 
 /** The first line is `EPOCH OFFSET`. A primary adds `NODE OFFSET` for each replica that it sends to. */
-function reportedIn(text: string): Report | undefined {
+function parseReport(text: string): Report | undefined {
   const lines = text.trim().split("\n")
   const [own, ...replicas] = lines.map((line) => {
     const [name = "", offset = ""] = line.trim().split(/\s+/)

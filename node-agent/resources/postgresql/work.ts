@@ -24,12 +24,12 @@ export class Work {
     environment: Readonly<Record<string, string>> = {},
   ): Promise<void> {
     let last = ""
-    let reported = 0
+    let lastPercent = 0
     const onLine = (line: string): void => {
       const [, percent] = /\((\d+)%\)/.exec(line) ?? []
       if (percent === undefined) last = line
-      else if (Number(percent) >= reported + progressStep) {
-        reported = Number(percent)
+      else if (Number(percent) >= lastPercent + progressStep) {
+        lastPercent = Number(percent)
         this.#context.log(`${what}: ${line.trim()}`)
       }
     }

@@ -41,7 +41,7 @@ export interface System {
   readonly addresses: (stage: Stage) => readonly string[]
   /** All machines are on. Resolves when the servers are being created. */
   begin(stage: Stage): Promise<void>
-  /** What the machine starts after the power has returned. */
+  /** The programs that the machine starts after the power has returned. */
   boot(stage: Stage, machine: string): Promise<void>
   /** As an operator does it. Resolves when the system has taken the order, or has finished. */
   switchover(stage: Stage, primary: string): Promise<void>

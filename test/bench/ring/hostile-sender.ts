@@ -11,7 +11,7 @@ import { readFileSync, writeFileSync } from "node:fs"
 import { setTimeout as sleep } from "node:timers/promises"
 import { loadNative, type Native } from "../../../node-agent/host/kernel/native.ts"
 
-/** What one call may hand over. */
+/** The most that one call may send. */
 const [segmentsMax, bytesMax] = [64, 64_000]
 /** Of linux/net. */
 const [inet, packet, datagram, anyProtocol, dontWait] = [2, 17, 2, 0x0300, 0x40]

@@ -20,7 +20,7 @@ export async function onNetwork<System extends RingSystem, Result>(
     return undefined
   } finally {
     await system?.close()
-    // What a process of another namespace leaves behind ends with it, a moment later.
+    // The leftovers of a process in another namespace disappear with it, a moment later.
     await sleep(500)
     network.remove()
   }

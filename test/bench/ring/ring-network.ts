@@ -42,7 +42,7 @@ export class RingNetwork {
     this.namespaces.remove()
   }
 
-  /** What the switch has received from each node since the beginning. */
+  /** Total traffic that the switch has received from each node. */
   sent(): ReadonlyMap<string, Traffic> {
     const { switchName } = this.namespaces
     const links: readonly PortStatistics[] = JSON.parse(

@@ -60,7 +60,7 @@ export function memoryOf(pid: number): number {
   }
 }
 
-/** Those who run are in one ring of their site. */
+/** The running nodes of each site form one ring. */
 export function isWhole(system: RingSystem, running: readonly string[] = system.nodes): boolean {
   return (system.sites ?? [system.nodes]).every((site) => {
     const here = site.filter((node) => running.includes(node))

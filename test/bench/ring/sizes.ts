@@ -45,7 +45,7 @@ function measured(
   )
 }
 
-/** What a configuration of this many nodes at a site must say besides its profile (SPEC T17). */
+/** The settings that a site of this many nodes needs besides its profile (SPEC T17). */
 export function timingsFor(profile: ProfileName, count: number): Readonly<Record<string, number>> {
   return profile === "energy" && count > 15 ? { pass_ms: 10, lease_ms: 190 } : {}
 }

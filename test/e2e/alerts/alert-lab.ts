@@ -80,7 +80,7 @@ class AlertLab {
     return this.cluster.quorumbeat("alerts", ...words, ...options)
   }
 
-  /** What the witness answers to `quorumbeat alerts`, without a process for each question. */
+  /** The witness's response to `quorumbeat alerts`, without a process for each question. */
   async ask(path: string): Promise<unknown> {
     const { witnessUrl: url, name: cluster, credentialFile } = this.cluster.layout
     const credential = readFileSync(credentialFile, "utf8").trim()

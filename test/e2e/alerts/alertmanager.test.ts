@@ -24,7 +24,7 @@ interface Report {
   readonly labels: Readonly<Record<string, string>>
 }
 
-/** What Alertmanager tells its own receiver. */
+/** The payload that Alertmanager sends to its own receiver. */
 class Pager {
   readonly told: Report[] = []
   readonly #server: Server = createServer(async (request, response) => {

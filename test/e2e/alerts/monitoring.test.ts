@@ -1,4 +1,4 @@
-// What monitoring sees of real agents: metrics that a real Prometheus scrapes, each query of the dashboard, the alert rules, and
+// Monitoring of real agents: metrics that a real Prometheus scrapes, each query of the dashboard, the alert rules, and
 // the plugin for Nagios.
 
 import { spawnSync } from "node:child_process"

@@ -1,4 +1,4 @@
-// What an operator sees at a paging service, behind a real witness (workerd): requests fail, responses are lost, the witness is
+// Alerts at a paging service, behind a real witness (workerd): requests fail, responses are lost, the witness is
 // killed in the middle, and things are sent twice. There is still only one incident, and in the end it is resolved.
 
 import { afterAll, beforeAll, describe, expect, it } from "vitest"

@@ -40,7 +40,7 @@ function of(version: number, count: number): string {
   )
 }
 
-/** What an operator does: edits a copy and applies it at a node. */
+/** Edits a copy and applies it on a node, as an operator would. */
 async function apply(at: Agent, version: number, count: number): Promise<string> {
   const file = join(lab.cluster.layout.directory, `version-${version}.toml`)
   writeFileSync(file, of(version, count))

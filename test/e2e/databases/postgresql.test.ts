@@ -1,4 +1,4 @@
-// What the agent does with PostgreSQL, on real servers. The tests call the actions in the order of SPEC RS, as the
+// The PostgreSQL driver, on real servers. The tests call the actions in the order of SPEC RS, as the
 // control process of each node does. Epochs name activations.
 
 import { appendFileSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs"
@@ -148,7 +148,7 @@ describe("a takeover", () => {
     const isSecond = (positions[1]?.offset ?? 0) > (positions[0]?.offset ?? 0)
     const [next, other] = isSecond ? [a3, a2] : [a2, a3]
     await next.promote(second)
-    // What it received last is not known after a restart.
+    // Its last received position is unknown after a restart.
     if (expected === undefined) await other.resource.stop(signal)
     const relation = await other.join(next, second)
     expect(relation).toBe(expected ?? relation)

@@ -14,7 +14,7 @@ import { useLab } from "../lab.ts"
 const names = ["a1", "a2"]
 const cache = serviceName("cache")
 const timeout = 60_000
-const floating = "10.98.0.50"
+const virtualIp = "10.98.0.50"
 const password = "of-the-test"
 
 const settings = [
@@ -41,7 +41,7 @@ const lab = useLab({
       keys: { replicas: true, proof: "gate" },
       resources: [
         { kind: "ocf", name: "redis", agent: "ocf:heartbeat:redis", ...timeouts },
-        { kind: "ip", name: "address", address: `${floating}/24` },
+        { kind: "ip", name: "address", address: `${virtualIp}/24` },
       ],
     },
   ],
@@ -78,7 +78,7 @@ const isInSync = ({ state, replicas = [] }: Shown): boolean =>
 
 /** Runs commands at the virtual IP over one connection, and returns one reply for each. */
 function ask(...commands: readonly string[]): readonly string[] {
-  const script = `printf '%s\\n' "$@" | REDISCLI_AUTH=${password} timeout 5 redis-cli -h ${floating}`
+  const script = `printf '%s\\n' "$@" | REDISCLI_AUTH=${password} timeout 5 redis-cli -h ${virtualIp}`
   return lab.machines
     .of("client")
     .run("sh", "-c", script, "ask", ...commands)
@@ -102,7 +102,7 @@ it("[RD1] what a replica has confirmed outlives the machine of the primary, whic
 it("[RD2] a move loses no write that was acknowledged", async () => {
   const first = await shown("both in sync", isInSync)
   const target = names.find((name) => name !== first) ?? ""
-  const write = ["redis-cli", "-h", floating, "-r", "-1", "-i", "0.01", "INCR", "counter"]
+  const write = ["redis-cli", "-h", virtualIp, "-r", "-1", "-i", "0.01", "INCR", "counter"]
   const writer = spawn("ip", ["netns", "exec", lab.machines.network.name("client"), ...write], {
     env: { ...process.env, REDISCLI_AUTH: password },
     stdio: ["ignore", "pipe", "ignore"],

@@ -76,7 +76,7 @@ describe("[Q2] [Q6] clocks that time daemons adjust", () => {
     clockOf(agent.node).adjust(0)
   })
 
-  it("slow an owner that dies, and hurry its heirs: never two owners", async () => {
+  it("slow an owner that dies, and speed up its successors: no split brain", async () => {
     const before = lab.owner()
     await loseOwner(lab)
     await lab.succession(before, before.at)

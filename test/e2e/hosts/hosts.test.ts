@@ -96,7 +96,7 @@ const cases: readonly Case[] = [
 ]
 
 /** A resource of the service. */
-const floating = "10.97.0.50/24"
+const virtualIp = "10.97.0.50/24"
 const names = ["a1", "a2", "a3"]
 
 const lab = useLab({
@@ -105,7 +105,7 @@ const lab = useLab({
   hasWitness: false,
   machines: { isContainer: true, interfaces: (host) => [[`10.96.0.${host}/24`], [`10.97.0.${host}/24`]] },
   agentDisks: { bytes: 256 * 1024, files: 200 },
-  ledgerResources: [{ kind: "ip", name: "address", address: floating, device: "eth1" }],
+  ledgerResources: [{ kind: "ip", name: "address", address: virtualIp, device: "eth1" }],
   companions: ({ machines }) => {
     machines.addGuest("client")
     machines.of("a1").ip("addr del 10.96.0.1/24 dev eth0")
@@ -339,11 +339,11 @@ describe("a service that no machine is able to run", () => {
     expect(unplugged.reasons.join()).toContain("service ledger is down")
     expect(unplugged.failures).toEqual([])
 
-    lab.machines.of("client").ip(`addr add ${floating} dev eth1`)
+    lab.machines.of("client").ip(`addr add ${virtualIp} dev eth1`)
     for (const machine of lab.machines.all) machine.plug(1)
     expect((await down("address-in-use")).failures).toEqual([])
 
-    lab.machines.of("client").ip(`addr del ${floating} dev eth1`)
+    lab.machines.of("client").ip(`addr del ${virtualIp} dev eth1`)
     await lab.settled()
     const { services } = await lab.presentStatusOf(lab.agent("a1"))
     expect(services).toMatchObject([{ state: "running", down: false, failures: [] }])

@@ -19,7 +19,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true }))
 
-/** What is typed, and the only word that fits. */
+/** The input, and its only completion. */
 const unique = [
   ["quorumbeat serv", "service"],
   ["quorumbeat service mo", "move"],

@@ -27,7 +27,7 @@ const lab = useLab({
 })
 
 const hookIn = (directory: string): string => join(directory, "hook")
-/** What the hook received. */
+/** The input that the hook received. */
 const reportedIn = (directory: string): string => join(directory, "told")
 
 const ended = (): Promise<true> =>

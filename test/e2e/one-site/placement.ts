@@ -32,7 +32,7 @@ export function testPlacement(lab: Lab): void {
   /** The node that alone runs the beacon. */
   async function beaconRuns(on: Agent): Promise<string> {
     const { owner = "" } = await shown(on, "beacon", "runs", ({ state }) => state === "running")
-    // What a killed agent left is ended by the next one there, which takes its time to begin.
+    // The next agent stops what a killed one left running, and takes a while to start.
     const instead = (): string => `on ${beacons().join()}`
     await waitFor({ what: `the beacon on ${owner} alone`, limit: timeout, instead }, () => {
       return (beacons().length === 1 && beacons()[0] === owner) || undefined

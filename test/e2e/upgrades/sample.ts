@@ -47,7 +47,7 @@ const timeout = 60_000
 
 export class Sample {
   readonly directory: string
-  /** What witness, agents and commands run from their next start on. */
+  /** The build that witness, agents and commands use from their next start. */
   program: string
   readonly #place: Place
   readonly #root: string
@@ -162,7 +162,7 @@ export class Sample {
     })
   }
 
-  /** What an agent has logged so far. */
+  /** An agent's log so far. */
   log(agent: Agent): readonly Readonly<Record<string, unknown>>[] {
     const lines = readFileSync(agent.node.logFile, "utf8").split("\n").slice(0, -1)
     return lines.filter((line) => line.startsWith("{")).map((line) => JSON.parse(line))
@@ -207,7 +207,7 @@ export class Sample {
     return ["--config", config, "--credential-file", this.#key("operator.credential")]
   }
 
-  /** What must hold of each sample, whichever agents were started. */
+  /** The checks that each sample must pass, whichever agents were started. */
   examine(): void {
     const traces = readTraces([...this.#agents.keys()].map(({ node }) => node.traceFile))
     expect(checkTraces(traces).violations).toEqual([])

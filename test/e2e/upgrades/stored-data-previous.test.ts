@@ -1,4 +1,4 @@
-// What version 0.2.0 has stored, opened by the current program, and then by 0.2.0 again. Each test opens a copy of
+// Data stored by version 0.2.0, opened by the current program, and then by 0.2.0 again. Each test opens a copy of
 // its own. The tests run side by side, because most of their time is waiting.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs"

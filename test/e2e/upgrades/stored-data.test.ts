@@ -1,4 +1,4 @@
-// What version 0.1.0 has stored, opened by the current program: configurations, the witness's storage and whole
+// Data stored by version 0.1.0, opened by the current program: configurations, the witness's storage and whole
 // clusters. Each test opens a copy of its own. The tests run side by side, because most of their time is waiting.
 
 import { readdirSync, readFileSync } from "node:fs"

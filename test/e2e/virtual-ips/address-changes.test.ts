@@ -115,10 +115,10 @@ const cases: readonly Case[] = [
   ...[
     { ...ipv4, prefix: 32 },
     { ...ipv6, prefix: 128 },
-  ].map((floating) => ({
-    title: `[G7] a /${floating.prefix} without a device goes to the interface whose network contains it`,
-    floating,
-    shows: ["-o addr show dev eth0", `${floating.address}/${floating.prefix}`] as const,
+  ].map((virtualIp) => ({
+    title: `[G7] a /${virtualIp.prefix} without a device goes to the interface whose network contains it`,
+    floating: virtualIp,
+    shows: ["-o addr show dev eth0", `${virtualIp.address}/${virtualIp.prefix}`] as const,
     left: own,
   })),
   ...[
@@ -134,9 +134,9 @@ const cases: readonly Case[] = [
   ...[
     { ...ipv4, added: "10.77.3.50/32" },
     { ...ipv6, added: "fd77:3::50/128" },
-  ].map(({ added, ...floating }) => ({
-    title: `[G7] the device of ${floating.address} is the loopback interface`,
-    floating: { ...floating, device: "lo" },
+  ].map(({ added, ...virtualIp }) => ({
+    title: `[G7] the device of ${virtualIp.address} is the loopback interface`,
+    floating: { ...virtualIp, device: "lo" },
     shows: ["-o addr show dev lo", added] as const,
     left: own,
   })),
@@ -152,9 +152,9 @@ const cases: readonly Case[] = [
     shows: ["route get fd77:3::2", "src fd77:3::1 "],
     left: own,
   },
-  ...[ipv4, ipv6].map((floating) => ({
-    title: `[G7] the interface of ${floating.address} gets another hardware address`,
-    floating,
+  ...[ipv4, ipv6].map((virtualIp) => ({
+    title: `[G7] the interface of ${virtualIp.address} gets another hardware address`,
+    floating: virtualIp,
     meanwhile: ["link set eth0 address 02:00:00:00:00:77"],
     announced: "02:00:00:00:00:77",
     left: own,

@@ -69,14 +69,14 @@ function useScene(nodes: readonly string[]): Scene {
 async function succession(
   scene: Scene,
   fault: (owner: string) => void,
-): Promise<{ readonly victim: string; readonly heir: string }> {
+): Promise<{ readonly victim: string; readonly successor: string }> {
   const victim = await scene.stage.settled(timeout)
   fault(victim)
   const others = scene.stage.nodes.filter((node) => node !== victim)
   const successor = await scene.stage.settled(timeout, others)
   // Long enough for a late answer of the old owner to show.
   await sleep(1_000)
-  return { victim, heir: successor }
+  return { victim, successor }
 }
 
 /** Since `from` only `owner` has answered, and it still does. */
@@ -99,7 +99,7 @@ async function nothingMoves(scene: Scene, fault: (owner: string) => void): Promi
     const [service] = (await scene.cluster.agent(other).status())?.status.services ?? []
     return { owner: service?.owner, epoch: service?.epoch }
   }
-  // A picture of a node is up to a second old.
+  // A node's status is up to a second old.
   const before = await waitFor(
     { what: `${other} knows of the owner`, limit: timeout, interval: 100 },
     async () => {
@@ -140,12 +140,14 @@ describe("three nodes", () => {
   })
 
   it("SIGSTOP of the real-time process, for longer than its rights: woken, it opens nothing", async () => {
-    const { victim, heir } = await succession(scene, (owner) => scene.cluster.agent(owner).signal("SIGSTOP"))
+    const { victim, successor } = await succession(scene, (owner) =>
+      scene.cluster.agent(owner).signal("SIGSTOP"),
+    )
     const from = now()
     scene.cluster.agent(victim).signal("SIGCONT")
     await scene.cluster.whole(timeout)
     await sleep(1_000)
-    await undisturbed(scene, heir, from)
+    await undisturbed(scene, successor, from)
   })
 
   it("SIGSTOP of the real-time process, woken again and again around L", async () => {
@@ -181,22 +183,22 @@ describe("three nodes", () => {
   })
 
   it("link down: the one with the carrier takes over; plugged in again, the other stays away", async () => {
-    const { victim, heir } = await succession(scene, (owner) => scene.stage.network.unplug(owner))
+    const { victim, successor } = await succession(scene, (owner) => scene.stage.network.unplug(owner))
     const from = now()
     scene.stage.network.plug(victim)
     await scene.cluster.whole(timeout)
     await sleep(1_000)
-    await undisturbed(scene, heir, from)
+    await undisturbed(scene, successor, from)
   })
 
   for (const direction of ["from", "to"] as const) {
     it(`one-way cut, nothing ${direction} the owner`, async () => {
-      const { heir } = await succession(scene, (owner) => scene.stage.network.cut(owner, direction))
+      const { successor } = await succession(scene, (owner) => scene.stage.network.cut(owner, direction))
       const from = now()
       scene.stage.network.heal()
       await scene.cluster.whole(timeout)
       await sleep(1_000)
-      await undisturbed(scene, heir, from)
+      await undisturbed(scene, successor, from)
     })
   }
 

@@ -1,4 +1,4 @@
-// What a closed gate lets a node do for others: `near` has the gate, and `guest` reaches the network only through `near`.
+// Forwarding through a closed gate: `near` has the gate, and `guest` reaches the network only through `near`.
 // To add a case, add an entry to the table: it is tried by IPv4 and IPv6, with the gate closed and open.
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
@@ -15,7 +15,7 @@ interface Case {
   readonly title: string
   /** Another node that has the address; without it, others send to `near` what goes to the address. */
   readonly owner?: "far"
-  /** What `near` translates, as a chain of nftables. */
+  /** The NAT rules of `near`, as an nftables chain. */
   readonly translation?: (family: Family) => string
   /** The machine that asks, the address that it asks, and the machine that receives the question. */
   readonly asks: (family: Family) => readonly [from: string, to: string, receiver: string]

@@ -10,7 +10,7 @@ import { Namespaces } from "../../support/namespaces.ts"
 import { DrivenGate, type DrivenGatePlan } from "../../support/virtual-ips/driven-gate.ts"
 import { databasePort, otherNode, probePort } from "../../support/virtual-ips/ports.ts"
 
-const floating = "10.77.1.100"
+const virtualIp = "10.77.1.100"
 const floating6 = "fd77:1::100"
 const plain = "10.77.1.1"
 
@@ -18,7 +18,7 @@ let network: Namespaces
 
 beforeAll(() => {
   network = new Namespaces("gt")
-  network.add("near", [`${plain}/24`, "fd77:1::1/64", `${floating}/24`, `${floating6}/64`])
+  network.add("near", [`${plain}/24`, "fd77:1::1/64", `${virtualIp}/24`, `${floating6}/64`])
   network.add("far", ["10.77.1.2/24", "fd77:1::2/64", `${otherNode}/24`])
 })
 afterAll(() => network.remove())
@@ -27,7 +27,7 @@ afterAll(() => network.remove())
 const gateOf = (
   mode: NonNullable<DrivenGatePlan["mode"]> = "owned",
   environment: Readonly<Record<string, string>> = {},
-) => new DrivenGate({ network, machine: "near", addresses: [floating, floating6], mode, environment })
+) => new DrivenGate({ network, machine: "near", addresses: [virtualIp, floating6], mode, environment })
 
 /** Start afresh: ARP does not immediately retry an address that has just failed to answer. */
 function answers(address: string): boolean {
@@ -37,16 +37,16 @@ function answers(address: string): boolean {
 /** Asked by ARP, with nothing remembered. */
 const answersArp = (address: string): boolean =>
   network.succeeds("far", "arping", ["-c", "1", "-w", "0.3", "-I", "eth0", address])
-const open = () => [floating, floating6].map(answers)
+const open = () => [virtualIp, floating6].map(answers)
 function takeAddresses(): void {
-  network.run("near", "ip", ["addr", "del", `${floating}/24`, "dev", "eth0"])
+  network.run("near", "ip", ["addr", "del", `${virtualIp}/24`, "dev", "eth0"])
   network.run("near", "ip", ["addr", "del", `${floating6}/64`, "dev", "eth0"])
   onTestFinished(giveAddresses)
 }
 
 /** Back, if they are away. */
 function giveAddresses(): void {
-  network.run("near", "ip", ["addr", "replace", `${floating}/24`, "dev", "eth0"])
+  network.run("near", "ip", ["addr", "replace", `${virtualIp}/24`, "dev", "eth0"])
   network.run("near", "ip", ["addr", "replace", `${floating6}/64`, "dev", "eth0", "nodad"])
 }
 
@@ -86,14 +86,14 @@ describe("the gate", () => {
     const driver = gateOf()
     await ready(driver)
     expect(open()).toEqual([false, false])
-    expect(answersArp(floating)).toBe(false)
+    expect(answersArp(virtualIp)).toBe(false)
     expect(answersArp(plain)).toBe(true)
     expect(await driver.says("open 60000")).toMatch(/^open ready /)
     expect(open()).toEqual([true, true])
-    expect(answersArp(floating)).toBe(true)
+    expect(answersArp(virtualIp)).toBe(true)
     await driver.says("close")
     expect(open()).toEqual([false, false])
-    expect(answersArp(floating)).toBe(false)
+    expect(answersArp(virtualIp)).toBe(false)
     expect(answers(plain)).toBe(true)
   })
 
@@ -121,12 +121,12 @@ describe("the gate", () => {
   it("[G1] neither does the host itself reach a closed address, nor send from it", async () => {
     const driver = gateOf()
     await ready(driver)
-    expect(network.succeeds("near", "ping", ["-c", "1", "-W", "0.3", floating])).toBe(false)
+    expect(network.succeeds("near", "ping", ["-c", "1", "-W", "0.3", virtualIp])).toBe(false)
     const from = ["-c", "1", "-W", "0.3", "-I"]
-    expect(network.succeeds("near", "ping", [...from, floating, "10.77.1.2"])).toBe(false)
+    expect(network.succeeds("near", "ping", [...from, virtualIp, "10.77.1.2"])).toBe(false)
     expect(network.succeeds("near", "ping", [...from, floating6, "fd77:1::2"])).toBe(false)
     await driver.says("open 60000")
-    expect(network.succeeds("near", "ping", [...from, floating, "10.77.1.2"])).toBe(true)
+    expect(network.succeeds("near", "ping", [...from, virtualIp, "10.77.1.2"])).toBe(true)
   })
 
   for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
@@ -175,26 +175,26 @@ describe("the gate", () => {
 
   it("[G3] many addresses share one interval, and close as a single one does", async () => {
     const more = Array.from({ length: 500 }, (_, index) => `10.79.${index >> 7}.${1 + (index & 127)}`)
-    const driver = new DrivenGate({ network, machine: "near", addresses: [floating, floating6, ...more] })
-    const passing = () => [...open(), answersArp(floating)]
+    const driver = new DrivenGate({ network, machine: "near", addresses: [virtualIp, floating6, ...more] })
+    const passing = () => [...open(), answersArp(virtualIp)]
     const listed = (set: string) => network.run("near", "nft", ["list", "set", "inet", "quorumbeat", set])
     await ready(driver)
     await driver.says("open 60000")
     expect(passing()).toEqual([true, true, true])
     expect(listed("open4")).not.toContain("expires")
-    await driver.says(`configure ${floating6} ${more.join(" ")} / ${floating}`)
+    await driver.says(`configure ${floating6} ${more.join(" ")} / ${virtualIp}`)
     expect(passing()).toEqual([false, true, false])
-    await driver.says(`configure ${floating6} ${floating} ${more.join(" ")}`)
+    await driver.says(`configure ${floating6} ${virtualIp} ${more.join(" ")}`)
     // The timeouts last for a minute, so only the interval closes them.
     await driver.says("back 60000")
-    expect(listed("shared4")).toContain(floating)
+    expect(listed("shared4")).toContain(virtualIp)
     expect(passing()).toEqual([false, false, false])
     await driver.says("open 300")
     await waitFor({ what: "the lease ends", limit: 10_000 }, () => !answers(floating6) || undefined)
     expect(await driver.says("open 60000")).toMatch(/^open ready /)
     expect(open()).toEqual([true, true])
     await driver.says("close")
-    expect(answers(floating)).toBe(false)
+    expect(answers(virtualIp)).toBe(false)
   })
 
   it("[G3] real time set back by more than the lease closes it until the next renewal", async () => {
@@ -320,10 +320,10 @@ describe("the gate", () => {
     }
 
     it("is removed at a live change, and stays closed until the machine has it as its own", async () => {
-      const driver = gateWith([floating, previous])
+      const driver = gateWith([virtualIp, previous])
       await ready(driver)
       add()
-      await driver.says(`configure ${floating}`)
+      await driver.says(`configure ${virtualIp}`)
       await driver.says("check")
       expect(has()).toBe(false)
       expect(gated()).toContain(previous)
@@ -334,12 +334,12 @@ describe("the gate", () => {
 
     it("is found by its mark if the tables were flushed", async () => {
       add()
-      await ready(gateWith([floating]))
+      await ready(gateWith([virtualIp]))
       expect(has()).toBe(false)
       expect(gated()).toContain(previous)
     })
 
-    it.each([[[floating]], [[]]])(
+    it.each([[[virtualIp]], [[]]])(
       "stays on `lo`, closed, if people put it there (now %j)",
       async (addresses) => {
         add("dev lo")
@@ -428,7 +428,7 @@ let last = 0
 socket.on("message", (answer) => {
   last = Math.max(last, Number(String(answer).split(" ").at(-1)))
 })
-const ask = () => socket.send(String(Number(process.hrtime.bigint()) / 1e6), ${probePort}, "${floating}")
+const ask = () => socket.send(String(Number(process.hrtime.bigint()) / 1e6), ${probePort}, "${virtualIp}")
 require("node:readline").createInterface({ input: process.stdin }).on("line", (line) => {
   if (line === "ask") setInterval(ask, 5)
   else console.log(last)
@@ -450,13 +450,13 @@ class Client {
   /** Ready, with a responder in `near`. */
   static async beside(): Promise<Client> {
     const program = join(import.meta.dirname, "../../support/virtual-ips/responder.ts")
-    const responder = network.spawn("near", process.execPath, [program, "near", floating])
+    const responder = network.spawn("near", process.execPath, [program, "near", virtualIp])
     const client = new Client(network.spawn("far", process.execPath, ["-e", askingForTime]))
     onTestFinished(() => {
       responder.kill("SIGKILL")
       client.#child.kill("SIGKILL")
     })
-    await waitFor({ what: "somebody at the address", limit: 10_000 }, () => {
+    await waitFor({ what: "an answer at the address", limit: 10_000 }, () => {
       return network.run("near", "ss", ["-Hlun", "sport", "=", `:${probePort}`]) !== "" || undefined
     })
     await client.#lines.next()

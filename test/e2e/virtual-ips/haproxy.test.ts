@@ -10,7 +10,7 @@ import { useLab } from "../lab.ts"
 
 const names = ["a1", "a2"]
 const timeout = 60_000
-const floating = "10.98.0.50"
+const virtualIp = "10.98.0.50"
 
 const folderOf = (directory: string, name: string): string => join(directory, "haproxy", name)
 
@@ -33,7 +33,7 @@ const lab = useLab({
       monitor: shell("kill -0 $(cat pid) || exit 7"),
       monitor_interval_ms: 1_000,
     }
-    const address = { kind: "ip", name: "address", address: `${floating}/24` }
+    const address = { kind: "ip", name: "address", address: `${virtualIp}/24` }
     return [
       { name: "proxy", keys: { clone: true }, resources: [haproxy] },
       { name: "web", keys: { only_with: ["proxy"] }, resources: [address] },
@@ -60,7 +60,7 @@ frontend web
 
 /** The machine whose haproxy answers at the virtual IP. */
 function answering(what: string, except?: string): Promise<string> {
-  const ask = `exec 3<>/dev/tcp/${floating}/8080 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && tail -n 1 <&3`
+  const ask = `exec 3<>/dev/tcp/${virtualIp}/8080 && printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3 && tail -n 1 <&3`
   return waitFor({ what, limit: timeout, interval: 100 }, () => {
     try {
       const answer = lab.machines.of("client").run("timeout", "1", "bash", "-c", ask).trim()

@@ -135,7 +135,7 @@ describe.each([
 
 const port = 7_001
 
-/** What comes to `address` of `far`. */
+/** The traffic that arrives at `address` of `far`. */
 function wordsHeard(address: string): readonly string[] {
   const type = address.includes(":") ? "udp6" : "udp4"
   const program = `

@@ -13,7 +13,7 @@ import { useAlertLab } from "../alerts/alert-lab.ts"
 const root = join(import.meta.dirname, "../../..")
 const timeout = 40_000
 
-/** What the test uses of the generated client: one function for each operation, and its settings. */
+/** The parts of the generated client that the test uses: one function for each operation, and its settings. */
 interface Client {
   readonly OpenAPI: { BASE: string; TOKEN: string }
   readonly ApiError: new (...parameters: never) => Error & { readonly status: number; readonly body: unknown }

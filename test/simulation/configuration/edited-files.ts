@@ -49,7 +49,7 @@ export function votesHalfEdited(world: World): string | undefined {
   return world.violations[0]
 }
 
-/** What the service is fenced by, and on which nodes it may run, in the edited file. */
+/** The service's fencing method and nodes in the edited file. */
 function withService(config: ClusterConfig, change: Partial<ServiceConfig>): ClusterConfig {
   return edited(config, { services: config.services.map((service) => ({ ...service, ...change })) })
 }

@@ -49,8 +49,8 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
   {
     rule: "[QD5] a node without an answer says nack",
     patches: [
-      patch(decision, "isRefused || now >= after(ringSince, timeout)", "isRefused"),
-      patch(decision, 'decision === "undecided" ? after(ringSince, timeout) : undefined', "undefined"),
+      patch(decision, "isRefused || now >= after(ringSince, answerTimeout)", "isRefused"),
+      patch(decision, 'decision === "undecided" ? after(ringSince, answerTimeout) : undefined', "undefined"),
     ],
     cluster: pair,
     from: 11,

@@ -56,7 +56,7 @@ export interface Machine {
   ring: Partition["ring"]
   members: readonly number[]
   heuristics: Partition["heuristics"]
-  /** What corosync counts for `ring`; `waiting`: no answer yet, and its synchronisation waits. */
+  /** The vote that corosync has for `ring`; `waiting`: no answer yet, and its synchronisation waits. */
   vote: "ack" | "nack" | "waiting"
   /** When the service first heard of `ring`. */
   toldAt: number

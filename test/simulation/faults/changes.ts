@@ -18,7 +18,7 @@ const addedMax = 4
 
 export class Changes {
   readonly #random: Random
-  /** What each configuration was made of, by checksum. */
+  /** The source of each configuration, by checksum. */
   readonly #tables: Map<string, Tables>
   readonly #configurations: ClusterConfig[] = []
   readonly #firstId: number
@@ -248,7 +248,7 @@ export class Changes {
 /** Time in ms after which an operator registers the configuration at a new witness. */
 const registrationDelay = 3_000
 
-/** What the cluster uses now. A witness that knows a newer configuration would refuse it. */
+/** The cluster's current configuration. A witness that knows a newer configuration would refuse it. */
 export function register(world: World): void {
   const { newest } = world
   if (newest.witness !== undefined && newest.version > world.arbiter.rules.version)

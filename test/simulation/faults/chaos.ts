@@ -16,7 +16,7 @@ export interface ChaosOptions {
   /** Faults drawn before they stop. */
   readonly faults?: number
   readonly world?: WorldOptions
-  /** What may go wrong; only the most usual by default. */
+  /** The enabled faults; only the most common by default. */
   readonly table?: FaultTable
   /** Receives the world before it starts, for inspection. */
   readonly onWorld?: (world: World) => void

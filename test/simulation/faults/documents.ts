@@ -5,7 +5,7 @@ import { kinds } from "../../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { parseConfig } from "../../../protocol/configuration/read.ts"
 
-/** What a file says, as the TOML reader returns it. */
+/** The content of a file, as the TOML reader returns it. */
 export type Tables = Readonly<Record<string, unknown>>
 
 const digest = (text: string): string => createHash("sha256").update(text, "utf8").digest("hex")

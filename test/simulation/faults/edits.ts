@@ -102,7 +102,7 @@ const editNames = Object.keys(edits) as readonly EditName[]
 export class Edits {
   readonly #random: Random
   readonly #names: readonly EditName[]
-  /** What each configuration was made of, by checksum. */
+  /** The source of each configuration, by checksum. */
   readonly #tables: Map<string, Tables>
   /** All files that a node had. */
   readonly written: ClusterConfig[] = []
@@ -197,7 +197,7 @@ function wasChanging({ hosts }: World, { witness }: ClusterConfig): boolean {
   )
 }
 
-/** What `--take-file` leaves of the record: how long earlier leases may last. */
+/** The part of the record that `--take-file` keeps: how long earlier leases may last. */
 function takeFile(host: Host): void {
   const { disk } = host
   if (disk?.configuration == null) return

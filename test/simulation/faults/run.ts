@@ -27,7 +27,7 @@ export interface RunOptions {
   readonly trace?: (line: string) => void
   /** `violation`: only invariants are of interest, not whether services recover. */
   readonly until?: "recovery" | "violation"
-  /** What may go wrong; everything by default. */
+  /** The enabled faults; all by default. */
   readonly table?: FaultTable
   /** Whether the first service has replicas; false by default. */
   readonly ledger?: Ledger

@@ -80,7 +80,7 @@ export const siteFaults = [...allFaults, [5, "change-sites"]] as const
 /** The harsh ones, and machines are cloned. */
 export const copyFaults = [...harshFaults, [12, "copy"]] as const
 
-/** What only matters to a service with replicas. */
+/** Faults that only affect a service with replicas. */
 const ofReplicas = [
   [10, "lose-site"],
   [6, "cut-replication"],

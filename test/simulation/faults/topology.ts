@@ -15,7 +15,7 @@ const attemptsMax = 100
  */
 type Further = "none" | "independent" | "in-order"
 
-/** What the first service is. */
+/** The kind of the first service. */
 export type Ledger = "plain" | "replicas"
 
 export function drawTopology(
@@ -124,7 +124,7 @@ function drawTables(random: Random, further: Further, ledger: Ledger): Tables {
   }
 }
 
-/** What a new cluster writes into its file, so that a lost site is replaced soon: votes of sites that last no longer than needed. */
+/** The timings that a new cluster has in its file, so that a lost site is replaced soon: votes of sites that last no longer than needed. */
 export function briefVotes(profile: ProfileName) {
   // A new membership takes 4.3 s with `relaxed`, and must not cost the site its votes (SPEC T11).
   return { mandate_ttl_ms: profile === "relaxed" ? 6000 : 4000, wan_silent_ms: 3000 }

@@ -1,4 +1,4 @@
-/** What restarts and absent nodes must not bring back to life. */
+/** Stale state that restarts and absent nodes must not revive. */
 import { describe, expect, test } from "vitest"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmConfigOf, calmRing } from "../../support/calm.ts"

@@ -8,7 +8,7 @@ import type * as schedulesModule from "./schedules.ts"
 /** Number of seeds to try before a mutation is considered to have survived. */
 const seedsMax = 40
 
-/** What broke first; undefined if nothing did. */
+/** The first violation, if any. */
 export async function caught({ patches, shown }: ReplicaMutation): Promise<string | undefined> {
   const engine = (await importPatched(
     "test/simulation/replicas/schedules.ts",

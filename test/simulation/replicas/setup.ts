@@ -1,4 +1,4 @@
-/** What the schedules for services with replicas share: how a world starts, and what they ask of it. */
+/** Setup and queries shared by the schedules for services with replicas. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"

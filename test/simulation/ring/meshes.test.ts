@@ -47,7 +47,7 @@ const viewsOf = (world: World): readonly string[] =>
     return `${membership.kind} ${view?.ring.sequence} ${view?.members.join()}`
   })
 
-/** What is wrong with where the world came to rest; empty: nothing. */
+/** Problems with the state in which the world settled; empty if there are none. */
 function faultsOf(world: World, count: number, graph: Graph): readonly string[] {
   const before = viewsOf(world)
   const gathers = (): number => world.log.filter(({ event }) => event === "gather").length

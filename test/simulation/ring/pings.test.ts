@@ -17,7 +17,7 @@ function formed(layout: LayoutName = "1x3"): World {
   return world
 }
 
-/** What the operator gets, and after how many ms. */
+/** The operator's result, and after how many ms. */
 function ping(world: World, from: number, to: number, size = 1_200) {
   const [began, answered] = [world.now, world.answers.length]
   world.command(from, { kind: "ping", node: nodeId(to), size })

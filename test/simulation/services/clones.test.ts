@@ -2,13 +2,13 @@
 import { expect, test } from "vitest"
 import { nodeId } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
-import { configOf, floating } from "../../support/layouts.ts"
+import { configOf, ipService } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
 
 const [proxy, web] = ["proxy", "web"]
 
 function formed(layout: "1x2" | "1x3" = "1x3"): World {
-  const services = [service(proxy, { clone: true }), service(web, { ...floating, only_with: [proxy] })]
+  const services = [service(proxy, { clone: true }), service(web, { ...ipService, only_with: [proxy] })]
   const world = new World(configOf(layout, { service: services }), { seed: 4 })
   world.start()
   expect(world.runUntil(() => world.active(web).length === 1, 30_000)).toBe(true)

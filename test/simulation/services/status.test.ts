@@ -63,7 +63,7 @@ interface Case {
   readonly layout: LayoutName
   /** Done to a whole cluster of which node 1 runs the service. */
   readonly done: (world: World) => void
-  /** What node 1 then complains about. */
+  /** The problem that node 1 then reports. */
   readonly seen: string
   readonly undone: (world: World) => void
 }

@@ -341,7 +341,7 @@ export class World extends Simulator {
   }
 }
 
-/** What the agent measures of an idle machine. */
+/** The agent's measurements on an idle machine. */
 function healthSample(host: Host, now: number): NodeEvent {
   return {
     kind: "health-sampled",

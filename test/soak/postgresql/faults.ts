@@ -137,7 +137,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
 }
 
-/** What else happens where there is a witness. */
+/** Additional faults for a cluster with a witness. */
 export const pairFaults: Readonly<Record<string, Fault>> = {
   async "cut-off"(scene) {
     const machine = await anyOf(scene)

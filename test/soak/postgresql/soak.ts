@@ -181,7 +181,7 @@ export class Soak {
     return this.#writes().length
   }
 
-  /** What the agents complained of. Their status and their last minutes are kept beside their logs. */
+  /** The problems that the agents reported. Their status and their last minutes are kept beside their logs. */
   async lastWords(): Promise<string> {
     const { cluster } = this.scene.database
     for (const { node } of cluster.agents) {

@@ -50,7 +50,7 @@ export interface ClusterLayout {
   readonly witnessPort: number
   readonly witnessUrl: string
   readonly receiverPort: number
-  /** What the service's daemons write, all to one file. */
+  /** The output of the service's daemons, all in one file. */
   readonly ledgerFile: string
   readonly sites: readonly SiteLayout[]
   readonly nodes: readonly NodeLayout[]

@@ -15,7 +15,7 @@ export interface NetworkSetup {
 
 export interface RelayedNode {
   readonly site: string
-  /** What the others send to, and where it is forwarded to. */
+  /** The address that the others send to, and where it is forwarded to. */
   readonly wan: string
   readonly wanBind: string
 }

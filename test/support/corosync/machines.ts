@@ -119,7 +119,7 @@ logging {
     this.start(node, "qdevice", ["sh", "-c", again])
   }
 
-  /** What corosync says about its quorum; `undefined` while it does not answer. */
+  /** The quorum state that corosync reports; `undefined` while it does not answer. */
   quorum(node: string): Quorum | undefined {
     try {
       return quorumIn(this.of(node).run("corosync-quorumtool", "-s"))

@@ -8,7 +8,7 @@ import { type CorosyncMachines, third, thirdAddress } from "./machines.ts"
 
 export interface ThirdVote {
   readonly title: string
-  /** What corosync-qdevice has as its server. */
+  /** The server that corosync-qdevice uses. */
   readonly host: string
   /** Sets everything up, and starts what runs outside the nodes. */
   prepare(machines: CorosyncMachines): Promise<void>

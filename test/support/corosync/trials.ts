@@ -103,7 +103,7 @@ async function separated(
   return outcome(machines, trial, from, first.at - from)
 }
 
-/** What a fault does to n1, which acts alone. */
+/** The effect of a fault on n1, which acts alone. */
 async function observed(
   machines: CorosyncMachines,
   trial: string,

@@ -11,7 +11,7 @@ import type { Namespaces } from "../namespaces.ts"
 import { Disk, type DiskPlan } from "./disk.ts"
 import type { Wan } from "./wan.ts"
 
-/** What is installed on a machine. It shares all other files with the host. */
+/** The software installed on a machine. It shares all other files with the host. */
 export interface Equipment {
   readonly disks?: Readonly<Record<string, DiskPlan>>
   /**

@@ -8,7 +8,7 @@ export interface Block {
   readonly page: string
   /** The number of its first line, starting at 1. */
   readonly line: number
-  /** What follows the fence: `sh`, `toml`, `js`, ... */
+  /** The language of the code block: `sh`, `toml`, `js`, ... */
   readonly language: string
   readonly text: string
   /**

@@ -82,7 +82,7 @@ export class ReadmeCluster {
     return this.#machines.end()
   }
 
-  /** What an operator does to a copy of the cluster's file: the next version, with another timing. */
+  /** An operator's edit of a copy of the cluster's file: the next version, with another timing. */
   #makeEditor(): string {
     const script = `#!/bin/sh -e
 version=$(sed -n 's/^version = \\([0-9]*\\).*/\\1/p' "$1")

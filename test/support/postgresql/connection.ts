@@ -10,7 +10,7 @@ export interface Target {
   readonly port: number
 }
 
-/** What the server has answered to a statement: the first column of each row, or the SQLSTATE of an error. */
+/** The server's response to a statement: the first column of each row, or the SQLSTATE of an error. */
 export type Answer =
   | { readonly kind: "rows"; readonly values: readonly string[] }
   | { readonly kind: "refused"; readonly code: string }

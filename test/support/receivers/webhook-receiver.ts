@@ -18,7 +18,7 @@ const toleranceSeconds = 300
 
 export class WebhookReceiver {
   readonly secret = `whsec_${randomBytes(32).toString("base64")}`
-  /** Those with a valid signature, each id once. */
+  /** The alerts with a valid signature, each id once. */
   readonly alerts: Alert[] = []
   /** Why the others were refused. */
   readonly refused: string[] = []

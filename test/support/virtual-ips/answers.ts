@@ -61,7 +61,7 @@ export class Answers {
     return this.#doubles().map(({ text }) => text)
   }
 
-  /** Those not yet reported: each is reported once, after the test in which it happened. */
+  /** The entries not yet reported. Each is reported once, after the test in which it happened. */
   newDoubles(): readonly string[] {
     const found = this.#doubles().filter(({ key }) => !this.#reported.has(key))
     for (const { key } of found) this.#reported.add(key)

@@ -12,7 +12,7 @@ interface Part {
   readonly names: Set<string>
 }
 
-/** What keeps `state` from having `shape`. Places that `shape` does not have are ignored, except variants. */
+/** The differences between `state` and `shape`. Places that `shape` does not have are ignored, except variants. */
 export function misfits(state: unknown, shape: Shape): readonly string[] {
   const own = new ShapeBuilder()
   own.add(state)

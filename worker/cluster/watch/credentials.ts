@@ -40,9 +40,9 @@ export function expiryReports(credentials: readonly Credential[], now: WallTime)
   return credentials.flatMap((credential) => {
     const next = nextReport(credential)
     if (next === undefined || next.at > now) return []
-    const reported = { ...credential, told: next.told }
-    const event = next.told === "expiring" ? expiring(reported, now) : ended(reported, now)
-    return [{ credential: reported, event }]
+    const updated = { ...credential, told: next.told }
+    const event = next.told === "expiring" ? expiring(updated, now) : ended(updated, now)
+    return [{ credential: updated, event }]
   })
 }
 

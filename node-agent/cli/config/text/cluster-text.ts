@@ -97,11 +97,11 @@ export function withNode(text: string, config: ClusterConfig, node: NewNode, ver
  * number may not have one (SPEC V7). The first node of the site breaks ties.
  */
 function withTieBreaker(file: TomlEditor, { witness, nodes }: ClusterConfig, site: string): TomlEditor {
-  const present = nodes.filter((each) => each.site === site)
-  const [first] = present
-  if (witness !== undefined || first === undefined || present.some(({ votes }) => votes !== 1)) return file
+  const siteNodes = nodes.filter((each) => each.site === site)
+  const [first] = siteNodes
+  if (witness !== undefined || first === undefined || siteNodes.some(({ votes }) => votes !== 1)) return file
   const key = [...pathOf(file, "site", site), "tie_breaker"]
-  return present.length % 2 === 1 ? file.set(key, first.name) : file.remove(key)
+  return siteNodes.length % 2 === 1 ? file.set(key, first.name) : file.remove(key)
 }
 
 /** The file with one more service, a virtual IP, and this version. */

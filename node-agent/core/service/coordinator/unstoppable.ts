@@ -19,7 +19,7 @@ import { fenceNodes, hasDevice } from "./fencing.ts"
 const failedStopsMax = 2
 
 /** 1 min: long enough for the other services to stop, even if a stop fails once and is retried. */
-const timeout = millis(60_000)
+const fencingDelay = millis(60_000)
 
 /** The member on which the service cannot be stopped. */
 export function stuckOn(view: View, { name, nodes }: ServiceConfig): NodeId | undefined {
@@ -68,7 +68,7 @@ export function condemnedFor(node: ServiceState): readonly Lasting[] {
   return member === undefined ? [] : [condemnation(member)]
 }
 
-const condemnation = (member: NodeId): Lasting => ({ what: `turn-off:${member}`, wait: timeout })
+const condemnation = (member: NodeId): Lasting => ({ what: `turn-off:${member}`, wait: fencingDelay })
 
 /** Called in each step of the coordinator while a service cannot be stopped on the member. */
 export function turnOff(step: ServiceStep, member: NodeId): void {

@@ -26,14 +26,14 @@ const stableAfter = 60_000
 const startWithin = millis(3_600_000)
 
 export class Clones {
-  readonly former: OldServices
+  readonly oldServices: OldServices
   readonly #options: RunnersOptions
   readonly #keepers = new Map<ServiceName, { readonly text: string; readonly keeper: CloneKeeper }>()
   /** Old clones stop before their replacements start. */
   #changes: Promise<unknown> = Promise.resolve()
 
   constructor(options: RunnersOptions) {
-    this.former = new OldServices(options.emit)
+    this.oldServices = new OldServices(options.emit)
     this.#options = options
   }
 
@@ -51,7 +51,7 @@ export class Clones {
   }
 
   async shutDown(): Promise<void> {
-    this.former.end()
+    this.oldServices.end()
     // Do this first, so that no replacement starts while the process is exiting.
     const stopping = [...this.#keepers.values()].map(({ keeper }) => keeper.shutDown())
     await Promise.all([this.#changes, ...stopping])
@@ -60,11 +60,11 @@ export class Clones {
   #follow({ clones = [] }: ClusterConfig, leftovers: readonly Leftover[]): void {
     const here = clones.filter(({ nodes }) => nodes.includes(this.#options.node.id))
     const texts = new Map(here.map((clone) => [clone.name, canonicalJson(clone.resources)]))
-    const previous = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
-    for (const [name] of previous) this.#keepers.delete(name)
+    const outdated = [...this.#keepers].filter(([name, { text }]) => texts.get(name) !== text)
+    for (const [name] of outdated) this.#keepers.delete(name)
     this.#changes = Promise.all([
       this.#changes,
-      ...previous.map(([, { keeper }]) => keeper.remove(this.former)),
+      ...outdated.map(([, { keeper }]) => keeper.remove(this.oldServices)),
     ])
     for (const clone of here.filter(({ name }) => !this.#keepers.has(name))) {
       const keeper = new CloneKeeper(clone, this.#options)
@@ -101,7 +101,7 @@ class CloneKeeper {
   #wait = 0
   #startedAt = monotonicNow()
   #timer: NodeJS.Timeout | undefined
-  #reported: string | undefined
+  #lastReport: string | undefined
 
   constructor(clone: CloneConfig, { runtimeDirectory, config, node, log, emit }: RunnersOptions) {
     this.#name = clone.name
@@ -147,11 +147,11 @@ class CloneKeeper {
     await this.#runner?.shutDown()
   }
 
-  async remove(previous: OldServices): Promise<void> {
+  async remove(oldServices: OldServices): Promise<void> {
     this.#end()
     if (this.#runner === undefined) return
     this.#report(false, "stopping for a change")
-    await previous.stop(this.#runner)
+    await oldServices.stop(this.#runner)
     removeServiceFiles(this.#runtimeDirectory, this.#name)
   }
 
@@ -191,9 +191,9 @@ class CloneKeeper {
   }
 
   #report(runs: boolean, reason: string): void {
-    const reported = `${runs} ${reason}`
-    if (reported === this.#reported) return
-    this.#reported = reported
+    const summary = `${runs} ${reason}`
+    if (summary === this.#lastReport) return
+    this.#lastReport = summary
     this.#emit({ kind: "clone-told", service: this.#name, runs, reason })
   }
 

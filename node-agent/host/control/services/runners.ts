@@ -25,7 +25,7 @@ export interface RunnersOptions {
 
 export class ServiceRunners {
   readonly isolation: Isolation
-  readonly former: OldServices
+  readonly oldServices: OldServices
   readonly #options: RunnersOptions
   readonly #runners = new Map<ServiceName, ServiceRunner>()
   #config: ClusterConfig
@@ -38,7 +38,7 @@ export class ServiceRunners {
       command,
       changed: (service) => this.get(service)?.look(),
     })
-    this.former = new OldServices(options.emit)
+    this.oldServices = new OldServices(options.emit)
     this.#options = options
     this.#config = options.config
     for (const service of options.config.services) this.#create(service)
@@ -67,18 +67,18 @@ export class ServiceRunners {
     const before = this.#config
     this.#config = config
     const replaced = before.services.filter(({ name }) => !isSameService(before, config, name))
-    const previous = replaced.flatMap(({ name }) => this.#runners.get(name) ?? [])
+    const outdated = replaced.flatMap(({ name }) => this.#runners.get(name) ?? [])
     const fresh = config.services.filter(
       ({ name }) =>
         replaced.some((each) => each.name === name) || !before.services.some((each) => each.name === name),
     )
     for (const { name } of replaced) this.#runners.delete(name)
-    if (previous.length === 0 && fresh.length === 0) return
+    if (outdated.length === 0 && fresh.length === 0) return
     this.#changes = this.#changes.then(async () => {
-      await Promise.all(previous.map((runner) => this.former.stop(runner)))
+      await Promise.all(outdated.map((runner) => this.oldServices.stop(runner)))
       // A report would let other nodes start a service that is still running here.
-      if (this.former.failedStops.length > 0) return
-      for (const { name } of previous) removeServiceFiles(this.#options.runtimeDirectory, name)
+      if (this.oldServices.failedStops.length > 0) return
+      for (const { name } of outdated) removeServiceFiles(this.#options.runtimeDirectory, name)
       // A later change may have removed or replaced a service meanwhile. That change then reports it.
       const wanted = fresh.filter(({ name }) => isSameService(config, this.#config, name))
       for (const service of wanted) if (!this.#runners.has(service.name)) this.#create(service)
@@ -88,7 +88,7 @@ export class ServiceRunners {
   }
 
   async shutDown(): Promise<void> {
-    this.former.end()
+    this.oldServices.end()
     await this.#changes
     await Promise.all([...this.#runners.values()].map((runner) => runner.shutDown()))
   }

@@ -40,7 +40,7 @@ export class Responder {
   /** The IPv6 socket, once it is bound. Joining the group earlier would bind it to a random port. */
   #bound: Socket | undefined
   readonly #timer: NodeJS.Timeout
-  #reported = ""
+  #lastError = ""
   #second = 0
   #questions = 0
   #answers = 0
@@ -69,8 +69,8 @@ export class Responder {
       this.#sockets.delete(family)
       socket.close()
       // A machine without IPv6 answers over IPv4.
-      if (family === "udp6" || message === this.#reported) return
-      this.#reported = message
+      if (family === "udp6" || message === this.#lastError) return
+      this.#lastError = message
       this.#options.unusable(message)
     })
     socket.bind(discoveryPort, () => {

@@ -41,13 +41,13 @@ export function formatPosition(position: number): string {
  * switch point and a reason.
  */
 export function lineageOf(timeline: number, position: number, history: string): Lineage {
-  const previous = history.split("\n").flatMap((line) => {
+  const ancestors = history.split("\n").flatMap((line) => {
     const [, number = "", end = ""] = /^\s*(\d+)\s+([0-9A-F]+\/[0-9A-F]+)/i.exec(line) ?? []
     return number === "" ? [] : [{ timeline: Number(number), end: parsePosition(end) }]
   })
-  return [...previous, { timeline, end: position }].map((each, index) => ({
+  return [...ancestors, { timeline, end: position }].map((each, index) => ({
     ...each,
-    begin: previous[index - 1]?.end ?? 0,
+    begin: ancestors[index - 1]?.end ?? 0,
   }))
 }
 

@@ -104,7 +104,7 @@ export class Grants {
       )
   }
 
-  /** What a node is bound to by its votes. */
+  /** The commitments that a node's votes create. */
   noteBindings(host: Host, tickets: NodeState["tickets"]): void {
     for (const { ticket, pledge } of tickets.values()) {
       if (pledge === undefined) continue

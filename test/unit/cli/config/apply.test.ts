@@ -27,7 +27,7 @@ const text = (version: number, nodes: number, more = ""): string => {
 /** An agent that answers every command with "done", by default. */
 interface Agent {
   readonly running: string
-  /** What an interrupted command has left. */
+  /** Leftovers of an interrupted command. */
   readonly note?: Note
   readonly unproved?: StatusReport["unproved_stops"]
   /** `before`: the kinds of earlier commands. */

@@ -27,18 +27,18 @@ const incident = {
     },
   ],
 }
-const reported = (seconds: number, text: string, severity: "info" | "critical") => ({
+const line = (seconds: number, text: string, severity: "info" | "critical") => ({
   ...{ at_ms: wallTime(since + seconds * 1_000), text, severity, subject: "a2", by: ["a1", "a3"] },
 })
 
 it("has causes, timeline, and alerts with their reasons", () => {
   const text = reportText({
     ...{ cluster: "pumps", incident, gaps: ["a2: did not answer"] },
-    told: [
-      reported(-120, "node a9 is down", "critical"),
-      reported(-2, "node a2 is down", "critical"),
-      reported(-1, "the members are a1 a3", "info"),
-      reported(30, "service pump runs on a3", "info"),
+    timeline: [
+      line(-120, "node a9 is down", "critical"),
+      line(-2, "node a2 is down", "critical"),
+      line(-1, "the members are a1 a3", "info"),
+      line(30, "service pump runs on a3", "info"),
     ],
   })
   const chapter = (title: string): readonly string[] =>

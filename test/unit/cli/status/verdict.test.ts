@@ -6,7 +6,7 @@ import { type Inability, inabilities } from "../../../../node-agent/core/step/ob
 import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { nodeId, serviceName } from "../../../../protocol/units.ts"
 import { service } from "../../../support/config-builder.ts"
-import { configOf, floating } from "../../../support/layouts.ts"
+import { configOf, ipService } from "../../../support/layouts.ts"
 import { at, nodeInView } from "../../core/node-builder.ts"
 
 /** A verdict reads only this part of what the host adds. */
@@ -27,7 +27,7 @@ test("[A15] a status is degraded while a clock that leases rest on is not right"
 
 test("[RS3] two nodes with data of their own need an operator who chooses", () => {
   const status = statusOf(
-    nodeInView(configOf("1x3", { service: [service("web", floating)] }), [1, 2, 3]),
+    nodeInView(configOf("1x3", { service: [service("web", ipService)] }), [1, 2, 3]),
     at(1200),
   )
   const reason = "no node able to run it: n1 is not the only node with data, and none was a primary"
@@ -54,7 +54,7 @@ test("[H20] [D1] a status is degraded while the node cannot write its files", ()
 describe("[S23] a status is degraded while", () => {
   /** A whole cluster with one service, which these nodes are unable to run. */
   function unable(cause: Inability, ...nodes: readonly number[]): NodeStatus {
-    const node = nodeInView(configOf("1x3", { service: [service("web", floating)] }), [1, 2, 3])
+    const node = nodeInView(configOf("1x3", { service: [service("web", ipService)] }), [1, 2, 3])
     const reported = {
       phase: "stopped",
       epoch: undefined,
@@ -108,7 +108,7 @@ describe("[S23] a status is degraded while", () => {
   })
 })
 
-/** Of a node whose neighbour is well but for its way to the witness. */
+/** The status of a node whose neighbour is healthy except for its connection to the witness. */
 function answerWith(witness: object, neighbour = "ok"): StatusAnswer {
   const peers = [{ name: "a2", site: "a", state: "alive", links: [], uplink: neighbour }]
   const status = {

@@ -7,7 +7,7 @@ import type { NodeEffect } from "../../../../node-agent/core/step/effects.ts"
 import type { FoundService, NodeEvent } from "../../../../node-agent/core/step/events.ts"
 import { incarnation, nodeId, serviceName } from "../../../../protocol/units.ts"
 import { service } from "../../../support/config-builder.ts"
-import { configOf, floating } from "../../../support/layouts.ts"
+import { configOf, ipService } from "../../../support/layouts.ts"
 import { at, nodeInView, pendingOf, stepAt, type TestNode } from "../node-builder.ts"
 
 const ledger = serviceName("ledger")
@@ -209,7 +209,7 @@ describe("ending", () => {
 })
 
 describe("the gate", () => {
-  const gated = configOf("1x3", { service: [service("ledger", floating)] })
+  const gated = configOf("1x3", { service: [service("ledger", ipService)] })
 
   test("[S14] a service that the gate fences starts only with a gate, and the node reports that it has none", () => {
     const node = assigned(gated)

@@ -8,7 +8,7 @@ import { statusOf } from "../../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { millis, nodeId, serviceName } from "../../../../protocol/units.ts"
 import { node, type Plain, service } from "../../../support/config-builder.ts"
-import { configOf, floating, type LayoutName } from "../../../support/layouts.ts"
+import { configOf, ipService, type LayoutName } from "../../../support/layouts.ts"
 import { at, freshState, nodeInView, startedNode, type TestNode } from "../node-builder.ts"
 
 const ledger = serviceName("ledger")
@@ -43,7 +43,7 @@ const problemsOf = (verdict: ReturnType<typeof judge>): readonly string[] =>
   reasonsOf(verdict).filter((reason) => reason.startsWith("service ledger:"))
 
 describe("[S21] the grade", () => {
-  const gated = { service: [service("ledger", floating)] }
+  const gated = { service: [service("ledger", ipService)] }
   const watched = {
     service: [service("ledger", { proof: "watchdog" })],
     node: members.map((id) => node(id, "north", { watchdog: { timeout_s: 5 } })),

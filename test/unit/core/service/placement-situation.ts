@@ -8,14 +8,14 @@ import type { TicketState } from "../../../../node-agent/core/ticket/state.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { epoch, incarnation, nodeId, serviceName } from "../../../../protocol/units.ts"
 import { service } from "../../../support/config-builder.ts"
-import { configOf, floating } from "../../../support/layouts.ts"
+import { configOf, ipService } from "../../../support/layouts.ts"
 import { at, main, nodeInView, stepAt, type TestNode, ticketOf } from "../node-builder.ts"
 
 export const ledger = serviceName("ledger")
 export const three = configOf("1x3")
 export const guarded = configOf("1x3", { service: [service("ledger", { proof: "operator" })] })
 export const sites = configOf("2x2")
-export const gated = configOf("1x3", { service: [service("ledger", floating)] })
+export const gated = configOf("1x3", { service: [service("ledger", ipService)] })
 export const guardedSites = configOf("2x2", { service: [service("ledger", { proof: "operator" })] })
 
 export interface Situation {

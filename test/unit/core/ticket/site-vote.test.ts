@@ -90,7 +90,7 @@ describe("bound", () => {
 })
 
 describe("asked for", () => {
-  /** What is ordered or answered when `from` of `site` asks at `now`. */
+  /** The messages ordered or sent when `from` of `site` asks at `now`. */
   function asked(node: TestNode, site: string, of: number, now = 1200): string {
     if (node.ring !== undefined) node.ring = { ...node.ring, lease: at(now + 400) }
     answerVoteRequest(stepAt(node, now), nodeId(site === "north" ? 1 : 3), request(site, of))

@@ -9,7 +9,7 @@ import {
   resource,
   service,
 } from "../../../support/config-builder.ts"
-import { floating } from "../../../support/layouts.ts"
+import { ipService } from "../../../support/layouts.ts"
 
 const plant = (more: Plain, restartLimit?: number): Plain => {
   const one = resource("one", restartLimit === undefined ? {} : { restart_limit: restartLimit })
@@ -85,7 +85,7 @@ describe("services apart, and back", () => {
 
   test.each<{ ledger: Plain; proxy?: Plain; error: string }>([
     { ledger: {}, proxy: { mode: "manual", after: ["ledger"] }, error: "[C19] found with clone = true" },
-    { ledger: {}, proxy: floating, error: '[C19] found "ip" in a clone' },
+    { ledger: {}, proxy: ipService, error: '[C19] found "ip" in a clone' },
     { ledger: { after: ["proxy"] }, error: 'found "proxy", expected one of' },
     {
       ledger: { only_with: ["proxy"], nodes: ["n1"] },

@@ -78,12 +78,12 @@ test("[H21] a changed service is not reported as stopped until its failed stop h
   runners.configure(next)
   await eventually(() => events.length > 1 || kinds().includes("control-connected"))
   expect(kinds().slice(0, 2)).toEqual(twoFailures)
-  expect(runners.former.failedStops).toMatchObject([{ service: "db" }])
+  expect(runners.oldServices.failedStops).toMatchObject([{ service: "db" }])
   rmSync(stuck)
   await eventually(() => kinds().includes("control-connected"))
   expect(existsSync(runs)).toBe(false)
   expect(events.at(-2)).toEqual({ kind: "former-service-told", service: "db", failure: undefined })
-  expect(runners.former.failedStops).toEqual([])
+  expect(runners.oldServices.failedStops).toEqual([])
 })
 
 test("[H21] a stop that never succeeds lets the process exit, and is not reported as done", async () => {
@@ -107,5 +107,5 @@ test("[H21] a changed clone waits until the old one, whose stop fails, was kille
   expect(events[1]).toMatchObject({ kind: "clone-told", runs: false })
   rmSync(runs)
   await eventually(() => kinds().at(-1) === "clone-told")
-  expect(clones.former.failedStops).toEqual([])
+  expect(clones.oldServices.failedStops).toEqual([])
 })
