@@ -167,7 +167,7 @@ function nodeOf(config: ClusterConfig, id: NodeId): NodeConfig | undefined {
 }
 
 function versionRefusals(from: ClusterConfig, to: ClusterConfig): readonly string[] {
-  if (to.checksum === from.checksum) return ["nothing differs from the active configuration"]
+  if (to.checksum === from.checksum) return ["no differences from the active configuration"]
   if (to.version === from.version + 1) return []
   return [
     `the file has version ${to.version}, expected ${from.version + 1}: one more than the active version [LC1]`,

@@ -58,7 +58,7 @@ describe("an operator", () => {
     rotate(world)
     world.run(5_000)
     rotate(world, 2)
-    expect(resultOf(world)).toMatchObject({ kind: "done", message: expect.stringContaining("goes on") })
+    expect(resultOf(world)).toMatchObject({ kind: "done", message: expect.stringContaining("in progress") })
     world.start(3)
     expect(world.runUntil(() => settledOn(world, 2), 10_000)).toBe(true)
   })

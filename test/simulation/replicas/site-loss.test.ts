@@ -191,7 +191,7 @@ test("[RS24] writes that wait for a leaving node are shown and reported, until i
   world.witness.up = false
   cutWan(world)
   until(world, () => stall() === "service-stalled")
-  expect(textAt(world, 1)).toContain("wait: neither south nor the witness has stored that n2 left")
+  expect(textAt(world, 1)).toContain("are blocked: neither south nor the witness has stored that n2 left")
   expect(answerAt(world, 1).status.services[0]?.replicas?.[1]).toMatchObject({ transition: "leaving" })
   const before = world.books.count(ledger)
   world.run(200)
