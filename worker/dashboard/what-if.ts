@@ -1,6 +1,10 @@
 /** Extracts the parts of a configuration that the browser's simulator needs. */
-import { kindOf } from "../../node-agent/resources/kinds.ts"
-import type { CloneConfig, ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { kinds } from "../../node-agent/resources/kinds.ts"
+import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
+import { isTable } from "../../protocol/configuration/errors.ts"
+import { fileOf } from "../../protocol/configuration/keys.ts"
+import { keysFor } from "../../protocol/configuration/lookup.ts"
+import type { Fields, KeyGroup } from "../../protocol/configuration/schema.ts"
 import type { Page } from "./pages/index.ts"
 import type { WhatIfPart } from "./pages/what-if.ts"
 
@@ -24,19 +28,25 @@ function partsToLose(config: ClusterConfig): readonly WhatIfPart[] {
 
 /** Omits commands, variables and passwords, because the simulator runs no commands. */
 function forSimulation(config: ClusterConfig): object {
-  const { fences = [], services, clones = [], ...rest } = config
+  const { fences = [], clones = [], ...rest } = config
+  const { groups } = fileOf(kinds)
   return {
-    ...rest,
+    ...withoutSecrets(rest, groups),
     fences: fences.map(({ name, nodes, level }) => ({ name, nodes, level })),
-    services: services.map(withoutSecrets),
-    clones: clones.map(withoutSecrets),
+    // In the file, clones are services.
+    clones: withoutSecrets({ services: clones }, groups).services,
   }
 }
 
-function withoutSecrets(service: CloneConfig): object {
-  const resources = service.resources.map((resource) => {
-    const { keys } = kindOf(resource)
-    return Object.fromEntries(Object.entries(resource).filter(([field]) => !keys[field]?.isSecret))
-  })
-  return { ...service, resources }
+/** A table without its secret keys, and without those of the tables in it. */
+function withoutSecrets(table: Fields, groups: readonly KeyGroup[]): Fields {
+  const keys = keysFor(groups, table)
+  const shown = Object.entries(table).filter(([field]) => !keys[field]?.isSecret)
+  return Object.fromEntries(
+    shown.map(([field, value]) => {
+      const inner = keys[field]?.value.tables?.groups
+      const clean = (each: unknown) => (inner && isTable(each) ? withoutSecrets(each, inner) : each)
+      return [field, Array.isArray(value) ? value.map(clean) : clean(value)]
+    }),
+  )
 }

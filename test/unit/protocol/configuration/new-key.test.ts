@@ -10,6 +10,7 @@ import { fileOf } from "../../../../protocol/configuration/keys.ts"
 import { describeTables } from "../../../../protocol/configuration/lookup.ts"
 import type * as Read from "../../../../protocol/configuration/read.ts"
 import { readToml } from "../../../../protocol/configuration/toml/toml.ts"
+import type * as WhatIf from "../../../../worker/dashboard/what-if.ts"
 import {
   accepted,
   digest,
@@ -43,6 +44,7 @@ const load = (file: string) => importPatched(`protocol/configuration/${file}`, p
 const { parseConfig } = (await load("read.ts")) as typeof Read
 const { configChange } = (await load("change/change.ts")) as typeof Change
 const { changeLines, fileDifferences } = (await load("change/texts.ts")) as typeof Texts
+const { whatIfOf } = (await importPatched("worker/dashboard/what-if.ts", patches)) as typeof WhatIf
 
 const plain: Plain = {
   ...oneSite(),
@@ -136,6 +138,14 @@ describe("a new optional key", () => {
     expect(JSON.stringify([lines, inFile, refusals, differences])).not.toContain("hunter2")
   })
 
+  it.each([...fixed, ...restarted.slice(0, 2)])(
+    "of %s (%j) is not sent to the browser if it is secret",
+    (_, path) => {
+      const config = accepted(read(withValue(plain, [...path, "token"], "hunter2")))
+      expect(JSON.stringify(whatIfOf(config))).not.toContain("hunter2")
+    },
+  )
+
   it("[C19] of a service is refused in a clone, unless it has inClones", () => {
     const errors = (...path: Path) => errorsOf(read(withValue(plain, ["service", 1, ...path], "red")))
     expect(errors("colour")).toMatchObject([{ message: expect.stringContaining("[C19]") }])
@@ -183,5 +193,6 @@ it.each([
         return known.includes(path) === since <= version ? [] : [path]
       }),
   )
-  expect(wrong).toEqual([])
+  const advice = "give a new key or kind the protocol version of the next release as its `since`"
+  expect(wrong, advice).toEqual([])
 })
