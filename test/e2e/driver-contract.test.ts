@@ -127,7 +127,10 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
     const time = await timeOfStart({ right: -1 })
     writeFileSync(lease, `${renewed}\n0.0.1.2\n`)
     // A driver may wait for a renewal until it is cancelled.
-    expect(await call(owner, "start", { right: -1, cancelAfter: 2 * time + 100 })).toMatch(/^failed/)
+    const late = await call(owner, "start", { right: -1, cancelAfter: 2 * time + 100 })
+    expect(late, "a start must pass its right to `context.run`, or check `context.rightUntil`").toMatch(
+      /^failed/,
+    )
     expect(seen(owner)).toBe("")
     rmSync(lease)
   })
@@ -159,8 +162,12 @@ describe.each(subjects)("[H7] $title", ({ title, config, configWith, call, seen 
     const hasty = { ...config, startTimeout: limit, stopTimeout: limit, monitorTimeout: limit }
     for (const verb of ["start", "monitor", "obstacle", "stop"] as const)
       await call(owner, verb, { service: `${title}-hasty`, config: hasty })
-    const lines = fileDifferences(configWith(`${secret}-new`), configWith(secret), kinds)
-    expect([...said.splice(0), ...lines].filter((line) => line.includes(secret))).toEqual([])
+    expect(said.splice(0).filter((line) => line.includes(secret))).toEqual([])
+    // The fixture gives every file the same checksum, and equal checksums are not compared further.
+    const changed = { ...configWith(`${secret}-new`), checksum: "changed" }
+    const differences = fileDifferences(changed, configWith(secret), kinds)
+    expect(differences).not.toEqual([])
+    expect(differences.join("\n"), "mark the key with `isSecret`").not.toContain(secret)
   })
 })
 
