@@ -73,10 +73,13 @@ interface Invocation extends Limits {
   readonly onLine?: (text: string) => void
 }
 
-/** A command that activates the service needs the right, and is not started once the right has expired. */
+/**
+ * A command that activates the service needs the right, and is not started once the right has expired. It
+ * also needs the signal, or the stop that follows a lost right would have to wait for it.
+ */
 export type Change = Invocation &
   (
-    | { readonly action: "start"; readonly right: Right }
+    | { readonly action: "start"; readonly right: Right; readonly signal: AbortSignal }
     | { readonly action: Exclude<OperationRecord["action"], "start"> }
   )
 

@@ -86,6 +86,7 @@ export class CommandReplica implements ReplicaResource {
       ...this.#change("promote", undefined, signal),
       action: "start",
       right,
+      signal,
       environment,
     })
   }
