@@ -2,6 +2,7 @@
  * Actions that operate the cluster through the agent on this machine. They share `--runtime-dir`, and the
  * confirmation of a risk.
  */
+import { assert } from "../../../protocol/assert.ts"
 import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
@@ -35,9 +36,12 @@ export function coreAction<const Described extends Options, const Names extends 
   },
 ): Description {
   const { command: commandOf, risk, options, ...text } = description
+  const common = { ...(risk && confirmation), ...agentOption }
+  for (const name of Object.keys(common))
+    assert(options?.[name] === undefined, `an action does not redefine --${name}`)
   return action({
     ...text,
-    options: { ...options, ...(risk && confirmation), ...agentOption } as Described & typeof agentOption,
+    options: { ...options, ...common } as Described & typeof agentOption,
     json: "document",
     async run({ words, values, show }) {
       const { "runtime-dir": directory, yes } = values as CommonValues

@@ -4,6 +4,7 @@ import { CommandFailure } from "../../../node-agent/cli/command.ts"
 import { entriesOf, optionsOf } from "../../../node-agent/cli/command-line/description.ts"
 import { command } from "../../../node-agent/cli/command-line/parse.ts"
 import { loadCommand, loadCommands } from "../../../node-agent/cli/commands.ts"
+import { coreAction } from "../../../node-agent/cli/operator/action.ts"
 
 const commands = await loadCommands()
 const inheritedNames = ["constructor", "__proto__", "toString", "hasOwnProperty"]
@@ -23,6 +24,23 @@ describe.each(commands.flatMap(([, each]) => entriesOf(each)))("$path", ({ path,
         : { status: 2, text: message }
     expect(await run([...line, ...words])).toEqual(expected)
   }
+
+  it("has options that do not clash, with defaults that it would accept", () => {
+    const builtIn = ["--help", "-h", ...(description.json === undefined ? [] : ["--json"])]
+    const own = Object.entries(description.options ?? {})
+    const spellings = [
+      ...builtIn,
+      ...own.flatMap(([name, { short }]) => [`--${name}`, ...(short ? [`-${short}`] : [])]),
+    ]
+    const taken = spellings.filter((each, index) => spellings.indexOf(each) < index)
+    expect(taken, "these options exist already; choose other names").toEqual([])
+    for (const [name, { value, range, default: fallback = [] }] of own)
+      for (const text of [fallback].flat()) {
+        const isListed = typeof value !== "object" || value.includes(text)
+        const isInRange = range === undefined || (Number(text) >= range[0] && Number(text) <= range[1])
+        expect(isListed && isInRange, `--${name} would refuse its default ${text}`).toBe(true)
+      }
+  })
 
   it("has its own help, suggests the nearest action and option, and names what is missing", async () => {
     const { status, text } = await run([...line, "--help"])
@@ -67,6 +85,13 @@ it("an unknown command gets the nearest one, and no property of Object is a comm
       status: 2,
       text: expect.stringContaining(`unknown command \`${name}\``),
     })
+})
+
+it.each(["yes", "runtime-dir"])("an action for the core cannot have its own --%s", (name) => {
+  const options = { [name]: { about: "" } }
+  expect(() =>
+    coreAction({ summary: "", options, risk: () => "", command: () => ({ kind: "machine-adopt" }) }),
+  ).toThrow(`--${name}`)
 })
 
 describe("a described command", () => {
