@@ -12,7 +12,7 @@ import { siteLayout, ticketMajority } from "../../../protocol/configuration/vote
 import { stretched, ticketName } from "../../../protocol/units.ts"
 import { accepted } from "../../support/config-builder.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
-import { released } from "./released.ts"
+import { checksumAdvice, released } from "./released.ts"
 
 const folder = join(released, "configurations")
 
@@ -29,7 +29,9 @@ describe("a configuration of version 0.1.0", () => {
     const directory = temporaryDirectory()
     execFileSync("tar", ["xzf", join(released, "samples.tar.gz"), "-C", directory, ...Object.keys(samples)])
     for (const [file, checksum] of Object.entries(samples))
-      expect(accepted(loadConfigFile(join(directory, file))).checksum, file).toBe(checksum)
+      expect(accepted(loadConfigFile(join(directory, file))).checksum, `${file}: ${checksumAdvice}`).toBe(
+        checksum,
+      )
   })
 
   it.each(["every-key", "every-key-no-witness", "thirty-nodes"])(

@@ -8,6 +8,7 @@ import { loadCommand } from "../../../node-agent/cli/commands.ts"
 import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"
 import { accepted } from "../../support/config-builder.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
+import { checksumAdvice } from "./released.ts"
 
 const root = join(import.meta.dirname, "../../..")
 const fixtures = join(root, "test/fixtures/0.2.0")
@@ -27,7 +28,7 @@ describe("of version 0.2.0", () => {
       accepted(loadConfigFile(join(directory, file))).checksum,
       file,
     ])
-    expect(found).toEqual(expected)
+    expect(found, checksumAdvice).toEqual(expected)
   })
 
   it.each(

@@ -3,6 +3,7 @@
  */
 import * as fc from "fast-check"
 import { describe, expect, test } from "vitest"
+import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import type { ConfigPath } from "../../../../protocol/configuration/read.ts"
 import { errorsOf, parse, twoSites, withValue } from "../../../support/config-builder.ts"
 
@@ -23,7 +24,7 @@ const urlExpected =
   "expected an https:// address of at most 1024 characters without user, query or fragment (http:// only for localhost)"
 const addressExpected = (port: number) =>
   `expected a literal IPv4 or IPv6 address of one host, for example 10.0.0.1:${port} or [fd00::1]:${port}`
-const kindExpected = 'expected "command" or "ocf" or "systemd" or "postgresql" or "ip"'
+const kindExpected = `expected "${Object.keys(kinds).join('" or "')}"`
 const commandExpected = "expected 1 to 64 strings, the program and its arguments"
 
 const first = ["service", 0, "resource", 0] as const
