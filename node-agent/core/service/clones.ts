@@ -57,9 +57,11 @@ function tell(step: ServiceStep, service: ServiceName, { runs, reason }: Clone):
   const { node } = step
   if (runs === undefined || node.membership.kind !== "operational" || node.view === undefined) return
   const phase = phaseOf(runs)
-  if (node.view.phases.get(node.self.id)?.get(service)?.phase === phase) return
+  const known = node.view.phases.get(node.self.id)?.get(service)
+  const shortReason = reason.slice(0, 80)
+  if (known?.phase === phase && (runs || known.reason === shortReason)) return
   if (!beginAct(node, `phase:${service}:${phase}:`)) return
-  order(step, { kind: "phase", service, phase, epoch: undefined, failed: false, reason: reason.slice(0, 80) })
+  order(step, { kind: "phase", service, phase, epoch: undefined, failed: false, reason: shortReason })
 }
 
 const phaseOf = (runs: boolean | undefined): Phase => (runs === true ? "running" : "stopped")

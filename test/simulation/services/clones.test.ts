@@ -1,6 +1,6 @@
 /** A service that runs on all nodes, and one that is placed only where the first runs, with the real core (SPEC S29, S30). */
 import { expect, test } from "vitest"
-import { nodeId } from "../../../protocol/units.ts"
+import { nodeId, serviceName } from "../../../protocol/units.ts"
 import { service } from "../../support/config-builder.ts"
 import { configOf, ipService } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
@@ -55,4 +55,28 @@ test("[S28] [S29] a clone on a node in standby stops after the service that need
   expect(world.runUntil(() => world.active(web)[0] === 2, 2_000)).toBe(true)
   world.command(2, { kind: "node-online", node: nodeId(1) })
   expect(world.runUntil(() => statesOf(world, 2)[0] === "1 running", 5_000)).toBe(true)
+})
+
+test("[S29] all members learn the latest reason why a clone is not running", () => {
+  const world = formed()
+  const reported = () => world.core(2).view?.phases.get(nodeId(1))?.get(serviceName(proxy))?.reason
+  for (const reason of ["stopping for a change", "start of proxy: exit status 1"]) {
+    world.event(nodeId(1), { kind: "clone-told", service: serviceName(proxy), runs: false, reason })
+    expect(world.runUntil(() => reported() === reason, 2_000)).toBe(true)
+  }
+})
+
+test("[S29] a command for a clone is refused with the reason", () => {
+  const world = formed()
+  for (const command of [
+    { kind: "service-stop", service: serviceName(proxy) },
+    { kind: "service-move", service: serviceName(proxy), to: nodeId(2) },
+  ] as const) {
+    const request = world.command(1, command)
+    world.run(200)
+    expect(world.answers.find((each) => each.request === request)?.result).toMatchObject({
+      reason: "unknown-service",
+      message: expect.stringContaining("proxy is a clone"),
+    })
+  }
 })
