@@ -1,6 +1,7 @@
 /** `quorumbeat config apply`: changes the configuration of the running cluster (SPEC LC). */
 
 import { dirname } from "node:path"
+import { isSameData } from "../../../protocol/canonical.ts"
 import type { ConfigChange } from "../../../protocol/configuration/change/change.ts"
 import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -157,6 +158,21 @@ async function showStep(step: Step, runtimeDirectory: string, destroyed: readonl
   for (const warning of warningsOf(to)) if (!known.includes(warning)) print(`warning: ${warning}`)
   const stopping = stoppable(step, destroyed)
   for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, to))
+  for (const line of cloneRestarts(from, to)) print(line)
+}
+
+/** Each node restarts a clone whose resources have changed as soon as the change is active (SPEC S29). */
+function cloneRestarts(from: ClusterConfig, to: ClusterConfig): readonly string[] {
+  return (to.clones ?? []).flatMap(({ name, resources }) => {
+    const old = from.clones?.find((each) => each.name === name)
+    if (old === undefined || isSameData(old.resources, resources)) return []
+    return [
+      `clone ${name} restarts on all its nodes at once after the change`,
+      ...to.services
+        .filter(({ onlyWith }) => onlyWith?.includes(name))
+        .map((service) => `service ${service.name} may stop until ${name} is running again (only_with)`),
+    ]
+  })
 }
 
 /** A service that a later step adds again would start, even if an operator had stopped it. */

@@ -52,7 +52,7 @@ export function changeLines(
   const restarted = replacedServices
     .filter((name) => to.services.some((service) => service.name === name))
     .map((name) => `~ service ${name}`)
-  const lines = differences.map((difference) => {
+  const lines = differences.filter(changesValue).map((difference) => {
     const { kind, table } = difference
     const subject = subjectOf(difference)
     if (kind === "added") return `+ ${subject}${detailsOf(difference, to)}`
@@ -62,6 +62,14 @@ export function changeLines(
     return isWhole ? `~ ${subject}` : changedLine(difference)
   })
   return [...new Set([...lines, ...restarted, ...majorityLines(from, to)])]
+}
+
+/** False for a key that keeps its default while its table, for example `[links]`, is added or removed. */
+function changesValue(difference: Difference): boolean {
+  if (!isInSingleTable(difference) || difference.values === undefined) return true
+  const [from, to] = difference.values
+  const fallback = difference.key?.default
+  return !(from === undefined && to === fallback) && !(to === undefined && from === fallback)
 }
 
 function changedLine(difference: Difference & ChangedKey): string {

@@ -125,6 +125,7 @@ describe("config apply", () => {
     expect(printed).toContain("~ timings voice_ttl_ms: 10000 -> 40000\n")
     expect(printed).toContain("~ timings rho_ppm: 1000 -> 2000\n")
     expect(printed).toContain("~ links rtt_ms: default -> 90\n")
+    expect(printed).not.toContain("jitter_ms")
   })
 
   it("shows the warnings that the change brings", async () => {
@@ -233,5 +234,23 @@ describe("[LC8] config apply with a changed service, at an agent of 0.2.0", () =
       ),
     })
     expect(ordered).toEqual([])
+  })
+})
+
+describe("[S29] config apply with a changed clone", () => {
+  const proxy = (unit: string, nodes = '"a1", "a2", "a3"'): string =>
+    `[[service]]\nname = "proxy"\nclone = true\nnodes = [${nodes}]\n[[service.resource]]\nkind = "systemd"\nname = "unit"\nunit = "${unit}.service"\n`
+  const web = `[[service]]\nname = "web"\nonly_with = ["proxy"]\n[[service.resource]]\nkind = "ip"\nname = "ip"\naddress = "10.0.0.50/24"\n`
+  const running = text(1, 3) + proxy("haproxy") + web
+
+  it("says that all instances restart at once, and names the services that need them", async () => {
+    const { printed } = await applyAt({ running }, text(2, 3) + proxy("nginx") + web)
+    expect(printed).toContain("clone proxy restarts on all its nodes at once after the change\n")
+    expect(printed).toContain("service web may stop until proxy is running again (only_with)\n")
+  })
+
+  it("announces no restart if only its nodes change", async () => {
+    const { printed } = await applyAt({ running }, text(2, 3) + proxy("haproxy", '"a1", "a2"') + web)
+    expect(printed).toContain("~ clone proxy\nnot applied yet")
   })
 })
