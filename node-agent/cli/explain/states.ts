@@ -1,7 +1,7 @@
 /** States of nodes and services in `quorumbeat status`, and why a service is moved or left alone. */
 import type { Phase } from "../../core/replicated/state.ts"
 import type { Membership } from "../../core/ring/state.ts"
-import type { RevokeReason } from "../../core/service/coordinator/reasons.ts"
+import type { Reason } from "../../core/service/coordinator/reasons.ts"
 import type { ReplicaStatus } from "../../core/service/replicas/status.ts"
 import { type Explanation, nothing } from "./reasons.ts"
 
@@ -53,9 +53,25 @@ export const roles: Readonly<Record<ReplicaStatus["role"], Explanation>> = {
   away: { means: "The node of the replica is not in the ring.", advice: "Start its agent." },
 }
 
-export const placements: Readonly<
-  Record<RevokeReason | "configuration-mismatch" | "no-mandate" | "manual" | "in-maintenance", Explanation>
-> = {
+const noTicket: Explanation = { means: "Another site holds the service's ticket.", advice: nothing }
+
+const inMaintenance: Explanation = {
+  means: "The service is in maintenance, so the cluster does not act on it.",
+  advice: "`quorumbeat maintenance off` ends maintenance.",
+}
+
+const stoppedByOperator: Explanation = {
+  means: "An operator has stopped the service.",
+  advice: "`quorumbeat service start SERVICE` starts it again.",
+}
+
+const restoreData =
+  "Bring back the nodes that have the data. If they are lost, run `quorumbeat service accept-loss SERVICE NODE --yes`."
+
+/** Each `reason_code` that is not also a state, and two older words. `no-successor` is only in forecasts. */
+type PlacementWord = Exclude<Reason["code"], Phase | "no-successor"> | "no-mandate" | "in-maintenance"
+
+export const placements: Readonly<Record<PlacementWord, Explanation>> = {
   "ticket-moves": {
     means: "The service is stopping because an operator is moving its ticket to another site.",
     advice: nothing,
@@ -77,10 +93,7 @@ export const placements: Readonly<
     means: "The service is moving because its node's agent is shutting down.",
     advice: nothing,
   },
-  "stop-ordered": {
-    means: "An operator has stopped the service.",
-    advice: "`quorumbeat service start SERVICE` starts it again.",
-  },
+  "stop-ordered": stoppedByOperator,
   "configuration-changes": {
     means: "The service is stopping for a change to its configuration, and restarts afterwards.",
     advice: nothing,
@@ -110,13 +123,72 @@ export const placements: Readonly<
     means: "Members have different configurations, so no service is started, stopped or moved.",
     advice: "Give all nodes the same cluster.toml.",
   },
-  "no-mandate": { means: "Another site holds the service's ticket.", advice: nothing },
+  "configuration-changing": {
+    means: "The service is not started, because its configuration is about to change.",
+    advice: "If it persists, `quorumbeat config resume` shows what the change is waiting for.",
+  },
+  "configuration-spreading": {
+    means: "The service's configuration has changed, and not all sites have the new version yet.",
+    advice: "If it persists, check that the other sites are up and reachable.",
+  },
+  "no-ticket": noTicket,
+  "no-mandate": noTicket,
+  "ticket-moving": { means: "The service's ticket is moving to another site.", advice: nothing },
+  "active-elsewhere": {
+    means: "Another site still runs the service.",
+    advice: "If it persists, read the status at that site.",
+  },
   manual: {
     means: "The service is in manual mode and starts only on an operator's command.",
     advice: "Run `quorumbeat service start SERVICE`, or `quorumbeat service auto SERVICE`.",
   },
-  "in-maintenance": {
-    means: "The service is in maintenance, so the cluster does not act on it.",
-    advice: "`quorumbeat maintenance off` ends maintenance.",
+  "stopped-by-operator": stoppedByOperator,
+  maintenance: inMaintenance,
+  "in-maintenance": inMaintenance,
+  "starts-after": {
+    means: "The service is waiting for another service to start.",
+    advice: "`quorumbeat status` shows which one, and why it is not running.",
+  },
+  "stops-after": { means: "The service is waiting for its dependent services to stop.", advice: nothing },
+  "stop-unconfirmed": {
+    means: "A node has not yet confirmed that the service is stopped there.",
+    advice: "If it persists, read that agent's log.",
+  },
+  "stop-failed": phases.failed,
+  "preparing-switchover": { means: "The primary is preparing for a switchover.", advice: nothing },
+  "awaiting-lease-expiry": {
+    means: "The service starts on another node as soon as the old owner's lease has expired.",
+    advice: nothing,
+  },
+  fencing: {
+    means: "Fence devices are powering off the lost nodes that may still run the service.",
+    advice: "If it persists, check the fence devices.",
+  },
+  "fencing-owner": {
+    means: "The owner cannot stop the service and is being fenced.",
+    advice: "Find out why the stop failed.",
+  },
+  "needs-confirmation": phases.blocked,
+  "no-eligible-node": {
+    means: "No node can run the service.",
+    advice: "`quorumbeat status` gives the reason for each node.",
+  },
+  "awaiting-positions": {
+    means: "No replica is promoted until the replicas have reported their replication positions.",
+    advice: "If it persists, read the service's own output in their agents' logs.",
+  },
+  "awaiting-sites": {
+    means: "This site is waiting to learn whether another site has newer data.",
+    advice: restoreData,
+  },
+  "newer-data-possible": { means: "Another site may have newer data.", advice: restoreData },
+  "data-elsewhere": {
+    means: "Only nodes that are not members here have all acknowledged writes.",
+    advice: restoreData,
+  },
+  "conflicting-data": {
+    means: "Several nodes have data, and none of them was a primary.",
+    advice:
+      "Choose the node whose data to keep. On each other one, stop the agent, empty the data directory, and start the agent.",
   },
 }

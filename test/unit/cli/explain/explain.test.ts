@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs"
 import { describe, expect, it, vi } from "vitest"
 import { explain } from "../../../../node-agent/cli/explain/explain.ts"
 import { refusals } from "../../../../node-agent/cli/explain/reasons.ts"
@@ -49,6 +50,14 @@ describe("quorumbeat explain", () => {
     const text = await explained("unknown-key")
     expect(text).toContain("The witness does not know the key of this node.")
     expect(text).toContain("encrypted with a ring key that this node does not have")
+  })
+
+  it("knows every reason_code in the manual", async () => {
+    const manual = readFileSync(new URL("../../../../docs/operating.md", import.meta.url), "utf8")
+    const [, table = ""] = /\| `reason_code` \|.*\n([\s\S]*?)\n\n/.exec(manual) ?? []
+    const codes = table.split("\n").flatMap((row) => row.split("|")[1]?.match(/(?<=`)[a-z-]+(?=`)/g) ?? [])
+    expect(codes).toContain("needs-confirmation")
+    for (const code of codes) expect(await explained(code)).toContain(`${code} (`)
   })
 
   it("lists all reasons without one", async () => {
