@@ -46,7 +46,7 @@ export function refuseReferenced({ services }: ClusterConfig, name: string): voi
   )
   if (references.length > 0)
     throw usageFailure(
-      `cannot remove service ${name}: ${references.join(", ")}. Remove the references from ${defaultPaths.config}, then run quorumbeat config apply`,
+      `cannot remove service ${name}: ${references.join(", ")}. Remove the references from a copy of ${defaultPaths.config}, increase its version, then run quorumbeat config apply FILE --yes`,
     )
 }
 
