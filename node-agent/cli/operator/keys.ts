@@ -40,7 +40,9 @@ run it again. While a node is down, the others keep the old key, and the node ge
       json: "document",
       async run({ values, show }) {
         const status = await ringKeyOf(values["runtime-dir"])
-        show(status, () => statusLines(status))
+        // The agent tracks the other nodes only during a rotation.
+        const known = status.step === "settled" ? { ...status, nodes: [] } : status
+        show(known, () => statusLines(known))
         return exitStatus.done
       },
     }),
@@ -82,8 +84,7 @@ async function rotate(_words: readonly string[], runtimeDirectory: string): Prom
 }
 
 function statusLines(status: RingKeyStatus): readonly string[] {
-  const nodes = status.step === "settled" ? [] : status.nodes
-  return [progressOf(status), ...nodes.map(({ node, state }) => `  ${node}: ${stateWords[state]}`)]
+  return [progressOf(status), ...status.nodes.map(({ node, state }) => `  ${node}: ${stateWords[state]}`)]
 }
 
 /** Waits for a status newer than `from`. The agent refreshes its status once a second. */
