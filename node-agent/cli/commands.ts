@@ -25,6 +25,7 @@ const commands: Readonly<Record<string, () => Promise<Command>>> = {
   key: async () => (await import("./operator/keys.ts")).key,
   maintenance: async () => (await import("./operator/commands.ts")).maintenance,
   ticket: async () => (await import("./operator/commands.ts")).ticket,
+  rehearse: async () => (await import("./rehearse/rehearse.ts")).rehearse,
   guard: async () => (await import("./guard.ts")).guard,
   fence: async () => (await import("./operator/commands.ts")).fence,
   witness: async () => (await import("./witness.ts")).witness,

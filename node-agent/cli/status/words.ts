@@ -15,6 +15,6 @@ export function duration(time: number): string {
 export function shownReason({
   reason,
   reason_code: code,
-}: NodeStatus["services"][number]): string | undefined {
+}: Pick<NodeStatus["services"][number], "reason" | "reason_code">): string | undefined {
   return code === "no-ticket" ? reasonText({ code }) : reason
 }

@@ -157,14 +157,15 @@ export class LocalApi {
   }
 
   #answerStatus(response: ServerResponse): void {
-    if (this.#status === undefined) {
-      answer(response, 503, { error: "the agent is starting" })
-      return
-    }
-    const { at, status, host, unproved_stops } = this.#status
+    if (this.#status === undefined) answer(response, 503, { error: "the agent is starting" })
+    else answer(response, 200, this.answerTo(this.#status))
+  }
+
+  /** A report of the real-time process, with what only this process knows. */
+  answerTo({ at, status, host, unproved_stops }: StatusReport): StatusAnswer {
     const witness_location = this.witnessLocation()
     const failedStops = this.failedStops()
-    const body: StatusAnswer = {
+    return {
       age_ms: Math.round(age(at)),
       status,
       host,
@@ -173,7 +174,6 @@ export class LocalApi {
       unaccepted_key: this.unacceptedKey(),
       failed_stops: failedStops.length > 0 ? failedStops : undefined,
     }
-    answer(response, 200, body)
   }
 
   /** `?since_ms=` is a wall-clock time. Without it, the whole stored history is returned. */

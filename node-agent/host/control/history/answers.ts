@@ -1,8 +1,11 @@
 /** Answers queries that operators run from other nodes (SPEC LN13). */
 import * as v from "valibot"
-import { type WallTime, wallTime } from "../../../../protocol/units.ts"
+import { type Ticket, ticketName, type WallTime, wallTime } from "../../../../protocol/units.ts"
+import type { CommandResult } from "../../../core/step/effects.ts"
 import { asciiJson } from "../../../core/step/json.ts"
 import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts"
+import type { StatusAnswer } from "../api/local-api.ts"
+import { placementsIn } from "../api/rehearsal.ts"
 import type { HistoryEntry } from "./history.ts"
 
 /** The queries that a node answers. */
@@ -16,6 +19,16 @@ export type Question =
   | { readonly kind: "reach"; readonly link: number }
   /** Which of these virtual IPs the machine uses for itself, one sentence each. */
   | { readonly kind: "addresses"; readonly ips: readonly VirtualIp[] }
+  /** This node's status, as a `NodeReport`. */
+  | { readonly kind: "status" }
+  /** Where the services of this site run. The caller polls, so the status is refreshed more often. */
+  | { readonly kind: "placements" }
+  /** Ends the rehearsal of a site: the operator `by` orders `ticket move` to the site of the asking node. */
+  | { readonly kind: "ticket-return"; readonly ticket: string; readonly by: string }
+
+export interface NodeReport extends StatusAnswer {
+  readonly is_rehearsing: boolean
+}
 
 export interface Answerer {
   readonly historySince: (from: WallTime) => Promise<readonly HistoryEntry[]>
@@ -24,6 +37,11 @@ export interface Answerer {
   readonly reaches: (link: number) => Promise<boolean>
   /** Undefined before the first status. */
   readonly ticketObstacles: (ticket: string) => readonly string[] | undefined
+  /** Undefined before the first status. Also asks for a new one. */
+  readonly status: () => StatusAnswer | undefined
+  readonly isRehearsing: () => Promise<boolean>
+  /** Undefined if the core does not answer. */
+  readonly returnTicket: (ticket: Ticket, by: string) => Promise<CommandResult | undefined>
 }
 
 export interface HistoryAnswer {
@@ -36,6 +54,9 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("history"), since_ms: v.pipe(v.number(), v.finite()) }),
   v.object({ kind: v.literal("doctor"), only: v.array(v.pipe(v.string(), v.regex(/^[a-z][a-z-]*$/))) }),
   v.object({ kind: v.literal("ticket"), ticket: v.string() }),
+  v.object({ kind: v.literal("status") }),
+  v.object({ kind: v.literal("placements") }),
+  v.object({ kind: v.literal("ticket-return"), ticket: v.string(), by: v.string() }),
   v.object({ kind: v.literal("reach"), link: v.number() }),
   v.object({
     kind: v.literal("addresses"),
@@ -53,8 +74,18 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "doctor")
     return asciiJson(parsed(await doctor(question.output.only)) ?? noAnswer)
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
-  if (question.output.kind === "ticket")
-    return asciiJson(ticketObstacles(question.output.ticket) ?? { error: "the agent is starting" })
+  if (question.output.kind === "ticket") return asciiJson(ticketObstacles(question.output.ticket) ?? starting)
+  if (question.output.kind === "status" || question.output.kind === "placements") {
+    const answer = answerer.status()
+    if (answer === undefined) return asciiJson(starting)
+    if (question.output.kind === "placements") return asciiJson(placementsIn(answer))
+    const status = { ...answer.status, events: [] }
+    return asciiJson({ ...answer, status, is_rehearsing: await answerer.isRehearsing() } satisfies NodeReport)
+  }
+  if (question.output.kind === "ticket-return") {
+    const result = await answerer.returnTicket(ticketName(question.output.ticket), question.output.by)
+    return asciiJson(result ?? { error: "no answer; the command may still take effect" })
+  }
   if (question.output.kind === "addresses") {
     const conflicts = await conflictsHere(question.output.ips)
     return asciiJson(conflicts.kind === "ok" ? conflicts.value : { error: conflicts.error })
@@ -62,6 +93,7 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   return historyText(await historySince(wallTime(question.output.since_ms)))
 }
 
+const starting = { error: "the agent is starting" }
 const noAnswer = { error: "the checks could not be run there" }
 
 function parsed(text: string): unknown {

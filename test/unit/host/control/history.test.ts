@@ -103,6 +103,9 @@ describe("[LN13] a question of another node", () => {
     historySince: async () => [],
     ticketObstacles: () => undefined,
     reaches: async () => false,
+    status: () => undefined,
+    isRehearsing: async () => false,
+    returnTicket: async () => undefined,
   }
 
   it("for the history is answered with the newest entries that fit", async () => {

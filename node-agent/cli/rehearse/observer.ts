@@ -1,0 +1,99 @@
+/** Follows services through the statuses of agents, and measures the gap of each switchover. */
+import { setTimeout as sleep } from "node:timers/promises"
+import type { Result } from "../../../protocol/result.ts"
+import type { NodeStatus } from "../../core/status.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { type Placements, placementsIn, type ServicePlacement } from "../../host/control/api/rehearsal.ts"
+import type { Question } from "../../host/control/history/answers.ts"
+import { fetchStatus } from "../agent-client.ts"
+import { CommandFailure, exitStatus } from "../command.ts"
+import { askNode } from "../questions.ts"
+
+export interface Switchover {
+  readonly service: string
+  readonly from: string
+  readonly to: string
+  /** From the last status in which the service was up on `from` to the first in which it was up on `to`. */
+  readonly gap_ms: number
+}
+
+export interface Observation {
+  readonly status: NodeStatus
+  readonly here: readonly ServicePlacement[]
+  /** The services at the other site. Empty if it was not asked or did not answer. */
+  readonly there: readonly ServicePlacement[]
+}
+
+/** In ms. */
+const pollInterval = 20
+/** In ms. A status arrives at least once a second, unless the real-time process hangs. */
+const refreshTimeout = 5_000
+
+export class Observer {
+  readonly #runtimeDirectory: string
+  readonly #services: readonly string[]
+  readonly #switched: (switchover: Switchover) => void
+  readonly #lastUp = new Map<string, { owner: string; epoch: string | undefined; at: number }>()
+
+  constructor(
+    runtimeDirectory: string,
+    services: readonly string[],
+    switched: (switchover: Switchover) => void,
+  ) {
+    this.#runtimeDirectory = runtimeDirectory
+    this.#services = services
+    this.#switched = switched
+  }
+
+  /** Takes a fresh local status. Also asks `site` unless `ticket` is held here. */
+  async observe(away?: { readonly site: string; readonly ticket: string }): Promise<Observation> {
+    const answer = await freshStatus(this.#runtimeDirectory)
+    const { status } = answer
+    const here = this.#note(placementsIn(answer), answer.asked)
+    if (away === undefined || holdsTicket(status, away.ticket)) return { status, here, there: [] }
+    const asked = performance.now()
+    const remote = await this.ask<Placements>(status, away.site, { kind: "placements" })
+    return { status, here, there: remote?.kind === "ok" ? this.#note(remote.value, asked) : [] }
+  }
+
+  /** Asks one node of another site. Undefined if none is alive. */
+  async ask<Answer extends object>(
+    { peers }: NodeStatus,
+    site: string,
+    question: Question,
+  ): Promise<Result<Answer, string> | undefined> {
+    const peer = peers.find((each) => each.site === site && each.state === "alive")
+    return peer && askNode<Answer>(this.#runtimeDirectory, peer, question)
+  }
+
+  /** The status was taken between `asked` and now, less its age. Both ends are chosen to widen the gap. */
+  #note({ age_ms, services }: Placements, asked: number): readonly ServicePlacement[] {
+    const [earliest, latest] = [asked - age_ms, performance.now() - age_ms]
+    const followed = services.filter(({ name }) => this.#services.includes(name))
+    for (const { name, owner, epoch, is_up } of followed) {
+      const last = this.#lastUp.get(name)
+      if (!is_up || owner === undefined || (last !== undefined && latest < last.at)) continue
+      if (last !== undefined && (last.owner !== owner || last.epoch !== epoch))
+        this.#switched({ service: name, from: last.owner, to: owner, gap_ms: Math.ceil(latest - last.at) })
+      this.#lastUp.set(name, { owner, epoch, at: earliest })
+    }
+    return followed
+  }
+}
+
+export function holdsTicket({ rights }: NodeStatus, name: string): boolean {
+  return rights.mandates.find(({ ticket }) => ticket === name)?.held ?? true
+}
+
+/** A status that is newer than the call, with the time of the request that returned it. */
+export async function freshStatus(
+  runtimeDirectory: string,
+): Promise<StatusAnswer & { readonly asked: number }> {
+  const from = performance.now()
+  for (let asked = from; asked < from + refreshTimeout; asked = performance.now()) {
+    const answer = await fetchStatus(runtimeDirectory, "often")
+    if (asked - answer.age_ms >= from) return { ...answer, asked }
+    await sleep(pollInterval)
+  }
+  throw new CommandFailure(exitStatus.unreachable, "the agent's real-time process has stopped reporting")
+}

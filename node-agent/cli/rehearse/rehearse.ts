@@ -1,0 +1,159 @@
+/** `quorumbeat rehearse`: tests failover targets with real switchovers. */
+import { reasonOf } from "../../../protocol/result.ts"
+import { lockRehearsal } from "../../host/control/api/rehearsal.ts"
+import type { NodeReport } from "../../host/control/history/answers.ts"
+import { agentOption, fetchConfiguration, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { command } from "../command-line/parse.ts"
+import { uninterrupted } from "../interruption.ts"
+import { askNode } from "../questions.ts"
+import { duration } from "../status/words.ts"
+import { freshStatus, type Switchover } from "./observer.ts"
+import { refusalsOf, type Survey, type Trip, tripsOf } from "./plan.ts"
+import { RoundTrip, type TripOptions } from "./round-trip.ts"
+
+/** The output of `--json`. */
+interface Report {
+  outcome: "planned" | "refused" | "passed" | "failed" | "interrupted"
+  readonly trips: readonly Trip[]
+  readonly switchovers: Switchover[]
+  /** Why the rehearsal did not begin, or why it stopped. */
+  readonly problems: string[]
+  readonly not_restored: string[]
+}
+
+const gapMeaning = `A gap runs from the last status in which the service ran on the old node to the first in which it ran on the new one.
+Statuses are about 200 ms apart. The gap includes the stop and the start, but not the time that clients need to reconnect.`
+
+export const rehearse = command("rehearse", {
+  summary: "test failover: switch services over to each node and site that could take them, and back",
+  about: `Shows the switchovers that would test SERVICE, or all services that run at this site. With --yes it carries them out and
+prints each gap. Each switchover interrupts the service.
+
+The cluster must be healthy and not in maintenance. The rehearsal stops at the first problem. It restores the placement and
+your preferences, also when it is interrupted.`,
+  words: ["[SERVICE]"],
+  options: {
+    yes: { about: "carry out the switchovers" },
+    hold: {
+      value: "SECONDS",
+      range: [0, 3_600],
+      default: "5",
+      about: "time for which the service has to keep running on each target",
+    },
+    ...agentOption,
+  },
+  json: "document",
+  examples: ["rehearse", "rehearse web --yes"],
+  notes: gapMeaning,
+  exitStatus: `0 the rehearsal passed, or could begin; 1 it was refused or found a problem; 2 usage error; 3 agent unreachable;
+128 plus the number of the signal if it was interrupted.`,
+  async run({ words: [name], values, show, isJson }) {
+    const { "runtime-dir": runtimeDirectory, yes } = values
+    const say = (line: string): void => (isJson ? undefined : print(line))
+    if (isFirstRelease(await fetchStatus(runtimeDirectory))) throw new OlderAgent()
+    // The lock comes before the survey, so that of two rehearsals at least one sees the other.
+    const release = yes ? await lock(runtimeDirectory) : () => undefined
+    try {
+      const survey = await surveyOf(runtimeDirectory, release !== undefined)
+      const report = planned(survey, name)
+      for (const trip of report.trips) for (const line of planLines(trip)) say(line)
+      const status =
+        yes && report.outcome === "planned"
+          ? await uninterrupted((signal) =>
+              carryOut(survey, report, say, { runtimeDirectory, hold: values.hold * 1_000, signal }),
+            )
+          : exitStatus[report.outcome === "planned" ? "done" : "failed"]
+      show(report, () => closingLines(report))
+      return status
+    } finally {
+      release?.()
+    }
+  },
+})
+
+function lock(runtimeDirectory: string): ReturnType<typeof lockRehearsal> {
+  return lockRehearsal(runtimeDirectory).catch((cause) => {
+    throw new CommandFailure(
+      exitStatus.failed,
+      `${runtimeDirectory}: cannot take the lock: ${reasonOf(cause)}`,
+    )
+  })
+}
+
+async function surveyOf(runtimeDirectory: string, isOnlyOneHere: boolean): Promise<Survey> {
+  const config = await fetchConfiguration(runtimeDirectory)
+  const own = await fetchStatus(runtimeDirectory)
+  const others: NodeReport[] = []
+  const obstacles = isOnlyOneHere ? [] : [`another rehearsal is running on ${own.status.node.name}`]
+  for (const peer of own.status.peers) {
+    const answer = await askNode<NodeReport>(runtimeDirectory, peer, { kind: "status" })
+    if (answer.kind === "error") obstacles.push(`no status from ${peer.name}: ${answer.error}`)
+    else others.push(answer.value)
+    if (answer.kind === "ok" && answer.value.is_rehearsing)
+      obstacles.push(`another rehearsal is running on ${peer.name}`)
+  }
+  return { config, own: await freshStatus(runtimeDirectory), others, obstacles }
+}
+
+function planned(survey: Survey, name: string | undefined): Report {
+  const problems = [...refusalsOf(survey)]
+  // In a cluster with problems, those explain best why a service is not running.
+  const isKnown = survey.config.services.some((each) => each.name === name)
+  const isRunning = survey.own.status.services.some((each) => each.name === name && each.state === "running")
+  const trips = problems.length > 0 && isKnown && !isRunning ? [] : tripsOf(survey, name)
+  if (problems.length === 0 && trips.every(({ skipped }) => skipped !== undefined))
+    problems.push(`no other node or site can take ${name ?? "a service that runs at this site"}`)
+  const outcome = problems.length > 0 ? "refused" : "planned"
+  return { outcome, trips, switchovers: [], problems, not_restored: [] }
+}
+
+/** Returns the exit status. */
+async function carryOut(
+  survey: Survey,
+  report: Report,
+  say: (line: string) => void,
+  options: Pick<TripOptions, "runtimeDirectory" | "hold" | "signal">,
+): Promise<number> {
+  const { signal } = options
+  signal.addEventListener("abort", () => say("interrupted; restoring the placement"))
+  const switched = (switchover: Switchover): void => {
+    const { service, from, to, gap_ms } = switchover
+    report.switchovers.push(switchover)
+    say(`${service}: ${from} -> ${to}, gap at most ${duration(gap_ms)}`)
+  }
+  const failed = (problem: string): void => {
+    report.problems.push(problem)
+    say(`problem: ${problem}`)
+  }
+  say(`\n${gapMeaning}\n`)
+  for (const trip of report.trips.filter(({ skipped }) => skipped === undefined)) {
+    report.not_restored.push(...(await new RoundTrip(survey, trip, { ...options, switched, failed }).run()))
+    if (signal.aborted || report.problems.length + report.not_restored.length > 0) break
+  }
+  const hasPassed = report.problems.length + report.not_restored.length === 0
+  report.outcome = signal.aborted ? "interrupted" : hasPassed ? "passed" : "failed"
+  if (signal.reason instanceof CommandFailure) return signal.reason.status
+  return hasPassed ? exitStatus.done : exitStatus.failed
+}
+
+function planLines({ service, from, kind, to, moves_along, dependents, skipped }: Trip): readonly string[] {
+  const target = kind === "site" ? `site ${to}` : to
+  if (skipped !== undefined) return [`${service}: skip ${target}: ${skipped}`]
+  const cause = kind === "site" ? "same ticket" : "only_with"
+  return [
+    `${service}: from ${from} to ${target} and back`,
+    ...moves_along.map((name) => `  ${name} moves along (${cause})`),
+    ...dependents.map((name) => `  ${name} keeps running, but may notice the gap (after)`),
+  ]
+}
+
+function closingLines({ outcome, trips, problems, not_restored }: Report): readonly string[] {
+  if (outcome === "planned")
+    return ["", "Nothing has changed. Add --yes to rehearse; each switchover interrupts the service."]
+  if (outcome === "refused") return problems.map((problem) => `cannot rehearse: ${problem}`)
+  if (not_restored.length > 0) return ["", outcome, ...not_restored.map((each) => `NOT RESTORED: ${each}`)]
+  const skipped = trips.filter((trip) => trip.skipped !== undefined).length
+  const tested = `: ${trips.length - skipped} of ${trips.length} targets tested`
+  return ["", `${outcome}${outcome === "passed" ? tested : ""}; placement and preferences are as before`]
+}

@@ -1,0 +1,302 @@
+/**
+ * Carries out one trip of a rehearsal with the operator's own moves. It never stops a service, and never
+ * prefers the target (SPEC O6), so a command that is killed leaves the services running where they are.
+ */
+import { setTimeout as sleep } from "node:timers/promises"
+import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../../protocol/result.ts"
+import { siteId } from "../../../protocol/units.ts"
+import type { CommandResult } from "../../core/step/effects.ts"
+import type { OperatorCommand } from "../../core/step/events.ts"
+import type { ServicePlacement } from "../../host/control/api/rehearsal.ts"
+import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
+import { CommandFailure } from "../command.ts"
+import { findNode } from "../operator/commands.ts"
+import { operatorName } from "../operator/name.ts"
+import { duration, shownReason } from "../status/words.ts"
+import { holdsTicket, type Observation, Observer, type Switchover } from "./observer.ts"
+import { faultsOf, type Survey, type Trip } from "./plan.ts"
+
+export interface TripOptions {
+  readonly runtimeDirectory: string
+  /** Time in ms for which the services stay at the target. */
+  readonly hold: number
+  /** Ends the way out. The way back is always completed. */
+  readonly signal: AbortSignal
+  readonly switched: (switchover: Switchover) => void
+  readonly failed: (problem: string) => void
+}
+
+/** In ms. Added to the timeouts of the resources, for the ring, the ticket and replicas that catch up. */
+const allowance = 60_000
+/** In ms. Time before a refused move is tried again. */
+const retryInterval = 1_000
+
+export class RoundTrip {
+  readonly #trip: Trip
+  readonly #options: TripOptions
+  readonly #survey: Survey
+  readonly #services: readonly ServiceConfig[]
+  readonly #observer: Observer
+  readonly #away: { readonly site: string; readonly ticket: string } | undefined
+  readonly #timeout: number
+  /** The services as they were before the trip. */
+  #before: readonly ServicePlacement[] = []
+  /** The epoch at which the move to the target was ordered. Until the next assignment, it is pending. */
+  #pendingAt: string | undefined
+  /** What differs from the plan, if the trip does not begin. */
+  #left: readonly string[] = []
+  #hasFailed = false
+
+  constructor(survey: Survey, trip: Trip, options: TripOptions) {
+    const names = [trip.service, ...trip.moves_along]
+    this.#trip = trip
+    this.#options = options
+    this.#survey = survey
+    this.#services = names.flatMap((name) => survey.config.services.filter((each) => each.name === name))
+    this.#observer = new Observer(options.runtimeDirectory, names, options.switched)
+    this.#away = trip.kind === "site" ? { site: trip.to, ticket: this.#services[0]?.ticket ?? "" } : undefined
+    this.#timeout = timeoutOf(survey.config, this.#services)
+  }
+
+  /** Returns what could not be restored, one sentence each. */
+  async run(): Promise<readonly string[]> {
+    try {
+      await this.#goOut()
+    } catch (cause) {
+      if (!(cause instanceof CommandFailure)) throw cause
+      this.#fail(cause.message)
+    }
+    if (this.#before.length === 0) return this.#left
+    const left = await this.#comeBack()
+    if (left.length === 0) await this.#awaitHealth().catch((cause) => this.#fail(reasonOf(cause)))
+    return left
+  }
+
+  /** Only the first problem is reported, because later ones follow from it. */
+  #fail(problem: string): void {
+    if (!this.#hasFailed) this.#options.failed(problem)
+    this.#hasFailed = true
+  }
+
+  async #goOut(): Promise<void> {
+    const { signal, hold } = this.#options
+    const { here } = await this.#observer.observe()
+    const moved = here.find(({ name, owner, is_up }) => !is_up || owner !== this.#surveyed(name)?.owner)
+    if (moved !== undefined) {
+      this.#left = [`${describe(moved)}; the rehearsal did not cause that`]
+      return this.#fail(`${moved.name} has moved or stopped since the plan was made`)
+    }
+    if (signal.aborted) return
+    this.#before = here
+    const refusal = await this.#depart()
+    if (refusal !== undefined) return this.#fail(refusal.message)
+    let deadline = performance.now() + this.#timeout
+    let arrival: { readonly at: number; readonly epochs: string } | undefined
+    while (!signal.aborted) {
+      const seen = await this.#observer.observe(this.#away)
+      const problem = this.#problemIn(seen)
+      if (problem !== undefined) return this.#fail(problem)
+      const services = this.#away === undefined ? seen.here : seen.there
+      // The other site does not answer while another command is asking it.
+      if (services.length === 0 && performance.now() < deadline) continue
+      const hasArrived = services.length > 0 && services.every((each) => this.#isAtTarget(each))
+      const epochs = services.map(({ epoch }) => epoch).join()
+      if (arrival !== undefined && (!hasArrived || epochs !== arrival.epochs))
+        return this.#fail(`${this.#trip.service} was not seen to keep running on ${this.#trip.to}`)
+      if (hasArrived) {
+        arrival ??= { at: performance.now(), epochs }
+        deadline = performance.now() + allowance
+      }
+      if (arrival !== undefined && performance.now() >= arrival.at + hold) return
+      if (arrival === undefined && performance.now() > deadline) {
+        const states = services.map((each) => `; ${describe(each)}`).join("")
+        return this.#fail(`the switchover did not finish within ${duration(this.#timeout)}${states}`)
+      }
+    }
+  }
+
+  /** Orders the move, and returns the refusal if there is one. */
+  async #depart(): Promise<Refusal | undefined> {
+    const [service] = this.#services
+    if (service === undefined) return undefined
+    const { to } = this.#trip
+    if (this.#away !== undefined)
+      return this.#order({ kind: "ticket-move", ticket: service.ticket, to: siteId(to) })
+    this.#pendingAt = this.#before.find(({ name }) => name === service.name)?.epoch
+    const refusal = await this.#move(service, to, "once")
+    if (refusal !== undefined && refusal.reason !== "timeout") this.#pendingAt = undefined
+    return refusal
+  }
+
+  #isAtTarget({ is_up, owner }: ServicePlacement): boolean {
+    return is_up && (this.#away !== undefined || owner === this.#trip.to)
+  }
+
+  #problemIn({ here, there }: Observation): string | undefined {
+    for (const service of [...here, ...there]) {
+      const problem = this.#failureOf(service)
+      if (problem !== undefined) return problem
+      if (service.down || service.state === "blocked" || service.state === "failed") return describe(service)
+    }
+    for (const service of here) {
+      const { name, is_up, owner, epoch } = service
+      if (this.#isTakenOver(service)) return `an operator has given a command for ${name}`
+      const isNew = epoch !== this.#before.find((each) => each.name === name)?.epoch
+      if (is_up && isNew && owner !== this.#trip.to)
+        return `${name} started on ${owner}, not on ${this.#trip.to}`
+    }
+    return undefined
+  }
+
+  #failureOf({ name, failures }: ServicePlacement): string | undefined {
+    const { own, others } = this.#survey
+    const known = [own, ...others].flatMap(
+      ({ status }) => status.services.find((each) => each.name === name)?.failures ?? [],
+    )
+    const failure = failures.find(
+      ({ node, count }) => !known.some((k) => k.node === node && k.count >= count),
+    )
+    return (
+      failure &&
+      `${name} failed on ${failure.node}. Find the cause with \`quorumbeat history --service ${name}\`, ` +
+        `then run \`quorumbeat service cleanup ${name}\` on ${failure.node}`
+    )
+  }
+
+  /** A move would override the operator's stop, maintenance or new preference. */
+  #isTakenOver({ name, reason_code, preferred }: ServicePlacement): boolean {
+    const isNewPreference = preferred !== undefined && preferred !== this.#surveyed(name)?.preferred
+    return isNewPreference || reason_code === "stopped-by-operator" || reason_code === "maintenance"
+  }
+
+  #surveyed(name: string) {
+    return this.#survey.own.status.services.find((each) => each.name === name)
+  }
+
+  /** Repeats the moves that are missing until everything is as it was. */
+  async #comeBack(): Promise<readonly string[]> {
+    const deadline = performance.now() + 2 * this.#timeout
+    let [left, retryAt]: [readonly string[], number] = [[], 0]
+    while (performance.now() < deadline) {
+      try {
+        const seen = await this.#observer.observe(this.#away)
+        const open = seen.here.filter((each) => !this.#isRestored(each))
+        left = open.map((each) => this.#leftOf(each, seen))
+        for (const failure of seen.here.flatMap((each) => this.#failureOf(each) ?? [])) this.#fail(failure)
+        const isHeld = this.#away === undefined || holdsTicket(seen.status, this.#away.ticket)
+        const givenUp = open.filter((each) => this.#isTakenOver(each) || this.#isHomeless(each))
+        // Within a site, the other services only follow the first.
+        const isLeaderGivenUp =
+          this.#away === undefined && givenUp.some(({ name }) => name === this.#trip.service)
+        if (isHeld && (givenUp.length === open.length || isLeaderGivenUp)) return left
+        if (performance.now() < retryAt) continue
+        const hasOrdered = isHeld ? await this.#moveHome(open) : await this.#recallTicket(seen)
+        if (hasOrdered) retryAt = performance.now() + retryInterval
+      } catch (cause) {
+        if (!(cause instanceof CommandFailure)) throw cause
+        left = [`the placement is unknown: ${cause.message}`]
+        await sleep(retryInterval)
+      }
+    }
+    return left
+  }
+
+  #isRestored({ name, is_up, owner, epoch, reason_code, preferred }: ServicePlacement): boolean {
+    const before = this.#surveyed(name)
+    const isPending = name === this.#trip.service && epoch === this.#pendingAt
+    const isHome = is_up && reason_code === undefined && owner === before?.owner
+    return isHome && preferred === before?.preferred && !isPending
+  }
+
+  /** It failed on its original node and runs elsewhere. Another attempt would be another outage. */
+  #isHomeless(service: ServicePlacement): boolean {
+    const { owner, preferred } = this.#surveyed(service.name) ?? {}
+    const failures = service.failures.filter(({ node }) => node === owner)
+    const hasFailed = this.#failureOf({ ...service, failures }) !== undefined
+    return hasFailed && service.is_up && service.owner !== owner && service.preferred === preferred
+  }
+
+  /** Returns whether it ordered a move. A switchover that is in progress is left to finish. */
+  async #moveHome(open: readonly ServicePlacement[]): Promise<boolean> {
+    let hasOrdered = false
+    for (const service of this.#away === undefined ? this.#services.slice(0, 1) : this.#services) {
+      const now = open.find(({ name }) => name === service.name)
+      const { owner: home, preferred } = this.#surveyed(service.name) ?? {}
+      if (now === undefined || home === undefined || this.#isTakenOver(now) || this.#isHomeless(now)) continue
+      const isAtRest = now.is_up ? now.reason_code === undefined : now.down || now.reason_code === "manual"
+      if (!isAtRest) continue
+      const isPending = service.name === this.#trip.service && now.epoch === this.#pendingAt
+      const isPlaced = (now.owner === home && !isPending) || this.#isHomeless({ ...now, preferred })
+      const refusal =
+        preferred !== undefined && (preferred === home || isPlaced)
+          ? await this.#move(service, preferred, "permanently")
+          : await this.#move(service, home, "once")
+      if (refusal === undefined && isPending) this.#pendingAt = undefined
+      hasOrdered = true
+    }
+    return hasOrdered
+  }
+
+  /** Asks the other site for the ticket, once that site has it and no service is starting there. */
+  async #recallTicket({ status, here, there }: Observation): Promise<boolean> {
+    const holder = status.rights.mandates.find(({ ticket }) => ticket === this.#away?.ticket)?.holder
+    if (this.#away === undefined || holder === undefined || holder === status.node.site) return false
+    if (there.some(({ state }) => state === "starting") && !this.#hasFailed) return false
+    // Without this, a service could start on the first of its nodes, and would have to move once more.
+    for (const service of this.#services) {
+      const now = here.find(({ name }) => name === service.name)
+      const { owner: home, preferred } = this.#surveyed(service.name) ?? {}
+      if (now !== undefined && home !== undefined && preferred !== home && !this.#isTakenOver(now))
+        await this.#move(service, home, "once")
+    }
+    const question = { kind: "ticket-return", ticket: this.#away.ticket, by: operatorName() } as const
+    await this.#observer.ask<CommandResult>(status, holder, question)
+    return true
+  }
+
+  #leftOf(service: ServicePlacement, { status }: Observation): string {
+    const { name } = service
+    const { owner, preferred, ticket = "" } = this.#surveyed(name) ?? {}
+    if (!holdsTicket(status, ticket))
+      return `${name} is not back. At the site that holds the ticket, run: quorumbeat ticket move ${ticket} ${status.node.site}`
+    const preference = preferred === undefined ? "" : ` and preferred ${preferred}`
+    const move = preferred === undefined ? `${owner} --once` : preferred
+    return `${describe(service)}; it ran on ${owner}${preference}. To restore that: quorumbeat service move ${name} ${move}`
+  }
+
+  /** The next trip needs a healthy cluster. For example, an old primary has to catch up first. */
+  async #awaitHealth(): Promise<void> {
+    const deadline = performance.now() + this.#timeout
+    while (!this.#hasFailed && !this.#options.signal.aborted) {
+      const [fault] = faultsOf(await fetchStatus(this.#options.runtimeDirectory, "often"))
+      if (fault === undefined) return
+      if (performance.now() > deadline) this.#fail(`the cluster did not become healthy again: ${fault}`)
+      await sleep(retryInterval / 4)
+    }
+  }
+
+  #move({ name }: ServiceConfig, node: string, how: "once" | "permanently"): Promise<Refusal | undefined> {
+    const to = findNode(this.#survey.own.status, node)
+    return this.#order({ kind: "service-move", service: name, to, ...(how === "once" && { once: true }) })
+  }
+
+  async #order(command: OperatorCommand): Promise<Refusal | undefined> {
+    const result = await askCore(this.#options.runtimeDirectory, command, `${operatorName()} (rehearsal)`)
+    return result.kind === "refused" ? new Refusal(result) : undefined
+  }
+}
+
+function timeoutOf({ timings }: ClusterConfig, services: readonly ServiceConfig[]): number {
+  const resources = services.flatMap((service) => service.resources)
+  return resources.reduce(
+    (sum, each) => sum + each.stopTimeout + each.startTimeout,
+    allowance + timings.wanSilent,
+  )
+}
+
+function describe(service: ServicePlacement): string {
+  const { name, state, owner } = service
+  const reason = shownReason(service)
+  return `${name} is ${state}${owner === undefined ? "" : ` on ${owner}`}${reason === undefined ? "" : ` (${reason})`}`
+}

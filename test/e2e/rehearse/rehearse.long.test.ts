@@ -1,0 +1,168 @@
+// `quorumbeat rehearse` with real agents at one site: the plan, failures, interruptions and replicas.
+
+import { rmSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { describe, expect, it } from "vitest"
+import { now } from "../../support/cluster/waiting.ts"
+import { quickSites, timeout, useLab } from "../lab.ts"
+import { flag, operatorOf } from "./operator.ts"
+
+/** In ms. The gap in the log of `ledger` includes its pauses between writes. */
+const writeInterval = 100
+
+describe("at one site", () => {
+  const lab = useLab({
+    name: "rehearse",
+    sites: [{ name: "a", nodes: ["a1", "a2", "a3"] }],
+    hasWitness: false,
+    services: (layout) => [
+      flag("cache", layout, { only_with: ["ledger"] }),
+      flag("job", layout, { after: ["ledger"] }),
+    ],
+  })
+  const { start, run, placement, placed, broken } = operatorOf(lab)
+  const usual = ["cache a1 -", "job a1 -", "ledger a1 a1"]
+  const prepare = async () => {
+    await run("a1", "service move ledger a1")
+    await placed("a1", usual)
+  }
+
+  it("shows the plan and changes nothing, and refuses in maintenance", async () => {
+    await prepare()
+    const before = lab.owner()
+    await run("a1", "node standby a3")
+    const plan = await run("a2", "rehearse ledger")
+    expect(plan.output).toContain(
+      [
+        "ledger: from a1 to a2 and back",
+        "  cache moves along (only_with)",
+        "  job keeps running, but may notice the gap (after)",
+        "ledger: skip a3: a3 is in standby",
+      ].join("\n"),
+    )
+    expect(plan.status).toBe(0)
+    await run("a1", "node online a3")
+    await run("a1", "maintenance on")
+    const refused = await run("a1", "rehearse --yes")
+    await run("a1", "maintenance off")
+    expect(refused).toEqual({ status: 1, output: expect.stringMatching(/cannot rehearse: .*maintenance/) })
+    expect(await run("a1", "rehearse nothing")).toEqual({
+      status: 2,
+      output: "quorumbeat: there is no service nothing\n",
+    })
+    await lab.undisturbed(before, 0)
+  })
+
+  it("visits each node and returns, and no gap is shorter than the service's own log shows", async () => {
+    await prepare()
+    const from = now()
+    const { status, output } = await run("a2", "rehearse ledger --yes --hold 0 --json")
+    const report = JSON.parse(output)
+    expect(report).toMatchObject({ outcome: "passed", problems: [], not_restored: [] })
+    expect(status).toBe(0)
+    const tenures = lab.ledger.tenures().filter(({ last }) => last >= from)
+    expect(tenures.map(({ node }) => node)).toEqual(["a1", "a2", "a1", "a3", "a1"])
+    const moves = report.switchovers.filter(({ service }: { service: string }) => service === "ledger")
+    expect(moves.map(({ to }: { to: string }) => to)).toEqual(["a2", "a1", "a3", "a1"])
+    for (const [index, { gap_ms }] of moves.entries())
+      expect(gap_ms + writeInterval).toBeGreaterThan(
+        (tenures[index + 1]?.first ?? 0) - (tenures[index]?.last ?? 0),
+      )
+    expect(await placement("a1")).toEqual(usual)
+  })
+
+  it("stops at a start that fails on the target, and restores the placement", async () => {
+    await prepare()
+    writeFileSync(broken("a2"), "")
+    const { status, output } = await run("a1", "rehearse job --yes --hold 0")
+    rmSync(broken("a2"))
+    expect(await placement("a1")).toEqual(usual)
+    await run("a2", "service cleanup job")
+    expect(output).toContain("problem: job failed on a2")
+    expect(output).not.toContain("-> a3")
+    expect(output).toContain("failed; placement and preferences are as before")
+    expect(status).toBe(1)
+  })
+
+  it.each([
+    ["SIGINT", 130],
+    ["SIGHUP", 129],
+  ] as const)("restores the placement and the preference after %s", async (signal, expected) => {
+    await prepare()
+    const { child, ended, printed } = start("a1", "rehearse ledger --yes --hold 600")
+    await printed(signal === "SIGINT" ? "ledger: a1 -> a2" : "A gap runs")
+    if (signal === "SIGHUP") for (const stream of [child.stdout, child.stderr]) stream.destroy()
+    child.kill(signal)
+    expect((await ended).status).toBe(expected)
+    expect(await placement("a1")).toEqual(usual)
+  })
+
+  it("refuses a second rehearsal, and leaves nothing stopped, pinned or locked after SIGKILL", async () => {
+    await prepare()
+    const { child, ended, printed } = start("a1", "rehearse ledger --yes --hold 600")
+    await printed("cache: a1 -> a2")
+    for (const node of ["a1", "a3"])
+      expect(await run(node, "rehearse --yes")).toEqual({
+        status: 1,
+        output: expect.stringContaining("cannot rehearse: another rehearsal is running on a1"),
+      })
+    child.kill("SIGKILL")
+    await ended
+    await placed("a1", ["cache a2 -", "job a1 -", "ledger a2 -"])
+    const next = start("a1", "rehearse ledger --yes --hold 600")
+    await next.printed("ledger: a2 -> a1")
+    next.child.kill("SIGTERM")
+    expect((await next.ended).status).toBe(143)
+    expect(await placement("a1")).toEqual(["cache a2 -", "job a1 -", "ledger a2 -"])
+  })
+
+  it("does not start a service that an operator stops meanwhile", async () => {
+    await prepare()
+    const { ended, printed } = start("a1", "rehearse job --yes --hold 600")
+    await printed("job: a1 -> a2")
+    await run("a3", "service stop job")
+    expect(await ended).toEqual({
+      status: 1,
+      output: expect.stringContaining("NOT RESTORED: job is stopped"),
+    })
+    expect(await placement("a1")).toEqual(["cache a1 -", "ledger a1 a1"])
+  })
+})
+
+describe.each(["follow", "in-sync"])("a service with replicas and other_sites = %s", (otherSites) => {
+  const support = join(import.meta.dirname, "../../support/replicated-store")
+  const lab = useLab({
+    name: `rehearse-${otherSites}`,
+    sites: [
+      { name: "north", nodes: ["n1", "n2"] },
+      { name: "south", nodes: ["s1"] },
+    ],
+    hasWitness: true,
+    hasLedger: false,
+    timings: quickSites,
+    services: ({ directory }) => {
+      const replica = ["/bin/sh", join(support, "store.sh"), directory]
+      const [start, stop, monitor] = [
+        [...replica, "start"],
+        [...replica, "stop"],
+        [...replica, "monitor"],
+      ]
+      const environment = { STORE_NODE: process.execPath, STORE_PROGRAM: join(support, "store.ts") }
+      const keys = { replicas: true, other_sites: otherSites, proof: "self-lease", self_lease_margin_ms: 50 }
+      const store = { kind: "command", name: "store", start, stop, monitor, replica, environment }
+      return [{ name: "db", keys, resources: [store] }]
+    },
+  })
+  const { run, placement } = operatorOf(lab)
+
+  it("visits only replicas that have every write", async () => {
+    const site = otherSites === "in-sync" ? "to site south and back" : "skip site south: no node can take db"
+    await expect
+      .poll(() => run("n1", "rehearse db"), { timeout: 2 * timeout })
+      .toEqual({ status: 0, output: expect.stringMatching(new RegExp(`to n\\d and back\\n.*${site}`)) })
+    const before = await placement("n1")
+    const { output } = await run("n1", "rehearse db --yes --hold 0")
+    expect(output).toContain(`passed: ${otherSites === "in-sync" ? 2 : 1} of 2 targets tested`)
+    expect(await placement("n1")).toEqual(before)
+  })
+})
