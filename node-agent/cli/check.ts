@@ -3,6 +3,7 @@
 import { accessSync, constants } from "node:fs"
 import { printable } from "../../protocol/printable.ts"
 import { reasonOf } from "../../protocol/result.ts"
+import type { VerdictState } from "../../protocol/verdict.ts"
 import { apiSocketPath, type StatusAnswer } from "../host/control/api/local-api.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
 import { print } from "./command.ts"
@@ -11,6 +12,14 @@ import { judge, reasonsOf } from "./status/verdict.ts"
 
 const results = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const
 type Result = (typeof results)[number]
+
+const resultOf: Readonly<Record<VerdictState, Result>> = {
+  healthy: "OK",
+  degraded: "WARNING",
+  "service-down": "CRITICAL",
+  "no-rights": "CRITICAL",
+  hangs: "CRITICAL",
+}
 
 export const check = command("check", {
   summary: "report the status to Nagios or Icinga",
@@ -55,17 +64,20 @@ function mayAsk(socket: string): boolean {
   }
 }
 
-function findingsIn(answer: StatusAnswer): Findings {
+export function findingsIn(answer: StatusAnswer): Findings {
   const verdict = judge(answer)
   const { peers, services, rights, node } = answer.status
   const alive = 1 + peers.filter(({ state }) => state === "alive").length
   const running = services.filter(({ state }) => state === "running").length
   const nodes = 1 + peers.length
-  const isDown = verdict.kind === "no-rights" || verdict.kind === "hangs" || verdict.not_running.length > 0
+  const elsewhere = verdict.services.filter(({ runs }) => runs === "elsewhere").length
+  const { outcome, text, details } = verdict.next_failure
   const summary = [
     `${alive} of ${nodes} nodes`,
     rights.voice.held ? "quorum" : "NO QUORUM",
     `${running} of ${services.length} services running`,
+    ...(elsewhere === 0 ? [] : [`${elsewhere} active at another site`]),
+    `next failure ${outcome.replace("-", " ")}`,
   ].join(", ")
   const trips = peers.flatMap(({ links }) => links.flatMap(({ rtt_ms }) => rtt_ms ?? []))
   const data = [
@@ -74,10 +86,15 @@ function findingsIn(answer: StatusAnswer): Findings {
     ...(trips.length === 0 ? [] : [`'round_trip'=${secondsOf(Math.max(...trips))}s`]),
     ...(node.health?.lateness_ms === undefined ? [] : [`'lateness'=${secondsOf(node.health.lateness_ms)}s`]),
   ]
+  const reasons = [
+    ...reasonsOf(verdict),
+    ...verdict.standby_site.map((line) => `standby site: ${line}`),
+    ...(outcome === "survived" ? [] : [`next failure: ${[text, ...details].join("; ")}`]),
+  ]
   return {
-    result: verdict.kind === "healthy" ? "OK" : isDown ? "CRITICAL" : "WARNING",
+    result: resultOf[verdict.state],
     // Nagios reads what follows a `|` as performance data.
-    lines: [`${summary} | ${data.join(" ")}`, ...reasonsOf(verdict).map((text) => text.replaceAll("|", "/"))],
+    lines: [`${summary} | ${data.join(" ")}`, ...reasons.map((line) => line.replaceAll("|", "/"))],
   }
 }
 

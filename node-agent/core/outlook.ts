@@ -14,7 +14,7 @@ import { othersOnTicket } from "../../protocol/proof-sheet/site-loss.ts"
 import type { Instant, NodeId, ServiceName, SiteId } from "../../protocol/units.ts"
 import { layoutsOf, siteStanding } from "./quorum/rights.ts"
 import type { View } from "./quorum/state.ts"
-import { witnessTrouble } from "./quorum/witness-trouble.ts"
+import { witnessDoubt, witnessTrouble } from "./quorum/witness-trouble.ts"
 import { forecastWithout } from "./service/coordinator/forecast.ts"
 import { type ExcludedNode, type Reason, reasonText } from "./service/coordinator/reasons.ts"
 import { prerequisitesOf } from "./service/coordinator/sequence.ts"
@@ -39,6 +39,8 @@ export interface ServiceOutlook {
   readonly needs_witness: boolean
   /** Failures that would stop the service until an operator intervenes. */
   readonly threats: readonly Threat[]
+  /** Failures whose effect is not known. Left out if there are none. */
+  readonly doubts?: readonly Pick<Threat, "loss" | "reason">[]
 }
 
 export interface Threat {
@@ -80,7 +82,11 @@ interface Situation {
 /** For each member, whether the others would have quorum without it. */
 type QuorumAfterLosses = ReadonlyMap<
   NodeId,
-  { readonly needsWitness: boolean; readonly trouble: Trouble | undefined }
+  {
+    readonly needsWitness: boolean
+    readonly trouble: Trouble | undefined
+    readonly doubt?: string | undefined
+  }
 >
 
 function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook {
@@ -101,6 +107,10 @@ function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook
       ? []
       : [{ loss: `site ${node.self.site}`, ...elsewhere }]),
   ]
+  const doubts = [
+    ...view.members.map((member) => ({ loss: nameOf(node, member), reason: quorum.get(member)?.doubt })),
+    { loss: `site ${node.self.site}`, reason: "site" in elsewhere ? elsewhere.doubt : undefined },
+  ].flatMap(({ loss, reason }) => (reason === undefined ? [] : [{ loss, reason }]))
   return {
     service: service.name,
     owner: nameOf(node, owner),
@@ -110,6 +120,7 @@ function outlookOfService(node: NodeState, situation: Situation): ServiceOutlook
     fencing: grade,
     needs_witness: quorum.get(owner)?.needsWitness ?? false,
     threats,
+    ...(doubts.length > 0 ? { doubts } : {}),
   }
 }
 
@@ -220,7 +231,8 @@ function quorumAfterLosses(node: NodeState, view: View): QuorumAfterLosses {
       return { needsWitness: false, trouble: { reason: "the other nodes have no quorum", by_design } }
     }
     const reason = witnessTrouble(node, rest)
-    return { needsWitness: true, trouble: reason === undefined ? undefined : { reason, by_design: false } }
+    if (reason !== undefined) return { needsWitness: true, trouble: { reason, by_design: false } }
+    return { needsWitness: true, trouble: undefined, doubt: witnessDoubt(node, rest) }
   }
   return new Map(view.members.map((member) => [member, quorumWithout(member)]))
 }
@@ -240,6 +252,8 @@ function witnessThreat(node: NodeState, { service, view }: Situation): readonly 
 interface SuccessorSite {
   readonly site: SiteId
   readonly takeover_ms: number | undefined
+  /** Why it is not certain that the site would get the ticket. */
+  readonly doubt?: string | undefined
 }
 
 /** The site that would get the ticket if this one were lost, or the reason why none would. */
@@ -271,7 +285,9 @@ function successorSite(node: NodeState, { service, view, now }: Situation): Succ
     return { reason: "too few of the other sites are reachable to vote for its ticket", by_design: false }
   // It is not known here whether other sites reach the witness, so this site's uplink stands in.
   const reason = witnessTrouble(node, view.members)
-  return reason === undefined ? successor : { reason, by_design: false }
+  return reason === undefined
+    ? { ...successor, doubt: witnessDoubt(node, view.members) }
+    : { reason, by_design: false }
 }
 
 function hasOtherSites(node: NodeState, service: ServiceConfig): boolean {

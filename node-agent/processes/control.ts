@@ -1,13 +1,14 @@
 /** The hidden command `quorumbeat control`: the second process of the agent, started by the first. */
 import { fstatSync } from "node:fs"
 import { complain, exitStatus } from "../cli/command.ts"
+import { judge } from "../cli/status/verdict.ts"
 import { runControl } from "../host/control/control.ts"
 import { controlDescriptor } from "../host/control/start.ts"
 
 export async function control(): Promise<number> {
   if (!isSocket(controlDescriptor))
     return complain(exitStatus.usage, "this command is started by `quorumbeat agent`, not by hand")
-  runControl(controlDescriptor)
+  runControl(controlDescriptor, judge)
   return new Promise(() => undefined)
 }
 

@@ -3,6 +3,7 @@
  * state. All times are wall-clock times in ms.
  */
 import type { LaneChange } from "../../protocol/events/display.ts"
+import type { VerdictState } from "../../protocol/verdict.ts"
 
 export type { Tone } from "../../protocol/events/entry.ts"
 
@@ -26,10 +27,12 @@ export interface Overview {
 }
 
 export interface Verdict {
-  readonly kind: "healthy" | "degraded" | "no-rights" | "hangs"
+  readonly kind: VerdictState
   readonly problems: readonly Problem[]
   /** The effects of the next failure. */
   readonly next: readonly string[]
+  /** Whether this site would take over the services of other sites. */
+  readonly standby?: readonly string[]
 }
 
 export interface Problem {

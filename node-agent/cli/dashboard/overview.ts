@@ -5,22 +5,25 @@ import { formatLink, linksOf } from "../../../protocol/configuration/spare-links
 import type { LinkRow, NodeRow, Overview, ServiceRow, TicketRow } from "../../../worker/dashboard/overview.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
-import { nextFailureLines } from "../status/headline.ts"
 import { siteLossWords } from "../status/site-loss.ts"
 import { judge } from "../status/verdict.ts"
+import { lostTickets } from "../status/whereabouts.ts"
+import { shownReason } from "../status/words.ts"
 
 /** `now` is this machine's wall-clock time. */
 export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: number): Overview {
   const { status } = answer
   const verdict = judge(answer)
   const { witness, node } = status
+  const lost = lostTickets(status)
   return {
     cluster: status.cluster,
     from: node.name,
     verdict: {
-      kind: verdict.kind,
+      kind: verdict.state,
       problems: [...verdict.not_running, ...verdict.faults, ...verdict.threats, ...verdict.site_loss],
-      next: nextFailureLines(status, { ...verdict, threats: [] }),
+      next: [verdict.next_failure.text, ...verdict.next_failure.details],
+      standby: verdict.standby_site,
     },
     services: status.services.map((service) => serviceRow(service, status, config)),
     nodes: nodeRows(status, now),
@@ -28,7 +31,9 @@ export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: num
       status.sites.length < 2
         ? []
         : status.sites.map(({ name, state, heard_ms }) => ({ name, state, heardAt: before(now, heard_ms) })),
-    tickets: status.rights.mandates.map((mandate) => ticketRow(mandate, config)),
+    tickets: status.rights.mandates.map((mandate) =>
+      ticketRow(lost.includes(mandate) ? { ...mandate, holder: undefined } : mandate, config),
+    ),
     witness:
       witness.state === "none"
         ? undefined
@@ -50,7 +55,9 @@ function serviceRow(
   { peers, node, outlook = [] }: NodeStatus,
   config: ClusterConfig,
 ): ServiceRow {
-  const { name, state, owner, ticket, reason, failures, preferred, maintenance, replicas = [] } = service
+  const { name, state, owner, ticket, failures, preferred, maintenance, replicas = [] } = service
+  const reason = shownReason(service)
+  const isElsewhere = state === "stopped" && service.expected === false && service.active_site !== undefined
   const outlookHere = outlook.find((each) => each.service === name)
   const able = config.services.find((each) => each.name === name)?.nodes ?? []
   const here = [
@@ -60,9 +67,11 @@ function serviceRow(
       .map((peer) => ({ id: peer.id, name: peer.name, canRun: peer.state === "alive" && !peer.standby })),
   ]
   return {
-    ...{ name, state, owner, ticket, maintenance },
+    ...{ name, owner, ticket, maintenance },
+    state: isElsewhere ? "elsewhere" : state,
     next: outlookHere?.next_node ?? (outlookHere?.next_site && `site ${outlookHere.next_site}`),
     remarks: [
+      ...(service.active_site === undefined ? [] : [`active at site ${service.active_site}`]),
       ...failures.map((each) => `failures on ${each.node}: ${each.count} of ${service.migration_threshold}`),
       ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
       ...(reason === undefined ? [] : [reason]),

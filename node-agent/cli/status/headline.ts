@@ -2,19 +2,22 @@
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { siteLossLines } from "./site-loss.ts"
 import { judge, type Problem, type Verdict } from "./verdict.ts"
-import { duration, labelled } from "./words.ts"
+import { elsewhereLines } from "./whereabouts.ts"
+import { labelled } from "./words.ts"
 
 export function headline(answer: StatusAnswer): readonly string[] {
   const { cluster, node } = answer.status
   const verdict = judge(answer)
+  const next = verdict.next_failure
   const standby = node.standby ? ", standby" : ""
   return [
     `${cluster}  node ${node.name} (${node.id}) of site ${node.site}, incarnation ${node.incarnation}${standby}`,
-    verdict.kind,
+    verdict.state === "service-down" ? "degraded: a service is down" : verdict.state,
     "",
     ...labelled("services", servicesLines(answer.status, verdict)),
     ...labelled("faults", verdict.faults.flatMap(withFix)),
-    ...labelled("next failure", nextFailureLines(answer.status, verdict)),
+    ...labelled("standby site", verdict.standby_site),
+    ...labelled("next failure", [next.text, ...verdict.threats.flatMap(withFix), ...next.details]),
     ...labelled("site loss", siteLossLines(answer.status, verdict).flatMap(withFix)),
     "",
   ]
@@ -28,29 +31,14 @@ function servicesLines(status: StatusAnswer["status"], { kind, not_running }: Ve
   if (kind === "no-rights" || kind === "hangs") return []
   if (not_running.length > 0) return not_running.flatMap(withFix)
   const expected = status.services.filter((service) => service.expected === true)
-  if (expected.length > 0) return [`${expected.length} of ${expected.length} running`]
+  const away = elsewhereLines(status)
+  if (expected.length > 0) return [`${expected.length} of ${expected.length} running`, ...away]
   // Agents of 0.1.0 do not say which services should run.
   if (status.services.every((service) => service.expected === undefined)) return []
-  const elsewhere = status.rights.mandates.flatMap(({ ticket, held, holder }) =>
-    held || holder === undefined ? [] : [`site ${holder} holds ticket ${ticket}`],
+  const holders = status.rights.mandates.flatMap(({ ticket, held, holder }) =>
+    held || holder === undefined || holder === status.node.site
+      ? []
+      : [`site ${holder} holds ticket ${ticket}`],
   )
-  return [["none should run at this site now", ...elsewhere].join("; ")]
-}
-
-export function nextFailureLines(
-  { outlook = [] }: StatusAnswer["status"],
-  { kind, threats, limits, site_loss }: Verdict,
-): readonly string[] {
-  if (outlook.length === 0 || kind === "no-rights" || kind === "hangs") return []
-  if (threats.length > 0) return ["NOT SURVIVED", ...threats.flatMap(withFix)]
-  if (site_loss.length > 0) return ["NOT SURVIVED if the whole site is lost", ...limits]
-  if (limits.length > 0) return ["some failures are not covered by this configuration", ...limits]
-  const [first] = outlook
-  const successor =
-    first?.next_node ?? (first?.next_site === undefined ? undefined : `site ${first.next_site}`)
-  if (outlook.length > 1 || first?.takeover_ms === undefined || successor === undefined) return ["survived"]
-  const vote = first.needs_witness ? ", with the witness's vote" : ""
-  return [
-    `survived: without ${first.owner}, ${first.service} runs on ${successor} within ${duration(first.takeover_ms)}${vote}`,
-  ]
+  return [["none should run at this site now", ...holders].join("; "), ...away]
 }

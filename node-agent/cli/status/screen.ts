@@ -200,6 +200,7 @@ function remarksOn(service: NodeStatus["services"][number]): readonly string[] {
     ...failureWords(service),
     ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
     ...(reason === undefined ? [] : [reason]),
+    ...(service.active_site === undefined ? [] : [`active at site ${service.active_site}`]),
   ]
 }
 

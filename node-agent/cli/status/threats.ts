@@ -21,6 +21,15 @@ export function threatsIn(status: Status): Pick<Verdict, "threats" | "limits"> {
   }
 }
 
+/** Failures whose effect the agent cannot tell, with one line for each reason. */
+export function doubtsIn({ outlook = [] }: Status): readonly string[] {
+  const doubts = outlook.flatMap((each) => each.doubts ?? [])
+  return [...new Set(doubts.map(({ reason }) => reason))].map((reason) => {
+    const losses = new Set(doubts.filter((each) => each.reason === reason).map(({ loss }) => loss))
+    return `if ${[...losses].join(" or ")} is lost, ${reason}`
+  })
+}
+
 /** One line for all services and all losses with the same reason. */
 function linesOf(all: readonly (Threat & { readonly service: string })[]): readonly Problem[] {
   const lines = new Map<string, Threat & { readonly services: Set<string> }>()

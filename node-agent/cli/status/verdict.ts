@@ -1,13 +1,17 @@
 /**
  * Evaluates a status, in this order: are all services running that should be; what else is wrong, and how
- * to fix it; would the cluster survive the next failure?
+ * to fix it; would the cluster survive the next failure? `status`, `check`, `doctor`, the node's dashboard
+ * and the metrics all show the result of `judge`, and derive no verdict of their own.
  */
+import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
 import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
 import { faultsIn } from "./faults.ts"
+import { nextFailureOf, unknownBecause } from "./next-failure.ts"
 import { siteLossProblems } from "./site-loss.ts"
 import { threatsIn } from "./threats.ts"
+import { lostTickets, standbyLines, whereaboutsIn } from "./whereabouts.ts"
 import { shownReason } from "./words.ts"
 
 /** Exit statuses of `quorumbeat status`. */
@@ -19,8 +23,18 @@ export interface Problem {
   readonly fix: string | undefined
 }
 
-export interface Verdict {
+export interface NextFailure {
+  readonly outcome: Outcome
+  /** The outcome in one line. */
+  readonly text: string
+  /** Failures that are not covered, or whose effect is unknown. `threats` has the others. */
+  readonly details: readonly string[]
+}
+
+export interface Verdict extends VerdictSummary {
+  /** Decides the exit status. `state` is finer: it tells `service-down` from `degraded`. */
   readonly kind: keyof typeof verdictStatus
+  readonly next_failure: NextFailure
   /** Services that should run here and do not. */
   readonly not_running: readonly Problem[]
   readonly faults: readonly Problem[]
@@ -30,6 +44,8 @@ export interface Verdict {
   readonly limits: readonly string[]
   /** Services with `other_sites = "in-sync"` that are not known to survive the loss of their site. */
   readonly site_loss: readonly Problem[]
+  /** Whether this site would take over the services of other sites. Does not make a status degraded. */
+  readonly standby_site: readonly string[]
 }
 
 /** Age in ms from which the real-time process is considered to hang. A status arrives every second. */
@@ -44,18 +60,28 @@ const holdAdvice: Readonly<Record<StartHold["kind"], string>> = {
 
 export function judge(answer: StatusAnswer): Verdict {
   const { age_ms, status } = answer
-  const nothing = { not_running: [], faults: [], threats: [], limits: [], site_loss: [] }
+  const nothing = { not_running: [], threats: [], limits: [], site_loss: [], standby_site: [] }
   if (age_ms > ageMax) {
     const text = `the real-time process has not reported for ${age_ms} ms`
-    return { ...nothing, kind: "hangs", faults: [{ text, fix: "Read the agent's log, then restart it." }] }
+    return {
+      ...{ kind: "hangs", state: "hangs", ...nothing },
+      faults: [{ text, fix: "Read the agent's log, then restart it." }],
+      next_failure: unknownBecause("the status is out of date"),
+      services: status.services.map(({ name }) => ({ name, runs: "unknown" })),
+    }
   }
+  const services = whereaboutsIn(status)
+  const noRights = (...faults: readonly Problem[]): Verdict => ({
+    ...{ kind: "no-rights", state: "no-rights", ...nothing, faults, services },
+    next_failure: unknownBecause("services may not run on this node"),
+  })
   if (status.start_hold !== undefined) {
     const fault = { text: holdText(status.start_hold), fix: holdAdvice[status.start_hold.kind] }
-    return { ...nothing, kind: "no-rights", faults: [fault] }
+    return noRights(fault)
   }
   if (status.membership !== "operational") {
     const text = `membership is ${status.membership}`
-    return { ...nothing, kind: "no-rights", faults: [{ text, fix: undefined }, ...faultsIn(answer)] }
+    return noRights({ text, fix: undefined }, ...faultsIn(answer))
   }
   if (!status.rights.voice.held) {
     // The refusal is listed as a separate fault, with the right advice.
@@ -65,16 +91,19 @@ export function judge(answer: StatusAnswer): Verdict {
       ? undefined
       : "Start the other nodes of the site, or repair the connection to them or to the witness."
     const text = "this membership has no quorum, so nothing may run here"
-    return { ...nothing, kind: "no-rights", faults: [{ text, fix }, ...faultsIn(answer)] }
+    return noRights({ text, fix }, ...faultsIn(answer))
   }
   const found = {
     not_running: notRunning(status),
     faults: faultsIn(answer),
     ...threatsIn(status),
     site_loss: siteLossProblems(status),
+    standby_site: standbyLines(status),
+    services,
   }
-  const isHealthy = reasonsOf(found).length === 0
-  return { kind: isHealthy ? "healthy" : "degraded", ...found }
+  const kind = reasonsOf(found).length === 0 ? "healthy" : "degraded"
+  const state = found.not_running.length > 0 ? "service-down" : kind
+  return { kind, state, ...found, next_failure: nextFailureOf(status, found) }
 }
 
 /** The reasons why a status is not healthy, most urgent first. */
@@ -83,22 +112,22 @@ export function reasonsOf({
   faults,
   threats,
   site_loss,
-}: Omit<Verdict, "kind">): readonly string[] {
+}: Pick<Verdict, "not_running" | "faults" | "threats" | "site_loss">): readonly string[] {
   return [...not_running, ...faults, ...threats, ...site_loss].map(({ text }) => text)
 }
 
 type Service = StatusAnswer["status"]["services"][number]
 
-function notRunning({ services, rights }: StatusAnswer["status"]): readonly Problem[] {
-  const lost = (rights.mandates ?? []).filter(
-    ({ ticket, holder }) => holder === undefined && services.some((service) => service.ticket === ticket),
-  )
+function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
   return [
-    ...lost.map(({ ticket }) => ({
-      text: `no site holds ticket ${ticket}, so its services are not running anywhere`,
+    ...lostTickets(status).map(({ ticket, holder }) => ({
+      text:
+        holder === undefined
+          ? `no site holds ticket ${ticket}, so its services are not running anywhere`
+          : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
       fix: "Repair the network between the sites, or their connection to the witness.",
     })),
-    ...services.flatMap((service) => {
+    ...status.services.flatMap((service) => {
       const text = whyNotRunning(service)
       return text === undefined ? [] : [{ text, fix: remedyFor(service) }]
     }),

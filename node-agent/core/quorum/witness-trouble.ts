@@ -22,6 +22,18 @@ export function witnessTrouble(
     : "the witness's vote would be needed, but the witness is unreachable"
 }
 
+/** Why the witness's vote is uncertain even without trouble: none of these members is known to reach it. */
+export function witnessDoubt(
+  { witness, self, health, peers }: QuorumState,
+  members: readonly NodeId[],
+): string | undefined {
+  const hasReached = (id: NodeId): boolean =>
+    (id === self.id ? health : peers.get(id)?.health)?.uplink === "ok" && !witness.refused.includes(id)
+  return members.some(hasReached)
+    ? undefined
+    : "the witness's vote would be needed, and the path to the witness has not been confirmed"
+}
+
 /** Splits a reason such as `refused:unknown-key` or `set-back:LEASE` into its code and its argument. */
 export function partsOf(witnessReason: string): { readonly code: string; readonly argument: string } {
   const [code = "", ...rest] = witnessReason.split(":")

@@ -9,6 +9,16 @@ groups:
         annotations:
           summary: "{{ $labels.service }} should be running but is not"
           description: "On a node: quorumbeat status"
+      # Also fires if only a standby site is left. One node that sees the service running keeps it quiet.
+      - alert: QuorumbeatServiceRunsNowhere
+        expr: >-
+          min by (cluster, service)
+          (quorumbeat_service_nowhere * on (job, instance) group_left (cluster) quorumbeat_info) == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.service }} of {{ $labels.cluster }} is not known to run at any site"
+          description: "On a node of each site: quorumbeat status"
       - alert: QuorumbeatServiceBlocked
         expr: quorumbeat_service_blocked == 1
         for: 15s

@@ -38,6 +38,9 @@ describe("the metrics of an agent", () => {
     // The last name has the unit of the exporter that it imitates.
     expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: "" })
     expect(text).toMatch(/^quorumbeat_quorate 1$/m)
+    expect(text).toMatch(/^quorumbeat_verdict\{state="healthy"\} 1$/m)
+    expect(text).toMatch(/^quorumbeat_next_failure\{outcome="survived"\} 1$/m)
+    expect(text).toMatch(/^quorumbeat_service_nowhere\{.*\} 0$/m)
     expect(text).toMatch(/^quorumbeat_ring_members 3$/m)
     expect(text).toMatch(new RegExp(`^quorumbeat_service_active\\{.*owner="${lab.owner().node}"\\} 1$`, "m"))
     expect(text).toMatch(/^ha_cluster_corosync_quorum_votes\{type="quorum"\} 2$/m)
@@ -140,7 +143,7 @@ describe("quorumbeat check", () => {
     const { runtimeDirectory } = lab.agent("a1").node
     const { status, stdout } = check(runtimeDirectory)
     expect(stdout).toMatch(
-      /^QUORUMBEAT OK - 3 of 3 nodes, quorum, 1 of 1 services running \| 'nodes'=3;3:;;0;3 /,
+      /^QUORUMBEAT OK - 3 of 3 nodes, quorum, 1 of 1 services running, next failure survived \| 'nodes'=3;3:;;0;3 /,
     )
     expect(status).toBe(0)
     const missing = check(join(runtimeDirectory, "nowhere"))

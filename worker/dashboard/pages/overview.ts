@@ -38,11 +38,12 @@ export function overview(data: Overview, options: OverviewOptions): Element {
 const verdictWords: Readonly<Record<Verdict["kind"], string>> = {
   healthy: "Healthy",
   degraded: "Degraded",
+  "service-down": "Degraded: a service is down",
   "no-rights": "No quorum: services may not run here",
   hangs: "The agent is not responding",
 }
 
-function verdictBox({ kind, problems, next }: Verdict): Element {
+function verdictBox({ kind, problems, next, standby = [] }: Verdict): Element {
   const tone = kind === "healthy" ? "good" : kind === "degraded" ? "between" : "bad"
   return h(
     "section",
@@ -57,6 +58,7 @@ function verdictBox({ kind, problems, next }: Verdict): Element {
             h("li", null, text, fix === undefined ? undefined : h("span", { class: "fix" }, fix)),
           ),
         ),
+    standby.length === 0 ? undefined : h("p", null, h("strong", null, "Standby site: "), standby.join("; ")),
     next.length === 0 ? undefined : h("p", null, h("strong", null, "Next failure: "), next.join("; ")),
   )
 }

@@ -36,6 +36,7 @@ const toneByState: Readonly<Record<string, Tone>> = {
   ...{ running: "good", alive: "good", up: "good", ok: "good", own: "good", heard: "good", held: "good" },
   ...{ stopped: "between", starting: "between", stopping: "between", init: "between", suspect: "between" },
   ...{ late: "between", unknown: "between", "never-heard": "between", "not-held": "between" },
+  elsewhere: "good",
 }
 
 export function stateBadge(state: string): Element {

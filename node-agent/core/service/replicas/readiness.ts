@@ -96,7 +96,7 @@ export function notInSync(node: ServiceState, service: ServiceConfig, sites: rea
 const reasonMax = 160
 
 /** Why the site would not start the service, even on an eligible node. */
-function heldBack(node: ServiceState, service: ServiceConfig, now: Instant): Unreadiness | undefined {
+export function heldBack(node: ServiceState, service: ServiceConfig, now: Instant): Unreadiness | undefined {
   const { site } = node.self
   const record = node.ordered.services.find((each) => each.service === service.name)
   if (!hasQuorum(node, now)) return { cause: "no-quorum", reason: `${site} has no quorum` }
@@ -111,7 +111,7 @@ function heldBack(node: ServiceState, service: ServiceConfig, now: Instant): Unr
 }
 
 /** Ignores the data, because the node is in sync and reports its position only once the primary is gone. */
-function obstacleOn(
+export function obstacleOn(
   node: ServiceState,
   service: ServiceConfig,
   id: NodeId,

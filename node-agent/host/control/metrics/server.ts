@@ -2,11 +2,13 @@
 import type { Server, ServerResponse } from "node:http"
 import type { ClusterConfig, UdpAddress } from "../../../../protocol/configuration/cluster.ts"
 import { exposition, expositionType } from "../../../../protocol/exposition.ts"
+import type { VerdictSummary } from "../../../../protocol/verdict.ts"
 import { createHttpServer } from "../../http/http-server.ts"
 import type { StatusReport } from "../messages.ts"
 import { corosyncMetrics } from "./corosync-metrics.ts"
 import { Counters } from "./counters.ts"
 import { nodeMetrics } from "./node-metrics.ts"
+import { verdictMetrics } from "./verdict-metrics.ts"
 
 /** Time in ms before retrying an address that could not be bound. It may be configured later. */
 const retry = 10_000
@@ -14,6 +16,7 @@ const retry = 10_000
 export class MetricsServer {
   readonly #server: Server
   readonly #counters = new Counters()
+  readonly #judge: (report: StatusReport) => VerdictSummary
   #report: StatusReport | undefined
   #faults: ReadonlySet<string> = new Set()
   #again: NodeJS.Timeout | undefined
@@ -22,8 +25,14 @@ export class MetricsServer {
   #configuration: ClusterConfig
 
   /** `unusable` is called if the address cannot be bound, and again only if the reason changes. */
-  constructor(address: UdpAddress, configuration: ClusterConfig, unusable: (reason: string) => void) {
+  constructor(
+    address: UdpAddress,
+    configuration: ClusterConfig,
+    judge: (report: StatusReport) => VerdictSummary,
+    unusable: (reason: string) => void,
+  ) {
     this.#configuration = configuration
+    this.#judge = judge
     this.#server = createHttpServer({
       bodyBytesMax: 0,
       serve: ({ method, path }, response) => {
@@ -63,7 +72,8 @@ export class MetricsServer {
     this.#server.closeAllConnections()
   }
 
-  #text({ status, host }: StatusReport): string {
+  #text(report: StatusReport): string {
+    const { status, host } = report
     const known = {
       status,
       host,
@@ -71,7 +81,11 @@ export class MetricsServer {
       counters: this.#counters,
       faults: this.#faults,
     }
-    return exposition([...nodeMetrics(known), ...corosyncMetrics(known)])
+    return exposition([
+      ...nodeMetrics(known),
+      ...verdictMetrics(this.#judge(report)),
+      ...corosyncMetrics(known),
+    ])
   }
 }
 

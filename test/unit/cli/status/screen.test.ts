@@ -70,7 +70,7 @@ describe("the first lines", () => {
     const services = status.services.map((service) => ({ ...service, state: "starting" }))
     const lines = linesOf(answerWith({ ...status, services, maintenance: true }))
     expect(lines.slice(1, 6)).toEqual([
-      "degraded",
+      "degraded: a service is down",
       "",
       "services       service ledger is starting on n1",
       "faults         the site is in maintenance",

@@ -1,0 +1,65 @@
+/** Where the services run, also as seen from a site that does not hold their ticket. */
+import type { Whereabouts } from "../../../protocol/verdict.ts"
+import type { StandbySite } from "../../core/service/standby-site.ts"
+import type { NodeStatus } from "../../core/status.ts"
+
+type Ticket = NodeStatus["rights"]["mandates"][number]
+
+/**
+ * The tickets of services that no site is known to hold. `holder` alone is not enough: it may be left from
+ * the witness's last reply, or from this site's vote for itself.
+ */
+export function lostTickets({ rights, services, sites, witness }: NodeStatus): readonly Ticket[] {
+  const isLost = ({ held, holder, holder_heard, pledged_to }: Ticket): boolean => {
+    if (holder === undefined) return true
+    if (held || holder_heard !== false || witness.state === "ok") return false
+    return !sites.some(({ name, state }) => name === pledged_to && state === "alive")
+  }
+  return (rights.mandates ?? []).filter(
+    (each) => isLost(each) && services.some(({ ticket }) => ticket === each.ticket),
+  )
+}
+
+export function whereaboutsIn(status: NodeStatus): readonly Whereabouts[] {
+  const lost = lostTickets(status)
+  return status.services.map(({ name, ticket, state, down, expected, active_site: site }): Whereabouts => {
+    if (state === "running") return { name, runs: "here" }
+    // A copy that another site cannot stop must not hide that this site fails to start the service.
+    if (down || expected === true) return { name, runs: "nowhere" }
+    if (site !== undefined) return { name, runs: "elsewhere", site }
+    if (lost.some((each) => each.ticket === ticket)) return { name, runs: "nowhere" }
+    // Only the site with the ticket knows whether an operator has stopped the service.
+    const isOurs =
+      status.rights.mandates?.find((each) => each.ticket === ticket)?.held ?? status.sites.length < 2
+    return { name, runs: isOurs && expected === false ? "stopped" : "unknown" }
+  })
+}
+
+/** One line for each other site that runs services, and for each ticket whose services are not reported. */
+export function elsewhereLines({ rights, services }: NodeStatus): readonly string[] {
+  const lines = new Map<string, string[]>()
+  for (const { name, ticket, active_site: site, standby_site: standby } of services) {
+    const { held, holder } = rights.mandates.find((each) => each.ticket === ticket) ?? {}
+    const isAway = standby !== undefined && held === false && holder !== undefined
+    if (site === undefined && !isAway) continue
+    const place = site === undefined ? `not reported as active by site ${holder}` : `active at site ${site}`
+    lines.set(place, [...(lines.get(place) ?? []), name])
+  }
+  return [...lines].map(([place, names]) => `${names.join(", ")}: ${place}`)
+}
+
+/** Whether this site would take over the services whose ticket it does not hold. */
+export function standbyLines({ services }: NodeStatus): readonly string[] {
+  const lines = new Map<string, StandbySite & { readonly names: readonly string[] }>()
+  for (const { name, standby_site: standby } of services) {
+    if (standby === undefined) continue
+    const key = `${standby.readiness} ${standby.reason}`
+    lines.set(key, { ...standby, names: [...(lines.get(key)?.names ?? []), name] })
+  }
+  return [...lines.values()].map(
+    ({ readiness, reason, names }) =>
+      `${readinessWords[readiness]} to take over ${names.join(", ")}${reason === undefined ? "" : `: ${reason}`}`,
+  )
+}
+
+const readinessWords = { ready: "ready", "not-ready": "NOT READY", unknown: "not known to be ready" } as const
