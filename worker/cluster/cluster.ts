@@ -195,13 +195,14 @@ export class ClusterWitness extends DurableObject<Environment> {
     const { known } = this.#store
     if (known === undefined) return undefined
     this.#noteCall()
-    const watch = withTimes(known.record.watch, await this.#alarm.armed(), known.configuration)
+    const armed = await this.#alarm.armed()
+    const watch = withTimes(known.record.watch, armed, known.configuration)
     const record = { ...known.record, watch }
     const events = this.#tables.newestEvents(eventsShown).map(({ json }): unknown => JSON.parse(json))
     const notifications = this.#alerts.tables.newestNotifications(eventsShown)
     const incidents = this.#alerts.incidents.all
     return JSON.stringify(
-      describeCluster({ ...known, record, events, incidents, notifications }, readClock()),
+      describeCluster({ ...known, record, armed, events, incidents, notifications }, readClock()),
     )
   }
 

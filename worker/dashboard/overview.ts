@@ -27,7 +27,8 @@ export interface Overview {
 }
 
 export interface Verdict {
-  readonly kind: VerdictState
+  /** Only at the witness: `unknown` without any recent report, `silent` if the services' site is silent. */
+  readonly kind: VerdictState | "unknown" | "silent"
   readonly problems: readonly Problem[]
   /** The effects of the next failure. */
   readonly next: readonly string[]

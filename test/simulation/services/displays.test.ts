@@ -4,6 +4,7 @@ import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
 import { judge } from "../../../node-agent/cli/status/verdict.ts"
+import { updateHealth } from "../../../node-agent/core/step/step.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { verdictMetrics } from "../../../node-agent/host/control/metrics/verdict-metrics.ts"
@@ -46,12 +47,8 @@ const cases: readonly Case[] = [
     ...{ state: "healthy", outcome: "survived", nowhere: 0 },
   },
   {
-    ...{ title: "the successor has not tried the witness since its restart", layout: "1x2", at: 1 },
-    done: (world) => {
-      world.kill(2)
-      world.run(5_000)
-      world.start(2)
-    },
+    ...{ title: "the successor does not know whether it reaches the witness", layout: "1x2", at: 1 },
+    done: (world) => updateHealth(world.core(2), { uplink: "unknown" }),
     ...{ state: "healthy", outcome: "unknown", nowhere: 0 },
     says: ["if n1 is lost", "the path to the witness has not been confirmed"],
   },

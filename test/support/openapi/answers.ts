@@ -122,7 +122,14 @@ const Cluster = v.strictObject({
   witness: text,
   configuration: v.looseObject({ version: count, checksum: text, sites: v.array(text) }),
   leases: v.array(Lease),
-  sites: v.array(v.strictObject({ site: text, state: text, last_heard_at_ms: v.optional(time) })),
+  sites: v.array(
+    v.strictObject({
+      site: text,
+      state: text,
+      last_heard_at_ms: v.optional(time),
+      assumed: v.optional(v.boolean()),
+    }),
+  ),
   nodes: v.array(
     v.strictObject({
       node: count,

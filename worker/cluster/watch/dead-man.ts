@@ -71,6 +71,14 @@ export function withTimes(
   return { ...watch, sites: Object.fromEntries(sites) }
 }
 
+/** No site has posted after this time, or the alarm would have been postponed. Undefined for other alarms. */
+export function noPostAfter(
+  alarm: number | undefined,
+  { dead_man_ms: deadMan }: WitnessConfiguration,
+): WallTime | undefined {
+  return alarm !== undefined && isDeadMan(alarm) ? wallTime(alarm - deadMan) : undefined
+}
+
 function wholeSecond(time: number): WallTime {
   return wallTime(Math.ceil(time / second) * second)
 }

@@ -16,7 +16,7 @@ import { nameOfNode } from "../../alerts/places.ts"
 import type { WitnessConfiguration } from "../../arbiter/configuration.ts"
 import type { Watch } from "./sites.ts"
 
-/** The part of a site's latest report that is kept for incidents only. */
+/** The part of a site's latest report that is kept for incidents and the overview. */
 export interface SiteReport {
   /** The node that sent it, and when it arrived. */
   readonly node: NodeId
@@ -26,6 +26,8 @@ export interface SiteReport {
   /** The tickets that the site holds, and the services that it runs. */
   readonly tickets: readonly string[]
   readonly services: readonly string[]
+  /** All services of its configuration. Missing in records from older versions. */
+  readonly configured?: readonly string[] | undefined
   /** By node: whether it reaches the witness, as far as the site knows. */
   readonly uplinks: Readonly<Record<number, "ok" | "failing">>
 }
@@ -41,6 +43,7 @@ export function siteReport({ node, state }: Summary, now: WallTime): SiteReport 
     hears: state.hears,
     tickets: held.map(({ ticket }) => ticket),
     services: state.services.filter((each) => each.state === "running").map((each) => each.name),
+    configured: state.services.map((each) => each.name),
     uplinks: Object.fromEntries(uplinks),
   }
 }

@@ -34,6 +34,8 @@ export interface SiteWatch {
   readonly kind: "heard" | "recalled" | "assumed" | "silent"
   /** When the site was last heard. For `assumed`: when the additional period began. */
   readonly at: WallTime
+  /** Set while `at` is only assumed: the last time at which the site is known to have been heard. */
+  readonly knownAt?: WallTime | undefined
   /** Ring sequence of the membership that reports for the site. In a split site, only one half does. */
   readonly speaker: number
   readonly speakerAt: WallTime
@@ -146,7 +148,7 @@ function noteHeard(
     const known = sites[other]
     if (known === undefined || other === site) return []
     if (known.kind === "silent") events.push(siteBack(other, known.at, now))
-    return [[other, { ...known, kind: "heard" as const, at: now }] as const]
+    return [[other, { ...known, kind: "heard" as const, at: now, knownAt: undefined }] as const]
   })
   return { sites: { ...sites, ...Object.fromEntries(heard) }, events }
 }
@@ -159,7 +161,7 @@ export function checkSilence(watch: Watch, configuration: WitnessConfiguration, 
     const known = sites[site]
     if (known === undefined || known.kind === "silent" || now - known.at < configuration.dead_man_ms) continue
     if (known.kind === "recalled") {
-      sites[site] = { ...known, kind: "assumed", at: now }
+      sites[site] = { ...known, kind: "assumed", at: now, knownAt: known.at }
       continue
     }
     sites[site] = { ...known, kind: "silent" }

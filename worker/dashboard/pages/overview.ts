@@ -18,7 +18,15 @@ export function overview(data: Overview, options: OverviewOptions): Element {
     verdictBox(data.verdict),
     section(
       "Services",
-      services.length === 0 ? h("p", null, "The cluster has no services.") : undefined,
+      services.length === 0
+        ? h(
+            "p",
+            null,
+            data.verdict.kind === "unknown"
+              ? "No services have been reported."
+              : "The cluster has no services.",
+          )
+        : undefined,
       h("ul", { class: "cards" }, ...services.map((service) => serviceCard(service, options))),
     ),
     section("Nodes", h("ul", { class: "cards" }, ...nodes.map((node) => nodeCard(node, options)))),
@@ -41,10 +49,12 @@ const verdictWords: Readonly<Record<Verdict["kind"], string>> = {
   "service-down": "Degraded: a service is down",
   "no-rights": "No quorum: services may not run here",
   hangs: "The agent is not responding",
+  unknown: "Unknown: no site has a recent report",
+  silent: "Not reporting: services may be down",
 }
 
 function verdictBox({ kind, problems, next, standby = [] }: Verdict): Element {
-  const tone = kind === "healthy" ? "good" : kind === "degraded" ? "between" : "bad"
+  const tone = kind === "healthy" ? "good" : kind === "degraded" || kind === "unknown" ? "between" : "bad"
   return h(
     "section",
     { class: `verdict ${tone}`, "aria-label": "Verdict" },

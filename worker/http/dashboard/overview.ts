@@ -1,5 +1,5 @@
 /** Converts the witness's description of a cluster to the data that the pages show. */
-import type { NodeRow, Overview } from "../../dashboard/overview.ts"
+import type { NodeRow, Overview, ServiceRow, SiteRow, Verdict } from "../../dashboard/overview.ts"
 
 /** The fields of `GET /v1/clusters/:cluster` that the pages use. */
 export interface Described {
@@ -18,6 +18,8 @@ export interface Described {
     readonly site: string
     readonly state: string
     readonly last_heard_at_ms?: number
+    /** The witness has lost track of the site's keepalives, and waits one more period. */
+    readonly assumed?: boolean
   }[]
   readonly nodes: readonly {
     readonly node: number
@@ -32,6 +34,8 @@ export interface Described {
     readonly site?: string
   }[]
   readonly incidents: readonly {
+    readonly kind: string
+    readonly subject: string
     readonly title: string
     readonly state: string
     readonly severity: string
@@ -49,42 +53,61 @@ export interface DescribedEvent {
 
 /** When any site was last heard. */
 export function heardAt({ sites }: Described): number | undefined {
-  const times = sites.flatMap(({ last_heard_at_ms: at }) => (at === undefined ? [] : [at]))
+  const times = sites.flatMap((site) => siteRow(site).heardAt ?? [])
   return times.length === 0 ? undefined : Math.max(...times)
 }
 
+function siteRow({ site, state, last_heard_at_ms, assumed }: Described["sites"][number]): SiteRow {
+  return assumed === true
+    ? { name: site, state: "unknown", heardAt: undefined }
+    : { name: site, state, heardAt: last_heard_at_ms }
+}
+
+/** Whether the site's last report still describes the present. */
+const isReporting = ({ state }: SiteRow): boolean => state === "heard" || state === "late"
+
 export function overviewOf(described: Described): Overview {
-  const { cluster, configuration, leases, sites, nodes, services, incidents } = described
+  const { cluster, configuration, leases, nodes } = described
   const nameOf = (id: number): string =>
     configuration.nodes.find(({ node }) => node === id)?.name ?? String(id)
-  const open = incidents.filter(({ state, severity }) => state !== "pending" && severity !== "info")
+  const sites = described.sites.map(siteRow)
+  const reporting = sites.filter(isReporting).map(({ name }) => name)
+  // A clearing incident is over, and only waits to see whether it recurs.
+  const open = described.incidents.filter(
+    ({ state, severity }) => (state === "open" || state === "acknowledged") && severity !== "info",
+  )
+  const services = described.services.map(({ name, state, owner, site }): ServiceRow => {
+    const row = { name, ticket: "", next: undefined, replicas: [], targets: [], maintenance: false }
+    const on = owner === undefined ? undefined : nameOf(owner)
+    const source = site ?? nodes.find(({ node }) => node === owner)?.site
+    if (source === undefined ? reporting.length === 0 : !reporting.includes(source)) {
+      const remarks = [`last reported as ${state}${on === undefined ? "" : ` on ${on}`}`]
+      return { ...row, state: "unknown", owner: undefined, remarks }
+    }
+    if (state !== "running" && open.some((each) => each.kind === "service-blocked" && isAbout(each, name)))
+      return { ...row, state: "blocked", owner: undefined, remarks: [] }
+    return { ...row, state, owner: on, remarks: site === undefined ? [] : [`at site ${site}`] }
+  })
   return {
     cluster,
     from: "the witness",
     verdict: {
-      kind: open.length === 0 ? "healthy" : "degraded",
-      problems: open.map(({ title, state }) => ({
-        text: state === "acknowledged" ? `${title} (acknowledged)` : title,
-        fix: undefined,
-      })),
-      next: [],
+      kind: kindOf(described, { sites, services, open }),
+      problems: [
+        ...open.map(({ title, state }) => (state === "acknowledged" ? `${title} (acknowledged)` : title)),
+        ...sites.flatMap((site) => siteProblem(site, open)),
+      ].map((text) => ({ text, fix: undefined })),
+      next: ["unknown to the witness: run quorumbeat status on a node"],
     },
-    services: services.map(({ name, state, owner, site }) => ({
-      ...{ name, state, ticket: "", next: undefined, replicas: [], targets: [], maintenance: false },
-      owner: owner === undefined ? undefined : nameOf(owner),
-      remarks: site === undefined ? [] : [`at site ${site}`],
-    })),
+    services,
     nodes: nodes.map(
       ({ node, site, state, last_heard_at_ms }): NodeRow => ({
-        ...{ id: node, name: nameOf(node), site, state, heardAt: last_heard_at_ms },
+        ...{ id: node, name: nameOf(node), site, heardAt: last_heard_at_ms },
+        state: reporting.includes(site) ? state : "unknown",
         ...{ standby: false, needsConfirmation: false, isHere: false },
       }),
     ),
-    sites: sites.map(({ site, state, last_heard_at_ms }) => ({
-      name: site,
-      state,
-      heardAt: last_heard_at_ms,
-    })),
+    sites,
     // Tickets are not shown for a single site, because no other site competes for them.
     tickets: leases.flatMap(({ name, epoch, holder }) =>
       sites.length > 1 && name.startsWith("mandate:")
@@ -96,4 +119,33 @@ export function overviewOf(described: Described): Overview {
     links: [],
     addresses: [],
   }
+}
+
+type Incidents = Described["incidents"]
+
+const isAbout = ({ subject }: Incidents[number], service: string): boolean => subject === `service ${service}`
+
+function siteProblem(site: SiteRow, open: Incidents): readonly string[] {
+  const hasIncident = open.some(
+    ({ kind, subject }) => kind === "site-silent" && subject === `site ${site.name}`,
+  )
+  if (isReporting(site) || hasIncident) return []
+  return [`site ${site.name} ${site.state === "never-heard" ? "has never reported" : "has no recent report"}`]
+}
+
+/** The absence of incidents is health only while every site is reporting. */
+function kindOf(
+  described: Described,
+  { sites, services, open }: Pick<Overview, "sites" | "services"> & { readonly open: Incidents },
+): Verdict["kind"] {
+  const silent = sites.filter(({ state }) => state === "silent").map(({ name }) => name)
+  if (!sites.some(isReporting)) return silent.length > 0 ? "silent" : "unknown"
+  if (described.services.some(({ site }) => site !== undefined && silent.includes(site))) return "silent"
+  const idle = services.filter(({ state }) => state !== "running" && state !== "unknown")
+  const hasNoRights = open.some(({ kind }) => kind === "voice-lost" || kind === "mandate-lost")
+  const isDown =
+    idle.some(({ name, state }) => state === "failed" || open.some((each) => isAbout(each, name))) ||
+    (hasNoRights && idle.length > 0 && idle.length === services.length)
+  if (isDown) return "service-down"
+  return open.length === 0 && sites.every(isReporting) ? "healthy" : "degraded"
 }
