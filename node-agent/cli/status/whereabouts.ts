@@ -1,6 +1,6 @@
 /** Where the services run, also as seen from a site that does not hold their ticket. */
 import type { Whereabouts } from "../../../protocol/verdict.ts"
-import type { StandbySite } from "../../core/service/standby-site.ts"
+import type { StandbySite } from "../../core/service/coordinator/standby-site.ts"
 import type { NodeStatus } from "../../core/status.ts"
 
 type Ticket = NodeStatus["rights"]["mandates"][number]

@@ -2,17 +2,17 @@
  * Whether this site would take over a service if the site that holds its ticket were lost now. Informational
  * only: no right depends on it.
  */
-import type { ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { isWitnessVoter, ticketMajority } from "../../../protocol/configuration/votes.ts"
-import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
-import type { Instant, NodeId, SiteId } from "../../../protocol/units.ts"
-import { witnessDoubt, witnessTrouble } from "../quorum/witness-trouble.ts"
-import { obstacleIn } from "../replicated/cause.ts"
-import { nameOf } from "../step/step.ts"
-import { isHeard, siteOf } from "../ticket/in-sync-sites.ts"
-import { type Exclusion, excludedText } from "./coordinator/reasons.ts"
-import { heldBack, obstacleOn, readinessHere, sitesOfTicket } from "./replicas/readiness.ts"
-import type { ServiceState } from "./state.ts"
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { isWitnessVoter, ticketMajority } from "../../../../protocol/configuration/votes.ts"
+import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
+import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
+import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
+import { obstacleIn } from "../../replicated/cause.ts"
+import { nameOf } from "../../step/step.ts"
+import { isHeard, siteOf } from "../../ticket/in-sync-sites.ts"
+import { heldBack, obstacleOn, readinessHere, sitesOfTicket } from "../replicas/readiness.ts"
+import type { ServiceState } from "../state.ts"
+import { type Exclusion, excludedText } from "./reasons.ts"
 
 export interface StandbySite {
   readonly readiness: "ready" | "not-ready" | "unknown"

@@ -1,10 +1,10 @@
 /** The witness's overview shows what is current, and says so if it does not know. */
 import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
-import { epoch, incarnation, nodeId, serviceName, wallTime } from "../../protocol/units.ts"
-import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
-import { type Described, overviewOf } from "../../worker/http/dashboard/overview.ts"
-import { TestCluster } from "./witness-client.ts"
+import { epoch, incarnation, nodeId, serviceName, wallTime } from "../../../protocol/units.ts"
+import type { ReportedEvent } from "../../../protocol/witness/summaries.ts"
+import { type Described, overviewOf } from "../../../worker/http/dashboard/overview.ts"
+import { TestCluster } from "../witness-client.ts"
 
 const start = Date.UTC(2040, 0, 1)
 beforeEach(() => void vi.useFakeTimers({ toFake: ["Date"], now: start }))
