@@ -23,6 +23,8 @@ interface Case {
   readonly layout: LayoutName
   /** Done to a whole cluster in which node 1 runs the service. */
   readonly done?: (world: World) => void
+  /** Time in ms until the status is read. The default lets the cluster settle. */
+  readonly wait?: number
   /** The node that is asked, and the age of its status. */
   readonly at: number
   readonly age?: number
@@ -47,7 +49,7 @@ const cases: readonly Case[] = [
     ...{ state: "healthy", outcome: "survived", nowhere: 0 },
   },
   {
-    ...{ title: "the successor does not know whether it reaches the witness", layout: "1x2", at: 1 },
+    ...{ title: "the successor does not know whether it reaches the witness", layout: "1x2", at: 2, wait: 0 },
     done: (world) => updateHealth(world.core(2), { uplink: "unknown" }),
     ...{ state: "healthy", outcome: "unknown", nowhere: 0 },
     says: ["if n1 is lost", "the path to the witness has not been confirmed"],
@@ -114,7 +116,7 @@ test.each(cases)("$title: $state, next failure $outcome", (each) => {
   expect(world.runUntil(() => world.active("ledger").includes(nodeId(1)), 20_000)).toBe(true)
   world.run(10_000)
   each.done?.(world)
-  world.run(30_000)
+  world.run(each.wait ?? 30_000)
   const status = statusOf(world.core(each.at), localTime(world.host(each.at), world.now))
   const answer = {
     age_ms: each.age ?? 0,
