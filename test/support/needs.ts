@@ -25,6 +25,7 @@ const withNamespaces = [
   ...["old-addresses", "gate-podman", "many-addresses"],
   ...["address-changes", "dashboard", "docs", "failover", "gate", "gate-forwarding", "haproxy", "hosts"],
   "copies",
+  "doctor",
   "driver-contract",
   "gate-translation",
   "interrupted-run",
@@ -125,7 +126,7 @@ export const needs: readonly Need[] = [
   program("busybox", "busybox-static", ["gate-podman", "watchdog"]),
   program("podman", "podman", ["gate-podman"]),
   program("crun", "crun", ["gate-podman"]),
-  program("iptables", "iptables", ["gate-podman"]),
+  program("iptables", "iptables", ["doctor", "gate-podman"]),
   program("cpio", "cpio", ["watchdog"]),
   program("xz", "xz-utils", ["watchdog"]),
   {

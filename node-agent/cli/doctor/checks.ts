@@ -4,14 +4,17 @@ import { clusterChecks } from "./checks/cluster.ts"
 import { hardwareChecks } from "./checks/hardware.ts"
 import { interfaceChecks } from "./checks/interfaces.ts"
 import { loadChecks } from "./checks/load.ts"
+import { peerChecks } from "./checks/peers.ts"
+import { serviceChecks } from "./checks/services.ts"
 import { spareChecks } from "./checks/spares.ts"
 import { timeChecks } from "./checks/time.ts"
 import { trafficChecks } from "./checks/traffic.ts"
 
 export const groups: Readonly<Record<string, readonly Check[]>> = {
-  network: [...interfaceChecks, ...spareChecks, ...trafficChecks],
+  network: [...interfaceChecks, ...spareChecks, ...peerChecks, ...trafficChecks],
   time: timeChecks,
   machine: [...hardwareChecks, ...loadChecks],
+  services: serviceChecks,
   cluster: clusterChecks,
 }
 

@@ -8,7 +8,7 @@ import { command, unknownWord } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { defaultPaths } from "../paths.ts"
 import { aligned, definitions } from "../table.ts"
-import type { Check, Finding } from "./check.ts"
+import { type Check, type Finding, resultOf } from "./check.ts"
 import { checks, groups } from "./checks.ts"
 import { type Machine, machineAt } from "./machine.ts"
 import { differencesBetween, findingsOfOthers, type NodeFindings } from "./other-nodes.ts"
@@ -22,7 +22,8 @@ export interface Row extends Finding {
 export const doctor = command("doctor", {
   summary: "check this machine and its cluster for problems that endanger a failover",
   about: `Checks this machine and its cluster for problems that delay heartbeats, lose frames or endanger the next failover. Each
-  finding says why it matters and how to fix it. Checks that do not apply are skipped. Run it as root, or it sees less.`,
+  finding says why it matters and how to fix it. A check that could not tell is shown as UNKNOWN. Checks that do not apply
+  are skipped. Run it as root, or it sees less.`,
   options: {
     "before-join": { about: "the machine is not a node yet: check all its network interfaces" },
     all: {
@@ -47,12 +48,16 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
     const agent = answer instanceof CommandFailure ? undefined : answer
     const rows = await rowsOf(
       chosen,
-      machineAt("/", {
-        node,
-        agent: node && agent,
-        isForbidden: answer instanceof Forbidden,
-        stateDirectory: values["state-dir"],
-      }),
+      machineAt(
+        "/",
+        {
+          node,
+          agent: node && agent,
+          isForbidden: answer instanceof Forbidden,
+          stateDirectory: values["state-dir"],
+        },
+        values["runtime-dir"],
+      ),
     )
     if (values.all) {
       if (answer instanceof CommandFailure) throw answer
@@ -64,7 +69,8 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
         show,
       )
     }
-    show(rows, () => linesOf(rows))
+    const skipped = values.only.filter((id) => !rows.some((row) => row.id === id))
+    show(rows, () => [...skipped.map((id) => `${id} does not apply here`), ...linesOf(rows)])
     return rows.some(({ verdict }) => verdict === "fail") ? exitStatus.failed : exitStatus.done
   },
 })
@@ -72,13 +78,16 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
 /** A node that does not answer is treated as a failed check. */
 function printAll(all: readonly NodeFindings[], show: Show): number {
   const differences = differencesBetween(all)
+  const isComplete = all.every(({ rows }) => typeof rows !== "string")
   show({ nodes: all, differences }, () => [
     ...all.flatMap(({ node, rows }) => [
       `${node}:`,
       ...(typeof rows === "string" ? [`FAIL  ${rows}`] : linesOf(rows, "faults")),
       "",
     ]),
-    differences.length === 0 ? "No check differs between the nodes." : "Differences between nodes:",
+    differences.length === 0
+      ? `No check differs between the nodes${isComplete ? "" : " that answered"}.`
+      : "Differences between nodes:",
     ...differences.map((difference) => `  ${difference}`),
   ])
   const hasPassed = ({ rows }: NodeFindings): boolean =>
@@ -116,15 +125,15 @@ export async function rowsOf(chosen: readonly Check[], machine: Machine): Promis
 
 function linesOf(rows: readonly Row[], which: "all" | "faults" = "all"): readonly string[] {
   const shown = rows.filter(({ verdict }) => which === "all" || verdict !== "pass")
-  const count = (wanted: string): number => rows.filter(({ verdict }) => verdict === wanted).length
+  const count = (wanted: string): number => rows.filter((row) => resultOf(row) === wanted).length
   return [
     ...aligned(
-      shown.flatMap(({ id, verdict, found, fix, why }) => [
-        [verdict === "pass" ? "pass" : verdict.toUpperCase(), id, found],
-        ...(fix === undefined ? [] : [why, `-> ${fix}`].map((advice) => ["", "", advice])),
+      shown.flatMap((row) => [
+        [row.verdict === "pass" ? "pass" : resultOf(row).toUpperCase(), row.id, row.found],
+        ...(row.fix === undefined ? [] : [row.why, `-> ${row.fix}`].map((advice) => ["", "", advice])),
       ]),
     ),
     ...(shown.length === 0 ? [] : [""]),
-    `${count("pass")} passed, ${count("warn")} with a warning, ${count("fail")} failed`,
+    `${count("pass")} passed, ${count("warn")} with a warning, ${count("fail")} failed, ${count("unknown")} unknown`,
   ]
 }

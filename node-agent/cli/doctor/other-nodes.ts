@@ -1,6 +1,7 @@
 /** Runs the checks on the other nodes through their agents, and compares the results. */
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { askNode } from "../questions.ts"
+import { resultOf } from "./check.ts"
 import type { Row } from "./doctor.ts"
 
 export interface NodeFindings {
@@ -26,6 +27,12 @@ export function findingsOfOthers(
 /** Checks whose findings should be identical on all nodes, even when they pass. */
 const alike = ["kernel", "cpu-governor"]
 
+/** What is compared of a finding. Interface names may differ between nodes, but their MTUs should not. */
+function comparedOf(row: Row): string {
+  if (row.id === "mtu") return /MTU \d+/.exec(row.found)?.[0] ?? resultOf(row)
+  return alike.includes(row.id) ? row.found : resultOf(row)
+}
+
 /** One line for each check whose verdict or finding differs between nodes. */
 export function differencesBetween(all: readonly NodeFindings[]): readonly string[] {
   const answered = all.flatMap(({ node, rows }) => (typeof rows === "string" ? [] : [{ node, rows }]))
@@ -33,7 +40,7 @@ export function differencesBetween(all: readonly NodeFindings[]): readonly strin
   return [...ids].flatMap((id) => {
     const words = answered.map(({ node, rows }) => {
       const own = rows.filter((row) => row.id === id)
-      const verdicts = own.map(({ verdict, found }) => (alike.includes(id) ? found : verdict))
+      const verdicts = own.map(comparedOf)
       return { node, text: [...new Set(verdicts)].toSorted().join("; ") || "does not apply" }
     })
     if (new Set(words.map(({ text }) => text)).size < 2) return []

@@ -55,7 +55,11 @@ type Outcome =
   | { readonly id: number; readonly echoes: readonly (Echo | undefined)[]; readonly refusal: undefined }
   | { readonly refusal: string }
 
-async function pingOnce({ runtimeDirectory, node, size }: Series): Promise<Outcome> {
+export async function pingOnce({
+  runtimeDirectory,
+  node,
+  size,
+}: Omit<Series, "count" | "interval">): Promise<Outcome> {
   const result = await askCore(runtimeDirectory, { kind: "ping", node, size })
   if (result.kind === "refused") return { refusal: result.message }
   if (result.ping === undefined)

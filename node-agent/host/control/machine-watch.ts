@@ -23,6 +23,7 @@ export interface MachineWatchOptions {
 interface Row {
   readonly id: string
   readonly verdict: string
+  readonly unknown?: boolean
   readonly found: string
 }
 
@@ -47,7 +48,10 @@ export class MachineWatch {
   async #look(): Promise<void> {
     const rows = rowsIn(await this.#options.check())
     if (rows === undefined) return
-    const wrong = rows.filter(({ verdict }) => verdict !== "pass")
+    // A check that could not tell neither raises a fault nor clears one.
+    const wrong = rows.filter(({ id, verdict, unknown }) =>
+      unknown ? this.faults.has(id) : verdict !== "pass",
+    )
     const now = new Set(wrong.map(({ id }) => id))
     const lasting = new Set([...now].filter((id) => this.#seen.has(id)))
     for (const id of lasting) {

@@ -1,6 +1,6 @@
 /** Checks that the cluster as a whole survives the failures that it is designed for. */
 import { judge, type Problem } from "../../status/verdict.ts"
-import { type Check, type Finding, fail, faultsOr, pass, warn } from "../check.ts"
+import { type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 
 const seeStatus = "quorumbeat status"
 
@@ -16,14 +16,19 @@ export const clusterChecks: readonly Check[] = [
       if (isForbidden)
         return [warn("this user has no permission to query the agent", "sudo quorumbeat doctor")]
       if (agent === undefined) return [fail("cannot reach the agent", "systemctl start quorumbeat")]
-      return [pass(`${agent.status.node.name} is ${agent.status.membership}`)]
+      const { name } = agent.status.node
+      if (judge(agent).kind === "hangs")
+        return [warn(`the real-time process of ${name} does not respond`, seeStatus)]
+      const found = `${name} is ${agent.status.membership}`
+      return [agent.status.membership === "operational" ? pass(found) : warn(found, seeStatus)]
     },
   },
   {
     id: "cluster-faults",
     why: "An existing fault leaves less redundancy for the next failure.",
-    find: ({ agent }) => {
-      if (agent === undefined) return []
+    find: (machine) => {
+      const { agent } = machine
+      if (agent === undefined) return withAgent(machine, () => [])
       const { not_running, faults } = judge(agent)
       const down = not_running.map(({ text, fix }) => fail(text, fix ?? seeStatus))
       return faultsOr([...down, ...warnings(faults)], "none")
@@ -32,13 +37,20 @@ export const clusterChecks: readonly Check[] = [
   {
     id: "next-failure",
     why: "A cluster must survive the next failure of a node, a site or the witness.",
-    find: ({ agent }) => {
-      if (agent === undefined) return []
-      const { threats, site_loss, limits } = judge(agent)
-      const chosen =
-        limits.length === 0 ? "" : `, within the limits of this configuration: ${limits.join("; ")}`
-      return faultsOr(warnings([...threats, ...site_loss]), `survived by all services${chosen}`)
-    },
+    find: (machine) =>
+      withAgent(machine, (agent) => {
+        const { kind, not_running, threats, site_loss, limits } = judge(agent)
+        if (kind === "no-rights") return [unknown("this node has no quorum", seeStatus)]
+        if (agent.status.outlook === undefined)
+          return [unknown("the running agent is too old to report it", "systemctl restart quorumbeat")]
+        const stopped = not_running.map(({ text }) => unknown(text, seeStatus))
+        const chosen =
+          limits.length === 0 ? "" : `, within the limits of this configuration: ${limits.join("; ")}`
+        return faultsOr(
+          [...warnings([...threats, ...site_loss]), ...stopped],
+          `survived by all services${chosen}`,
+        )
+      }),
   },
   {
     id: "witness-place",
@@ -53,8 +65,15 @@ export const clusterChecks: readonly Check[] = [
         [...links, ...(wan === undefined ? [] : [wan])].some(({ host }) => addresses.includes(host)),
       )
       const elsewhere = sites.length === 1 ? "run it on another machine" : "run it at a third location"
+      if (near.length === 0 && addresses.some((address) => /^(127\.|::1$)/.test(address)))
+        return [
+          unknown(
+            `${hostname} is a loopback address, so the witness runs here or behind a tunnel`,
+            `if it runs on a node, ${elsewhere}`,
+          ),
+        ]
       return near.length === 0
-        ? [pass(`${hostname} is not one of the nodes`)]
+        ? [pass(`${hostname} is not one of the nodes' ring or WAN addresses`)]
         : [fail(`the witness runs on ${near.map(({ name }) => name).join(", ")}`, elsewhere)]
     },
   },

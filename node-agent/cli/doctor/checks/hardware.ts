@@ -1,6 +1,6 @@
 /** Kernel, memory, CPUs and watchdog. */
 import { release } from "node:os"
-import { type Check, type Finding, fail, faultsOr, pass, warn } from "../check.ts"
+import { asRoot, type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
 /** The first kernel version on which other processes cannot change the gate's tables. */
@@ -43,6 +43,11 @@ export const hardwareChecks: readonly Check[] = [
       const found = `${corrected} corrected, ${lost} uncorrected`
       if (lost > 0)
         return [fail(found, "move the services away and replace the memory module: ras-mc-ctl --summary")]
+      const isUnread = controllers.some(
+        (name) => read(`/sys/devices/system/edac/mc/${name}/ue_count`) === undefined,
+      )
+      if (isUnread && corrected === 0)
+        return [unknown("the error counters cannot be read", "ras-mc-ctl --summary")]
       return [
         corrected > 0 ? warn(found, "plan to replace the memory module: ras-mc-ctl --summary") : pass(found),
       ]
@@ -77,10 +82,11 @@ export const hardwareChecks: readonly Check[] = [
         return machine
           .list(directory)
           .filter((state) => machine.read(`${directory}/${state}/disable`) !== "1")
-          .map((state) => Number(machine.read(`${directory}/${state}/latency`) ?? 0))
+          .map((state) => Number(machine.read(`${directory}/${state}/latency`)))
       })
       if (states.length === 0) return []
       const worst = Math.max(...states)
+      if (Number.isNaN(worst)) return [unknown("a wake-up latency cannot be read", "cpupower idle-info")]
       const found = `up to ${worst} us to wake up`
       return [worst > wakeUpMax ? warn(found, `cpupower idle-set -D ${wakeUpMax}`) : pass(found)]
     },
@@ -106,11 +112,16 @@ export const hardwareChecks: readonly Check[] = [
       const own: readonly string[] = chosen.match(/\d+/g) ?? []
       if (own.length === 0) return []
       const lines = (read("/proc/interrupts") ?? "").split("\n")
+      const unlisted = interfaces
+        .filter(({ name }) => !lines.some((line) => new RegExp(`\\b${name}\\b`).test(line)))
+        .map(({ name }) => unknown(`no interrupt is named after ${name}`, "cat /proc/interrupts"))
       const faults = lines.flatMap((line): readonly Finding[] => {
         const number = /^\s*(\d+):/.exec(line)?.[1]
         const used = interfaces.find(({ name }) => new RegExp(`\\b${name}\\b`).test(line))
         const allowed = read(`/proc/irq/${number}/smp_affinity_list`)
-        if (number === undefined || used === undefined || !own.includes(allowed ?? "")) return []
+        if (number === undefined || used === undefined) return []
+        if (allowed === undefined) return [unknown(`the CPUs of interrupt ${number} cannot be read`, asRoot)]
+        if (!own.includes(allowed)) return []
         return [
           warn(
             `interrupt ${number} of ${used.name} is handled by CPU ${allowed}, which the agent uses`,
@@ -118,13 +129,17 @@ export const hardwareChecks: readonly Check[] = [
           ),
         ]
       })
-      return faultsOr(faults, "no interface sends all its interrupts to a CPU that the agent uses")
+      return faultsOr(
+        [...faults, ...unlisted],
+        "no interface sends all its interrupts to a CPU that the agent uses",
+      )
     },
   },
   {
     id: "real-time",
     why: "Without real-time scheduling, a busy machine delays heartbeats until its peers declare it down.",
-    find: ({ agent, read }) => {
+    find: (machine) => {
+      const { agent, node, read } = machine
       const scheduling = agent?.host.realtime.find(({ item }) => item === "scheduling")
       if (scheduling !== undefined) {
         const { got, asked, reason } = scheduling
@@ -138,6 +153,10 @@ export const hardwareChecks: readonly Check[] = [
             ]
       }
       const budget = Number(read("/proc/sys/kernel/sched_rt_runtime_us") ?? Number.NaN)
+      if (budget !== 0 && node !== undefined)
+        return withAgent(machine, () => [
+          unknown("the agent does not report its scheduling", "quorumbeat status --all"),
+        ])
       if (Number.isNaN(budget)) return []
       return budget === 0
         ? [
@@ -152,7 +171,8 @@ export const hardwareChecks: readonly Check[] = [
   {
     id: "watchdog",
     why: "A watchdog resets a machine that hangs, so that its services may start elsewhere.",
-    find: ({ agent, list, read }) => {
+    find: (machine) => {
+      const { agent, node, list, read } = machine
       const own = agent?.host.watchdog
       if (own?.state === "failed")
         return [
@@ -161,8 +181,9 @@ export const hardwareChecks: readonly Check[] = [
       if (own?.caused_last_boot === true)
         return [warn(`${own.device} has reset this machine`, "journalctl -b -1 -e; find out why it hung")]
       if (own !== undefined) return [pass(`${own.device} is ${own.state}, ${own.kind}`)]
+      if (node !== undefined) return node.self.watchdog === undefined ? [] : withAgent(machine, () => [])
       return list("/sys/class/watchdog").map((name) =>
-        pass(`${name} (${read(`/sys/class/watchdog/${name}/identity`) ?? "unknown"}) is not used`),
+        pass(`${name} (${read(`/sys/class/watchdog/${name}/identity`) ?? "unknown"}) is available`),
       )
     },
   },

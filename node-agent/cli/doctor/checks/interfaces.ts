@@ -1,13 +1,28 @@
 /** The interfaces that carry the ring. */
 import { datagramBytesMax } from "../../../../protocol/frames/frame.ts"
-import { type Check, type Finding, fail, faultsOr, pass, warn } from "../check.ts"
+import { asRoot, type Check, type Finding, fail, faultsOr, pass, unknown, warn } from "../check.ts"
 import type { Machine } from "../machine.ts"
+import { deviceTowards, withoutZone } from "../paths.ts"
 
 const names = ({ interfaces }: Machine): readonly string[] => [...new Set(interfaces.map(({ name }) => name))]
 
 const readNumber = ({ read }: Machine, name: string, file: string): number | undefined => {
   const text = read(`/sys/class/net/${name}/${file}`)
   return text === undefined || !/^-?\d+$/.test(text) ? undefined : Number(text)
+}
+
+/** The interfaces of the ring links, without that of the WAN. */
+function linkNames({ node, interfaces }: Machine): readonly string[] {
+  const used = interfaces.filter(
+    ({ address }) => node?.self.links.some((link) => withoutZone(link) === address) ?? true,
+  )
+  return [...new Set(used.map(({ name }) => name))]
+}
+
+/** The interfaces below a VLAN, bond or bridge, or the interface itself. */
+function portsOf(machine: Machine, name: string): readonly string[] {
+  const lower = machine.list(`/sys/class/net/${name}`).filter((file) => file.startsWith("lower_"))
+  return lower.length === 0 ? [name] : lower.flatMap((file) => portsOf(machine, file.slice("lower_".length)))
 }
 
 /** Size of the IPv6 and UDP headers. */
@@ -42,7 +57,7 @@ export const interfaceChecks: readonly Check[] = [
     find: (machine) => {
       const links = machine.node?.self.links.length ?? 0
       if (links < 2) return []
-      const used = names(machine)
+      const used = [...new Set(linkNames(machine).flatMap((name) => portsOf(machine, name)))]
       return used.length >= links
         ? [pass(`${links} links on ${used.join(", ")}`)]
         : [warn(`${links} links use only ${used.join(", ")}`, "give each link its own interface and switch")]
@@ -58,6 +73,7 @@ export const interfaceChecks: readonly Check[] = [
         const duplex = machine.read(`/sys/class/net/${name}/duplex`) ?? "unknown"
         const found = `${name}: ${speed} Mb/s, ${duplex} duplex`
         const isSlow = speed < 100 || duplex === "half"
+        if (!isSlow && duplex === "unknown") return [unknown(found, `ethtool ${name}`)]
         return [
           isSlow ? fail(found, `ethtool ${name}; check cable, switch port and autonegotiation`) : pass(found),
         ]
@@ -82,7 +98,7 @@ export const interfaceChecks: readonly Check[] = [
     find: (machine) =>
       names(machine).flatMap((name) => {
         const mtu = readNumber(machine, name, "mtu")
-        if (mtu === undefined) return []
+        if (mtu === undefined) return [unknown(`the MTU of ${name} cannot be read`, `ip link show ${name}`)]
         return mtu < datagramBytesMax + headers
           ? [fail(`${name}: MTU ${mtu}`, `ip link set ${name} mtu 1500`)]
           : [pass(`${name}: MTU ${mtu}`)]
@@ -133,6 +149,15 @@ export const interfaceChecks: readonly Check[] = [
     id: "optical-power",
     why: "A transceiver that receives too little light loses packets first, and then the link.",
     find: async (machine) => {
+      // Virtual interfaces have no device or no speed.
+      const physical = names(machine).filter(
+        (name) =>
+          machine.list(`/sys/class/net/${name}`).includes("device") &&
+          (readNumber(machine, name, "speed") ?? 0) > 0,
+      )
+      if (physical.length > 0 && !machine.isRoot) return [unknown("only root can read transceivers", asRoot)]
+      if (physical.length > 0 && (await machine.ask("ethtool", "--version")) === undefined)
+        return [unknown("ethtool is not installed", "install ethtool")]
       const all = await Promise.all(
         names(machine).map(async (name) => opticalPower(name, await machine.ask("ethtool", "-m", name))),
       )
@@ -142,29 +167,25 @@ export const interfaceChecks: readonly Check[] = [
   {
     id: "shared-with-storage",
     why: "Heavy backup or storage traffic starves heartbeats on the same interface.",
-    find: (machine) => {
+    find: async (machine) => {
       const mounts = (machine.read("/proc/mounts") ?? "").split("\n")
       const servers = mounts.flatMap((line) => {
         const server = /^\S+ \S+ (?:nfs4?|cifs|ceph) .*\baddr=([^, ]+)/.exec(line)?.[1]
         return server === undefined ? [] : [server]
       })
       if (servers.length === 0 || machine.interfaces.length === 0) return []
-      const shared = machine.interfaces.filter(({ address }) =>
-        servers.some((server) => isSameNetwork(server, address)),
-      )
-      const used = [...new Set(shared.map(({ name }) => name))]
-      return used.length > 0 && used.length === names(machine).length
+      const devices = await Promise.all(servers.map((server) => deviceTowards(machine, server)))
+      const unrouted = servers[devices.indexOf(undefined)]
+      if (unrouted !== undefined)
+        return [unknown(`found no route to ${unrouted}`, `ip route get ${unrouted}`)]
+      const used = linkNames(machine)
+      if (used.length === 0) return []
+      return used.every((name) => devices.includes(name))
         ? [warn(`${used.join(", ")} also carries network file systems`, "add a link on another interface")]
         : [pass("at least one link carries no network file system")]
     },
   },
 ]
-
-/** Assumes a /24, which fits most server networks. */
-function isSameNetwork(a: string, b: string): boolean {
-  const network = (address: string): string => address.split(".").slice(0, 3).join(".")
-  return a.includes(".") && b.includes(".") && network(a) === network(b)
-}
 
 /** Limits in dBm for transceivers that report none. */
 const [darkest, brightest] = [-25, -10]
@@ -173,10 +194,10 @@ const [darkest, brightest] = [-25, -10]
 function opticalPower(name: string, text: string | undefined): readonly Finding[] {
   const value = (pattern: RegExp): number | undefined => {
     const found = pattern.exec(text ?? "")?.[1]
-    return found === undefined ? undefined : Number(found)
+    return found === undefined ? undefined : Number(found.replace("inf", "Infinity"))
   }
   const power = value(
-    /(?:Receiver signal average optical power|Rcvr signal avg optical power).*\/\s*(-?[\d.]+) dBm/,
+    /(?:Receiver signal average optical power|Rcvr signal avg optical power).*\/\s*(-?[\d.]+|-inf) dBm/,
   )
   if (power === undefined) return []
   const low = value(/Laser rx power low alarm threshold.*\/\s*(-?[\d.]+) dBm/)

@@ -1,6 +1,6 @@
 /** Checks of memory, disks and logs: conditions that delay a node or keep it from writing. */
 import { kindOf } from "../../../resources/kinds.ts"
-import { type Check, fail, pass, warn } from "../check.ts"
+import { asRoot, type Check, fail, pass, unknown, warn } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
 /** Percentage of the last minute in which processes were stalled (PSI). */
@@ -50,7 +50,16 @@ export const loadChecks: readonly Check[] = [
     why: "A node writes each vote to disk before sending it. Slow writes delay votes and failovers.",
     find: (machine) => {
       const times = machine.writeTimes(machine.stateDirectory)?.toSorted((a, b) => a - b)
-      if (times === undefined) return []
+      if (times === undefined && machine.node === undefined) return []
+      if (times === undefined)
+        return [
+          unknown(
+            `cannot write to ${machine.stateDirectory}`,
+            machine.isRoot
+              ? `check that ${machine.stateDirectory} exists and is writable, or name it with --state-dir`
+              : asRoot,
+          ),
+        ]
       const [median = 0, worst = 0] = [times[times.length >> 1], times.at(-1)]
       const found = `${median.toFixed(1)} ms, worst ${worst.toFixed(1)} ms${schedulersOf(machine)}`
       return [
@@ -66,6 +75,8 @@ export const loadChecks: readonly Check[] = [
     find: ({ freeSpace, stateDirectory, node }) =>
       [stateDirectory, "/run", "/var/log", ...databasesOn(node)].flatMap((path) => {
         const free = freeSpace(path)
+        if (free === undefined && path === stateDirectory && node !== undefined)
+          return [unknown(`${path} cannot be examined`, `df ${path}`)]
         if (free === undefined) return []
         const found = `${path}: ${Math.round(100 * free)} % free`
         return [free < freeMin ? fail(found, `du -xh ${path} | sort -h | tail`) : pass(found)]
@@ -78,14 +89,21 @@ export const loadChecks: readonly Check[] = [
       const settings = ["/etc/systemd/journald.conf", ...dropIns(list)]
         .map((path) => read(path) ?? "")
         .join("\n")
-      const storage = /^\s*Storage\s*=\s*(\w+)/m.exec(settings)?.[1] ?? "auto"
+      // The last assignment applies.
+      const storage = [...settings.matchAll(/^\s*Storage\s*=\s*(\w+)/gm)].at(-1)?.[1] ?? "auto"
       if (list("/etc/systemd").length === 0) return []
       const isKept = storage === "persistent" || (storage === "auto" && list("/var/log/journal").length > 0)
-      const limit = /^\s*SystemMaxUse\s*=\s*(\S+)/m.exec(settings)?.[1] ?? "a tenth of the disk"
+      const limit =
+        [...settings.matchAll(/^\s*SystemMaxUse\s*=\s*(\S+)/gm)].at(-1)?.[1] ?? "a tenth of the disk"
       return [
         isKept
           ? pass(`stored on disk, at most ${limit}`)
-          : warn("lost on every reboot", "mkdir -p /var/log/journal && systemctl restart systemd-journald"),
+          : warn(
+              "lost on every reboot",
+              storage === "auto"
+                ? "mkdir -p /var/log/journal && systemctl restart systemd-journald"
+                : `change Storage=${storage} to persistent in journald.conf or its drop-in, and restart systemd-journald`,
+            ),
       ]
     },
   },

@@ -1,11 +1,13 @@
 /** The clocks of the machine. No lease depends on the time of day, but logs, alerts and certificates do. */
-import { type Check, fail, pass, warn } from "../check.ts"
+import { type Check, fail, pass, unknown, warn, withAgent } from "../check.ts"
 
 /** In microseconds. Applies if the configuration sets no limit. */
 const deviationMax = 100_000
 
 /** Time daemons that correct small errors stay below this. */
 const adjustmentMax = 500
+
+const olderAgent = unknown("the running agent is too old to report it", "systemctl restart quorumbeat")
 
 export const timeChecks: readonly Check[] = [
   {
@@ -33,26 +35,28 @@ export const timeChecks: readonly Check[] = [
   {
     id: "clock-adjustment",
     why: "While a time daemon slews the clock, services get their deadlines a little earlier.",
-    find: ({ agent }) => {
-      const clock = agent?.host.clock
-      if (clock === undefined) return []
-      const found = `the time daemon slews the clock by ${clock.adjustment_ppm} ppm`
-      return [
-        Math.abs(clock.adjustment_ppm) > adjustmentMax
-          ? warn(found, "wait until the daemon has corrected the clock")
-          : pass(found),
-      ]
-    },
+    find: (machine) =>
+      withAgent(machine, ({ host: { clock } }) => {
+        if (clock === undefined) return [olderAgent]
+        if (clock.rights !== "raw")
+          return [unknown("the agent cannot read the raw clock", "quorumbeat status --all")]
+        const found = `the time daemon slews the clock by ${clock.adjustment_ppm} ppm`
+        return [
+          Math.abs(clock.adjustment_ppm) > adjustmentMax
+            ? warn(found, "wait until the daemon has corrected the clock")
+            : pass(found),
+        ]
+      }),
   },
   {
     id: "clock-rate",
     why: "Leases are timed by the hardware clock, whose rate must be accurate to within rho_ppm.",
-    find: ({ agent }) => {
-      const problems = agent?.status.clock_problems
-      if (problems === undefined) return []
-      return problems.length === 0
-        ? [pass("no known problem")]
-        : problems.map((text) => fail(text, "quorumbeat explain clock-rate-off"))
-    },
+    find: (machine) =>
+      withAgent(machine, ({ status: { clock_problems: problems } }) => {
+        if (problems === undefined) return [olderAgent]
+        return problems.length === 0
+          ? [pass("no known problem")]
+          : problems.map((text) => fail(text, "quorumbeat explain clock-rate-off"))
+      }),
   },
 ]

@@ -1,6 +1,5 @@
 /** Checks of the path that ring datagrams take between the interface and the agent. */
-import { type Check, fail, faultsOr, pass, warn } from "../check.ts"
-import { closingChains, closingIptables } from "../firewall.ts"
+import { type Check, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
 const portsOf = ({ interfaces }: Machine): readonly number[] => [
@@ -9,55 +8,49 @@ const portsOf = ({ interfaces }: Machine): readonly number[] => [
 
 export const trafficChecks: readonly Check[] = [
   {
-    id: "firewall",
-    why: "A port that is blocked in one direction keeps two nodes from forming a ring.",
-    find: async (machine) => {
-      const ports = portsOf(machine)
-      const rules = await machine.ask("nft", "-j", "list", "ruleset")
-      const legacy = await machine.ask("iptables-save")
-      if (ports.length === 0 || (rules === undefined && legacy === undefined)) return []
-      const closing = [...closingChains(rules ?? ""), ...closingIptables(legacy ?? "")]
-      const faults = closing.flatMap(({ name, mayAccept, command }) =>
-        ports
-          .filter((port) => !mayAccept(port))
-          .map((port) => warn(`${name} drops by default, and no rule accepts UDP ${port}`, command(port))),
-      )
-      return faultsOr(faults, `UDP ${ports.join(", ")} is not blocked here`)
-    },
-  },
-  {
     id: "links",
     why: "Two nodes stay in the same ring only while frames arrive in both directions.",
-    find: ({ agent }) => {
-      const peers = (agent?.status.peers ?? []).filter(({ state }) => state === "alive")
-      const links = peers.flatMap(({ name, links: all }) => all.map((link) => ({ name, ...link })))
-      if (links.length === 0) return []
-      const faults = links
-        .filter(({ state }) => state !== "up")
-        .map(({ name, link, state, reason }) =>
-          (state === "down" ? fail : warn)(
-            `link ${link} to ${name} is ${state}${reason === undefined ? "" : `: ${reason}`}`,
-            `quorumbeat ping ${name}`,
-          ),
-        )
-      return faultsOr(faults, `${links.length} of ${links.length} up`)
-    },
+    find: (machine) =>
+      withAgent(machine, ({ status }) => {
+        const peers = status.peers.filter(({ state }) => state === "alive")
+        const absent = status.peers
+          .filter(({ state, links }) => state !== "alive" && links.length > 0)
+          .map(({ name }) =>
+            unknown(`${name} is not in the ring, so its links are not monitored`, "quorumbeat status"),
+          )
+        const links = peers.flatMap(({ name, links: all }) => all.map((link) => ({ name, ...link })))
+        if (links.length === 0) return absent
+        const faults = links
+          .filter(({ state }) => state !== "up")
+          .map(({ name, link, state, reason }) =>
+            (state === "down" ? fail : warn)(
+              `link ${link} to ${name} is ${state}${reason === undefined ? "" : `: ${reason}`}`,
+              `quorumbeat ping ${name}`,
+            ),
+          )
+        return faultsOr([...faults, ...absent], `${links.length} of ${links.length} up`)
+      }),
   },
   {
     id: "socket-buffers",
     why: "Frames that arrive while the agent is busy are lost if its socket buffer is too small.",
-    find: ({ agent }) => {
-      const sockets = agent?.host.sockets ?? []
-      if (sockets.length === 0) return []
-      const faults = sockets.flatMap(({ address, options }) =>
-        options
-          .filter(({ option, reason }) => option === "receive-buffer" && reason !== "")
-          .map(({ got, asked }) =>
-            warn(`${address}: ${got} bytes instead of ${asked}`, `sysctl -w net.core.rmem_max=${asked}`),
-          ),
-      )
-      return faultsOr(faults, "the ring's sockets have the requested buffer sizes")
-    },
+    find: (machine) =>
+      withAgent(machine, ({ host: { sockets } }) => {
+        if (sockets.length === 0) return []
+        const faults = sockets.flatMap(({ address, options }) =>
+          options
+            .filter(({ option, reason }) => option === "receive-buffer" && reason !== "")
+            .map(({ got, asked }) =>
+              warn(`${address}: ${got} bytes instead of ${asked}`, `sysctl -w net.core.rmem_max=${asked}`),
+            ),
+        )
+        const unreported = sockets
+          .filter(({ options }) => !options.some(({ option }) => option === "receive-buffer"))
+          .map(({ address }) =>
+            unknown(`the agent reports no buffer size for ${address}`, "quorumbeat status --all"),
+          )
+        return faultsOr([...faults, ...unreported], "the ring's sockets have the requested buffer sizes")
+      }),
   },
   {
     id: "socket-drops",

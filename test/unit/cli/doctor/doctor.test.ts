@@ -1,11 +1,14 @@
 /** Each check against recorded files and command output, once with a fault and once without. */
-import { mkdirSync, writeFileSync } from "node:fs"
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { describe, expect, it } from "vitest"
-import type { Finding } from "../../../../node-agent/cli/doctor/check.ts"
+import { afterAll, describe, expect, it } from "vitest"
+import { resultOf } from "../../../../node-agent/cli/doctor/check.ts"
 import { checks } from "../../../../node-agent/cli/doctor/checks.ts"
 import { rowsOf } from "../../../../node-agent/cli/doctor/doctor.ts"
 import { type Machine, machineAt } from "../../../../node-agent/cli/doctor/machine.ts"
+import { differencesBetween } from "../../../../node-agent/cli/doctor/other-nodes.ts"
+import { pathsOf } from "../../../../node-agent/cli/doctor/paths.ts"
 import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
@@ -19,7 +22,7 @@ const database = { nodes: [self.id], resources: [{ kind: "postgresql", data: "/s
 
 interface Case {
   readonly id: string
-  readonly finds: Finding["verdict"]
+  readonly finds: ReturnType<typeof resultOf>
   readonly says: RegExp
   readonly files?: Readonly<Record<string, string>>
   /** Output by command. */
@@ -47,6 +50,10 @@ function machineOf({ files = {}, programs = {}, status, host, more }: Case): Mac
     writeTimes: () => [1, 2, 3],
     freeSpace: () => 0.5,
     addressesOf: async () => ["192.0.2.9"],
+    resolve: (path) => path,
+    probe: async () => [],
+    isDropping: async () => false,
+    isRoot: true,
     interfaces: [{ name: "eth0", address: self?.links[0]?.host ?? "", port: 5405 }],
     stateDirectory: "/var/lib/quorumbeat",
     node: self && { config, self },
@@ -79,24 +86,55 @@ const optic = (power: string, thresholds = "") => ({
 })
 const thresholds = `	Laser rx power high alarm threshold       : 1.0000 mW / 0.00 dBm
 	Laser rx power low alarm threshold        : 0.0100 mW / -20.00 dBm\n`
-const chain = { family: "inet", table: "filter", name: "input", hook: "input", policy: "drop" }
-const rule = (left: object, right: unknown) => ({
-  rule: {
-    family: "inet",
-    table: "filter",
-    chain: "input",
-    expr: [{ match: { op: "==", left, right } }, { accept: null }],
+/** Every path has answered this many of four small and four full-size pings. */
+const answered = (small: number, full: number): Partial<Machine> => ({
+  probe: async () => pathsOf({ config, self }).map((path) => ({ ...path, sent: 4, small, full })),
+})
+const withConfig = (more: object): Partial<Machine> => ({ node: { self, config: { ...config, ...more } } })
+const serviceWith = (resource: object, nodes = [self.id]) =>
+  withConfig({ services: [{ name: "web", nodes, resources: [{ name: "r", ...resource }] }] })
+const running = (program: string) => ({
+  kind: "command",
+  start: [program],
+  stop: [program],
+  monitor: [program],
+})
+const fenceWith = (agent: string) =>
+  withConfig({ fences: [{ name: "pdu", agent, parameters: {}, nodes: [{ node: config.nodes[1]?.id }] }] })
+const [own, other] = config.nodes.map(({ links }) => links[0]?.host)
+const routed = (device: string) => ({
+  programs: Object.fromEntries(
+    config.nodes.map(({ links }) => [`ip route get ${links[0]?.host} from ${own}`, `${other} dev ${device}`]),
+  ),
+  host: { sockets: [{ link: 0, options: [{ option: "device", got: "dummy0", reason: "" }] }] },
+})
+const reversePath = (mode: string, routes: string, prefix = 32) => ({
+  more: serviceWith({ kind: "ip", address: "10.1.0.50", prefix, device: "vip0" }),
+  files: { "/proc/sys/net/ipv4/conf/all/rp_filter": "1", "/proc/sys/net/ipv4/conf/vip0/rp_filter": mode },
+  programs: { "ip -4 route show match 10.1.0.50": routes },
+})
+const diskLink = (state: string, peerState = "alive") => ({
+  host: { spare_links: [{ link: 1, address: "disk:/dev/sdb", reason: "" }] },
+  status: {
+    peers: [{ name: "n2", state: peerState, links: [{ link: 2, address: "disk:/dev/sdb", state }] }],
   },
 })
-const nft = (...rules: readonly object[]) => ({
-  "nft -j list ruleset": JSON.stringify({ nftables: [{ chain }, ...rules] }),
-})
-const port = (protocol: string) => ({ payload: { protocol, field: "dport" } })
 const peer = { name: "n2", state: "alive", links: [{ link: 1, state: "up" }] }
 const udp = (drops: number) => ({
   "/proc/net/udp": `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops
   345: 0100000A:151D 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 19182 2 0000000000000000 ${drops}`,
 })
+
+/** The name is relative to /usr/sbin, where fence agents are installed. */
+function fenceAgent(): string {
+  const directory = mkdtempSync(join(tmpdir(), "fence-"))
+  afterAll(() => rmSync(directory, { recursive: true }))
+  const path = join(directory, "fence_test")
+  const metadata =
+    '<resource-agent name="f"><parameters></parameters><actions><action name="status" timeout="5"/></actions></resource-agent>'
+  writeFileSync(path, `#!/bin/sh\necho '${metadata}'\n`, { mode: 0o755 })
+  return `../..${path}`
+}
 
 const cases: readonly Case[] = [
   { id: "ring-address", finds: "fail", says: /no interface has 10\./, more: { interfaces: [] } },
@@ -113,14 +151,14 @@ const cases: readonly Case[] = [
     says: /eth0, eth1/,
     more: {
       node: { config, self: { ...self, links: [...self.links, ...self.links] } },
-      interfaces: ["eth0", "eth1"].map((name) => ({ name, address: "", port: 5405 })),
+      interfaces: ["eth0", "eth1"].map((name) => ({ name, address: own ?? "", port: 5405 })),
     },
   },
   ...(["", "the line was closed"] as const).map(
     (reason): Case => ({
       id: "spare-links",
-      finds: reason === "" ? "pass" : "fail",
-      says: reason === "" ? /^serial:/ : /link 2, serial:\/dev\/ttyS0: the line was closed/,
+      finds: reason === "" ? "unknown" : "fail",
+      says: reason === "" ? /no peer has this link/ : /link 2, serial:\/dev\/ttyS0: the line was closed/,
       host: { spare_links: [{ link: 1, address: "serial:/dev/ttyS0", reason }] },
     }),
   ),
@@ -194,54 +232,167 @@ const cases: readonly Case[] = [
     finds: "warn",
     says: /eth0 also carries/,
     files: { "/proc/mounts": "nas:/b /backup nfs4 rw,vers=4.2,addr=10.0.0.200 0 0" },
-    more: { interfaces: [{ name: "eth0", address: "10.0.0.1", port: 5405 }] },
+    programs: { "ip route get 10.0.0.200": "10.0.0.200 via 10.0.0.9 dev eth0" },
   },
   {
     id: "shared-with-storage",
     finds: "pass",
     says: /at least one/,
     files: { "/proc/mounts": "nas:/b /backup nfs4 rw,addr=10.9.0.200 0 0" },
-    more: { interfaces: [{ name: "eth0", address: "10.0.0.1", port: 5405 }] },
+    programs: { "ip route get 10.9.0.200": "10.9.0.200 dev eth1" },
   },
+  { id: "firewall", finds: "pass", says: /every peer answers/, more: answered(4, 4) },
+  { id: "firewall", finds: "unknown", says: /link 1 to n2: no ping was answered/, more: answered(0, 0) },
+  { id: "firewall", finds: "unknown", says: /was not measured/, more: { agent: undefined, node: undefined } },
+  { id: "path-mtu", finds: "pass", says: /1200 bytes reach/, more: answered(4, 1) },
+  { id: "path-mtu", finds: "fail", says: /4 of 4 small frames, and none of 1200/, more: answered(4, 0) },
+  { id: "path-mtu", finds: "unknown", says: /2 of 4 small frames/, more: answered(2, 0) },
+  { id: "ring-route", finds: "pass", says: /every link/, more: answered(4, 4) },
+  { id: "ring-route", finds: "pass", says: /every link/, more: answered(0, 0), ...routed("dummy0") },
   {
-    id: "firewall",
-    finds: "warn",
-    says: /chain inet filter input .* UDP 5405/,
-    programs: nft(rule(port("tcp"), 5405)),
+    id: "ring-route",
+    finds: "fail",
+    says: /bound to dummy0, but .* uses eth0/,
+    more: answered(0, 0),
+    ...routed("eth0"),
   },
+  { id: "ring-route", finds: "unknown", says: /no route/, more: answered(0, 0) },
+  { id: "ring-key", finds: "pass", says: /every peer is heard/, status: { peers: [peer] } },
+  ...[true, false].map(
+    (isDropping): Case => ({
+      id: "ring-key",
+      finds: isDropping ? "fail" : "unknown",
+      says: isDropping ? /another ring key, and n2/ : /nothing arrives from n2/,
+      status: { peers: [{ ...peer, state: "down" }] },
+      more: { isDropping: async () => isDropping },
+    }),
+  ),
   {
-    id: "firewall",
-    finds: "warn",
-    says: /no rule accepts/,
-    programs: nft(rule({ meta: { key: "iifname" } }, "lo")),
-  },
-  {
-    id: "firewall",
-    finds: "warn",
-    says: /no rule accepts/,
-    programs: nft(rule({ ct: { key: "state" } }, ["established", "related"])),
-  },
-  {
-    id: "firewall",
+    id: "resources",
     finds: "pass",
-    says: /not blocked/,
-    programs: nft(rule(port("udp"), { set: [22, { range: [5400, 5410] }] })),
+    says: /nothing is missing for web/,
+    more: serviceWith(running("/bin/sh")),
   },
   {
-    id: "firewall",
+    id: "resources",
+    finds: "fail",
+    says: /service web, resource r: .*\/missing/,
+    more: serviceWith(running("/missing")),
+  },
+  {
+    id: "resources",
+    finds: "unknown",
+    says: /missing/,
+    more: { ...serviceWith(running("/missing")), isRoot: false },
+  },
+  {
+    id: "fence-agents",
+    finds: "fail",
+    says: /pdu: .*fence_missing is missing/,
+    more: fenceWith("fence_missing"),
+  },
+  { id: "fence-agents", finds: "pass", says: /installed for pdu/, more: fenceWith(fenceAgent()) },
+  {
+    id: "rp-filter",
+    finds: "fail",
+    says: /its network uses eth1/,
+    ...reversePath("0", "10.1.0.0/24 dev eth1"),
+  },
+  {
+    id: "rp-filter",
+    finds: "fail",
+    says: /its network uses eth1/,
+    ...reversePath("0", "10.1.0.0/24 dev eth1", 24),
+  },
+  {
+    id: "rp-filter",
     finds: "warn",
-    says: /chain INPUT of iptables/,
-    programs: {
-      "iptables-save":
-        ":INPUT DROP [0:0]\n-A INPUT -i lo -j ACCEPT\n-A INPUT -p tcp -m tcp --dport 5405 -j ACCEPT",
+    says: /behind a router uses eth0/,
+    ...reversePath("1", "default via 10.0.0.9 dev eth0", 24),
+  },
+  { id: "rp-filter", finds: "pass", says: /same interface/, ...reversePath("1", "10.1.0.0/24 dev vip0") },
+  { id: "rp-filter", finds: "pass", says: /loose/, ...reversePath("2", "10.1.0.0/24 dev eth1") },
+  { id: "spare-links", finds: "pass", says: /up to n2/, ...diskLink("up") },
+  { id: "spare-links", finds: "fail", says: /is open, but down to n2/, ...diskLink("down") },
+  { id: "spare-links", finds: "unknown", says: /n2 is not in the ring/, ...diskLink("down", "down") },
+  {
+    id: "links",
+    finds: "unknown",
+    says: /n3 is not in/,
+    status: { peers: [peer, { ...peer, name: "n3", state: "down" }] },
+  },
+  ...[
+    "links",
+    "path-mtu",
+    "ring-key",
+    "socket-buffers",
+    "clock-rate",
+    "real-time",
+    "cluster-faults",
+    "next-failure",
+  ].map((id): Case => ({ id, finds: "unknown", says: /agent is unreachable/, more: { agent: undefined } })),
+  { id: "next-failure", finds: "unknown", says: /no quorum/, status: { rights: { voice: { held: false } } } },
+  {
+    id: "next-failure",
+    finds: "unknown",
+    says: /out of date/,
+    more: { agent: { ...healthy, age_ms: 9_000 } as never },
+  },
+  { id: "agent", finds: "warn", says: /n1 is gather/, status: { membership: "gather" } },
+  {
+    id: "socket-buffers",
+    finds: "unknown",
+    says: /no buffer size/,
+    host: { sockets: [{ address: "a", options: [] }] },
+  },
+  { id: "link-speed", finds: "unknown", says: /unknown duplex/, files: { [`${net}/speed`]: "1000" } },
+  { id: "optical-power", finds: "fail", says: /-Infinity dBm/, programs: optic("-inf") },
+  {
+    id: "optical-power",
+    finds: "unknown",
+    says: /ethtool is not/,
+    files: { [`${net}/speed`]: "1000", [`${net}/device/x`]: "" },
+  },
+  {
+    id: "memory-errors",
+    finds: "unknown",
+    says: /cannot be read/,
+    files: { "/sys/devices/system/edac/mc/mc0/x": "" },
+  },
+  {
+    id: "cpu-sleep",
+    finds: "unknown",
+    says: /cannot be read/,
+    files: { [`${cpu}/cpuidle/state1/name`]: "C1" },
+  },
+  {
+    id: "interrupts",
+    finds: "unknown",
+    says: /named after eth0/,
+    host: { realtime: [{ item: "processors", got: "2" }] },
+  },
+  { id: "disk-writes", finds: "unknown", says: /cannot write/, more: { writeTimes: () => undefined } },
+  {
+    id: "journal",
+    finds: "warn",
+    says: /lost/,
+    files: {
+      "/etc/systemd/journald.conf": "Storage=persistent",
+      "/etc/systemd/journald.conf.d/a.conf": "Storage=volatile",
     },
   },
   {
-    id: "firewall",
-    finds: "pass",
-    says: /not blocked/,
-    programs: {
-      "iptables-save": ":INPUT DROP [0:0]\n-A INPUT -p udp -m multiport --dports 53,5404:5406 -j ACCEPT",
+    id: "separate-links",
+    finds: "warn",
+    says: /use only eth0/,
+    files: { "/sys/class/net/vlan1/lower_eth0/x": "", "/sys/class/net/vlan2/lower_eth0/x": "" },
+    more: {
+      node: { config, self: { ...self, links: [...self.links, ...self.links] } },
+      interfaces: ["vlan1", "vlan2", "wan0"].map((name) => ({
+        name,
+        address: name === "wan0" ? "" : (own ?? ""),
+        port: 5405,
+      })),
     },
   },
   {
@@ -341,7 +492,10 @@ const cases: readonly Case[] = [
     id: "memory-errors",
     finds: "pass",
     says: /0 corrected/,
-    files: { "/sys/devices/system/edac/mc/mc0/ce_count": "0" },
+    files: {
+      "/sys/devices/system/edac/mc/mc0/ce_count": "0",
+      "/sys/devices/system/edac/mc/mc0/ue_count": "0",
+    },
   },
   {
     id: "cpu-governor",
@@ -433,6 +587,7 @@ const cases: readonly Case[] = [
     finds: "pass",
     says: /iTCO_wdt/,
     files: { "/sys/class/watchdog/watchdog0/identity": "iTCO_wdt" },
+    more: { node: undefined },
   },
   ...(["cpu", "memory", "io"] as const).flatMap((kind): readonly Case[] => {
     const pressure = (share: string) => ({
@@ -528,9 +683,10 @@ describe("quorumbeat doctor", () => {
       checks.filter(({ id }) => id === each.id),
       machineOf(each),
     )
-    const [worst] = rows.filter(({ verdict }) => verdict === each.finds)
+    const [worst] = rows.filter((row) => resultOf(row) === each.finds)
     expect(worst?.found).toMatch(each.says)
     expect(rows.filter(({ verdict, fix }) => (verdict === "pass") === (fix !== undefined))).toEqual([])
+    if (each.finds === "unknown") expect(rows.filter(({ verdict }) => verdict !== "warn")).toEqual([])
     if (each.finds === "pass") expect(rows.filter(({ verdict }) => verdict !== "pass")).toEqual([])
   })
 
@@ -579,4 +735,16 @@ it("[[clock]] of the configuration limits the deviation", async () => {
     machine,
   )
   expect(row?.verdict).toBe("warn")
+})
+
+it("--all compares the MTUs of the nodes, but not the names of their interfaces", () => {
+  const nodes = (...found: readonly string[]) =>
+    found.map((text, index) => ({
+      node: `n${index + 1}`,
+      rows: [{ id: "mtu", verdict: "pass" as const, found: text, why: "" }],
+    }))
+  expect(differencesBetween(nodes("eth0: MTU 1500", "eno1: MTU 1500"))).toEqual([])
+  expect(differencesBetween(nodes("eth0: MTU 1500", "eth0: MTU 9000"))).toEqual([
+    "mtu: n1 MTU 1500, n2 MTU 9000",
+  ])
 })

@@ -1,0 +1,172 @@
+/** Finds blocks in the output of `nft -j list ruleset`, which includes the rules of firewalld. */
+import { isIPv6 } from "node:net"
+import {
+  type Action,
+  allOf,
+  anyOf,
+  type Block,
+  type Datagram,
+  droppingChains,
+  isDevice,
+  isInNetwork,
+  type Match,
+  not,
+  type Rule,
+} from "./rules.ts"
+
+interface InTable {
+  readonly family: string
+  readonly table: string
+}
+
+interface Entry {
+  readonly table?: { readonly family: string; readonly name: string; readonly flags?: unknown }
+  readonly chain?: InTable & { readonly name: string; readonly hook?: string; readonly policy?: string }
+  readonly rule?: InTable & { readonly chain: string; readonly expr: readonly Statement[] }
+}
+
+interface Selector {
+  readonly payload?: { readonly protocol?: string; readonly field?: string }
+  readonly meta?: { readonly key?: string }
+  readonly ct?: { readonly key?: string }
+}
+
+interface Statement {
+  readonly match?: { readonly op: string; readonly left: Selector; readonly right: unknown }
+  readonly vmap?: {
+    readonly key: Selector
+    readonly data: { readonly set?: readonly [unknown, Statement][] }
+  }
+  readonly jump?: { readonly target: string }
+  readonly goto?: { readonly target: string }
+}
+
+export function nftablesBlocks(text: string, datagram: Datagram): readonly Block[] {
+  const entries = entriesIn(text)
+  const families = ["inet", isIPv6(datagram.destination) ? "ip6" : "ip"]
+  return entries.flatMap(({ chain }): readonly Block[] => {
+    if (chain?.hook !== "input" || !families.includes(chain.family)) return []
+    const { family, table, name, policy } = chain
+    // This chain is read from iptables-save, because `nft` does not show all its conditions.
+    if (family !== "inet" && table === "filter" && name === "INPUT") return []
+    const own = entries.find((each) => each.table?.family === family && each.table.name === table)
+    if (String(own?.table?.flags).includes("dormant")) return []
+    const rulesOf = (wanted: string): readonly Rule[] =>
+      entries.flatMap(({ rule }) =>
+        rule?.family === family && rule.table === table && rule.chain === wanted
+          ? rulesIn(rule.expr, datagram)
+          : [],
+      )
+    const chains = droppingChains(rulesOf, name, policy === "drop" ? "drop" : "accept")
+    if (chains === undefined) return []
+    if (table === "firewalld") return [firewalldBlock(chains, datagram.port)]
+    const place = `${family} ${table} ${name}`
+    return [{ name: `chain ${place}`, command: `nft insert rule ${place} udp dport ${datagram.port} accept` }]
+  })
+}
+
+/** The first zone that the datagram enters is the one of its source or interface. */
+function firewalldBlock(chains: readonly string[], port: number): Block {
+  const zone = chains.find(
+    (chain) => chain.startsWith("filter_IN_") && !chain.startsWith("filter_IN_policy_"),
+  )
+  const options = `${zone === undefined ? "" : `--zone=${zone.slice("filter_IN_".length)} `}--add-port=${port}/udp`
+  return { name: "firewalld", command: `firewall-cmd ${options} && firewall-cmd --permanent ${options}` }
+}
+
+function entriesIn(text: string): readonly Entry[] {
+  try {
+    return (JSON.parse(text) as { readonly nftables?: readonly Entry[] }).nftables ?? []
+  } catch {
+    return []
+  }
+}
+
+/** A verdict map yields one rule for each of its elements. */
+function rulesIn(statements: readonly Statement[], datagram: Datagram): readonly Rule[] {
+  const conditions: Match[] = []
+  for (const statement of statements) {
+    const { match, vmap } = statement
+    const action = actionOf(statement)
+    if (action !== undefined) return [{ matches: allOf(conditions), action }]
+    if (vmap?.data.set !== undefined)
+      return vmap.data.set.map(([value, verdict]) => ({
+        matches: allOf([...conditions, matchOf(vmap.key, "==", value, datagram)]),
+        action: actionOf(verdict) ?? { kind: "continue" },
+      }))
+    // A named map, a queue or an extension of iptables may accept.
+    if (vmap !== undefined || "queue" in statement || "xt" in statement)
+      return [{ matches: allOf([...conditions, undefined]), action: { kind: "accept" } }]
+    if (match !== undefined) conditions.push(matchOf(match.left, match.op, match.right, datagram))
+    else if (!("counter" in statement || "log" in statement)) conditions.push(undefined)
+  }
+  return []
+}
+
+function actionOf(statement: Statement): Action | undefined {
+  if (statement.jump !== undefined) return { kind: "jump", chain: statement.jump.target }
+  if (statement.goto !== undefined) return { kind: "goto", chain: statement.goto.target }
+  if ("drop" in statement || "reject" in statement) return { kind: "drop" }
+  if ("accept" in statement) return { kind: "accept" }
+  return "return" in statement ? { kind: "return" } : undefined
+}
+
+function matchOf({ payload, meta, ct }: Selector, op: string, right: unknown, datagram: Datagram): Match {
+  const isV6 = isIPv6(datagram.destination)
+  // A field of another protocol's header never matches, whatever the operator.
+  if (payload?.protocol !== undefined && otherProtocols(isV6).includes(payload.protocol)) return false
+  if (!["==", "!=", "in"].includes(op)) return undefined
+  const key = payload?.field ?? meta?.key ?? `ct-${ct?.key}`
+  const match = anyOf(valuesIn(right).map((value) => hasValue(key, value, datagram)))
+  return op === "!=" ? not(match) : match
+}
+
+const otherProtocols = (isV6: boolean): readonly string[] => [
+  isV6 ? "ip" : "ip6",
+  "tcp",
+  "icmp",
+  "icmpv6",
+  "igmp",
+  "sctp",
+]
+
+/** The elements of a list or an anonymous set, or the single value. */
+function valuesIn(right: unknown): readonly unknown[] {
+  if (Array.isArray(right)) return right
+  return typeof right === "object" && right !== null && "set" in right ? valuesIn(right.set) : [right]
+}
+
+function hasValue(key: string, value: unknown, { source, destination, port, device }: Datagram): Match {
+  const { range, prefix } = Object(value) as {
+    readonly range?: readonly [unknown, unknown]
+    readonly prefix?: { readonly addr: string; readonly len: number }
+  }
+  if (key === "dport") {
+    const [from, to] = range ?? [value, value]
+    return typeof from === "number" && typeof to === "number" ? from <= port && port <= to : undefined
+  }
+  const text = prefix === undefined ? value : `${prefix.addr}/${prefix.len}`
+  if (typeof text !== "string" || text.startsWith("@")) return undefined
+  switch (key) {
+    case "saddr":
+      return isInNetwork(source, text)
+    case "daddr":
+      return isInNetwork(destination, text)
+    case "iif":
+    case "iifname":
+      return isDevice(device, text)
+    case "l4proto":
+    case "protocol":
+    case "nexthdr":
+      // `meta protocol` names the IP version, and `ip protocol` the transport.
+      return text === "udp" || text === (isIPv6(destination) ? "ip6" : "ip")
+    case "nfproto":
+      return isIPv6(destination) === (text === "ipv6")
+    case "ct-state":
+      return text === "untracked" ? undefined : text === "new"
+    case "ct-status":
+      return text === "dnat" ? false : undefined
+    default:
+      return undefined
+  }
+}
