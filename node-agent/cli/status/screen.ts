@@ -8,6 +8,7 @@ import { table } from "../table.ts"
 import { secondText } from "../time.ts"
 import { headline } from "./headline.ts"
 import { hostLines } from "./host.ts"
+import { lastRunLines } from "./last-run.ts"
 import { duration, shownReason } from "./words.ts"
 
 /** Number of events shown. The log has the others. */
@@ -24,6 +25,7 @@ export function formatStatus(answer: StatusAnswer, detail: "summary" | "all"): s
     ...nodesTable(status),
     ...linksTable(status),
     ...sitesTable(status),
+    ...lastRunLines(answer, detail),
     ...clusterLines(answer),
     ...rightsLines(status),
     ...(detail === "all" ? ["", ...hostLines(answer)] : []),

@@ -35,6 +35,8 @@ describe("at two sites", () => {
     ])
     expect(output.match(/(?<=^ledger: ).*(?=, gap at most)/gm)).toEqual(["n1 -> s1", "s1 -> n1"])
     expect(status).toBe(0)
+    expect((await run("n2", "status --all")).output).toMatch(/job on its successor n1: \d{4}-.* UTC/)
+    expect((await run("s1", "status --all")).output).toMatch(/job on its successor site south: \d{4}-.* UTC/)
     expect(await placement("n1")).toEqual(usual)
   })
 

@@ -26,6 +26,7 @@ import { createRuntimeDirectory } from "../../files/lease.ts"
 import { createHttpServer, type ReceivedRequest } from "../../http/http-server.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { HistoryEntry } from "../history/history.ts"
+import type { SuccessorRun } from "../history/last-runs.ts"
 import type { HostStatus, StatusReport, UnprovedStop } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
 import type { FailedStop } from "../services/old-services.ts"
@@ -49,6 +50,8 @@ export interface StatusAnswer {
   readonly unaccepted_key?: string | undefined
   /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
   readonly failed_stops?: readonly FailedStop[] | undefined
+  /** When each service last ran on its successor. Older agents do not send it. */
+  readonly successor_runs?: readonly SuccessorRun[]
 }
 
 /** In ms. An ordered message takes a few token rotations, and so does accepting a switchover. */
@@ -74,6 +77,7 @@ export class LocalApi {
   witnessLocation: () => string | undefined = () => undefined
   unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
   failedStops: () => readonly FailedStop[] = () => []
+  successorRuns: (status: NodeStatus) => readonly SuccessorRun[] = () => []
   /** Asks for a new status soon. */
   lookAgain: () => void = () => undefined
   /** Records the result of an operator's command. */
@@ -173,6 +177,7 @@ export class LocalApi {
       witness_location,
       unaccepted_key: this.unacceptedKey(),
       failed_stops: failedStops.length > 0 ? failedStops : undefined,
+      successor_runs: this.successorRuns(status),
     }
   }
 

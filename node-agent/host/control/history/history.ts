@@ -11,6 +11,7 @@ import { reasonOf } from "../../../../protocol/result.ts"
 import { type WallTime, wallTime } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import { changesBetween, type Transition } from "../transitions.ts"
+import { LastRuns } from "./last-runs.ts"
 
 export type HistoryEntry = {
   readonly at_ms: WallTime
@@ -41,6 +42,7 @@ export interface HistoryOptions {
 }
 
 export class History {
+  readonly lastRuns = new LastRuns()
   readonly #options: HistoryOptions
   readonly #path: string
   #seen: NodeStatus | undefined
@@ -83,7 +85,12 @@ export class History {
   async #recall(): Promise<void> {
     const text = await readFile(this.#path, "utf8").catch(() => "")
     this.#bytes = Buffer.byteLength(text)
-    const events = entriesIn(text).flatMap((entry) => (entry.kind === "event" ? [entry.event.id] : []))
+    const old = await readFile(join(this.#options.directory, oldFile), "utf8").catch(() => "")
+    // The old file may have replaced a still older one.
+    if (old !== "") this.lastRuns.noteLoss()
+    const entries = entriesIn(text)
+    for (const entry of [...entriesIn(old), ...entries]) this.lastRuns.note(entry)
+    const events = entries.flatMap((entry) => (entry.kind === "event" ? [entry.event.id] : []))
     this.#events = new Set(events)
   }
 
@@ -96,6 +103,7 @@ export class History {
     )
     const entries = [...events, ...changes]
     if (entries.length === 0) return
+    for (const entry of entries) this.lastRuns.note(entry)
     const isWritten = await this.#append(entries.map(lineOf).join(""))
     if (isWritten) this.#events = new Set(status.events.map(({ id }) => id))
   }

@@ -4,10 +4,12 @@ import type { ClusterConfig, UdpAddress } from "../../../../protocol/configurati
 import { exposition, expositionType } from "../../../../protocol/exposition.ts"
 import type { VerdictSummary } from "../../../../protocol/verdict.ts"
 import { createHttpServer } from "../../http/http-server.ts"
+import type { SuccessorRun } from "../history/last-runs.ts"
 import type { StatusReport } from "../messages.ts"
 import { corosyncMetrics } from "./corosync-metrics.ts"
 import { Counters } from "./counters.ts"
 import { nodeMetrics } from "./node-metrics.ts"
+import { successorMetric } from "./successor-metric.ts"
 import { verdictMetrics } from "./verdict-metrics.ts"
 
 /** Time in ms before retrying an address that could not be bound. It may be configured later. */
@@ -22,6 +24,7 @@ export class MetricsServer {
   #again: NodeJS.Timeout | undefined
   /** Reports a request that failed because of an internal error. */
   failed: (reason: string) => void = () => undefined
+  successorRuns: (status: StatusReport["status"]) => readonly SuccessorRun[] = () => []
   #configuration: ClusterConfig
 
   /** `unusable` is called if the address cannot be bound, and again only if the reason changes. */
@@ -84,6 +87,7 @@ export class MetricsServer {
     return exposition([
       ...nodeMetrics(known),
       ...verdictMetrics(this.#judge(report)),
+      successorMetric(this.successorRuns(status)),
       ...corosyncMetrics(known),
     ])
   }

@@ -1,0 +1,36 @@
+/** The lines of `quorumbeat status` that say when a service last ran on its successor. */
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import type { SuccessorRun } from "../../host/control/history/last-runs.ts"
+import { secondText } from "../time.ts"
+import { labelled } from "./words.ts"
+
+/** The summary has only the least tested service. */
+export function lastRunLines(
+  { successor_runs = [] }: StatusAnswer,
+  detail: "summary" | "all",
+): readonly string[] {
+  const lines = successor_runs
+    .toSorted((a, b) => rankOf(a) - rankOf(b))
+    .map((run) => `${run.service} on its successor ${run.successor}: ${whenText(run)}`)
+  const [first, ...more] = lines
+  return labelled(
+    "last run",
+    detail === "all" || more.length === 0 ? lines : [`${first} (${more.length} more with --all)`],
+  )
+}
+
+function rankOf(run: SuccessorRun): number {
+  if (run.outcome === "ran") return run.at_ms
+  return run.outcome === "never" ? -2 : -1
+}
+
+function whenText(run: SuccessorRun): string {
+  switch (run.outcome) {
+    case "ran":
+      return `${secondText(run.at_ms)} UTC`
+    case "never":
+      return `never (history since ${secondText(run.since_ms)} UTC)`
+    case "unknown":
+      return "unknown to this node"
+  }
+}
