@@ -1,4 +1,5 @@
 /** Checks that the cluster as a whole survives the failures that it is designed for. */
+import { doubtsIn } from "../../status/threats.ts"
 import { judge, type Problem } from "../../status/verdict.ts"
 import { type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 
@@ -39,16 +40,19 @@ export const clusterChecks: readonly Check[] = [
     why: "A cluster must survive the next failure of a node, a site or the witness.",
     find: (machine) =>
       withAgent(machine, (agent) => {
-        const { kind, not_running, threats, site_loss, limits } = judge(agent)
+        const { kind, not_running, threats, site_loss, limits, next_failure, standby_site } = judge(agent)
         if (kind === "no-rights") return [unknown("this node has no quorum", seeStatus)]
         if (agent.status.outlook === undefined)
           return [unknown("the running agent is too old to report it", "systemctl restart quorumbeat")]
         const stopped = not_running.map(({ text }) => unknown(text, seeStatus))
+        const doubts = doubtsIn(agent.status).map((text) => unknown(text, seeStatus))
         const chosen =
           limits.length === 0 ? "" : `, within the limits of this configuration: ${limits.join("; ")}`
         return faultsOr(
-          [...warnings([...threats, ...site_loss]), ...stopped],
-          `survived by all services${chosen}`,
+          [...warnings([...threats, ...site_loss]), ...stopped, ...doubts],
+          next_failure.outcome === "unknown"
+            ? ["no service runs at this site", ...standby_site].join("; ")
+            : `survived by all services${chosen}`,
         )
       }),
   },

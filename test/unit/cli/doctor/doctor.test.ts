@@ -338,6 +338,13 @@ const cases: readonly Case[] = [
     says: /out of date/,
     more: { agent: { ...healthy, age_ms: 9_000 } as never },
   },
+  {
+    id: "next-failure",
+    finds: "unknown",
+    says: /if n1 is lost, no path/,
+    status: { outlook: [{ service: "web", threats: [], doubts: [{ loss: "n1", reason: "no path" }] }] },
+  },
+  { id: "next-failure", finds: "pass", says: /no service runs at this site/ },
   { id: "agent", finds: "warn", says: /n1 is gather/, status: { membership: "gather" } },
   {
     id: "socket-buffers",
