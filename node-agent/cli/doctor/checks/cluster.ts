@@ -40,20 +40,18 @@ export const clusterChecks: readonly Check[] = [
     why: "A cluster must survive the next failure of a node, a site or the witness.",
     find: (machine) =>
       withAgent(machine, (agent) => {
-        const { kind, not_running, threats, site_loss, limits, next_failure, standby_site } = judge(agent)
-        if (kind === "no-rights") return [unknown("this node has no quorum", seeStatus)]
-        if (agent.status.outlook === undefined)
-          return [unknown("the running agent is too old to report it", "systemctl restart quorumbeat")]
-        const stopped = not_running.map(({ text }) => unknown(text, seeStatus))
-        const doubts = doubtsIn(agent.status).map((text) => unknown(text, seeStatus))
-        const chosen =
-          limits.length === 0 ? "" : `, within the limits of this configuration: ${limits.join("; ")}`
-        return faultsOr(
-          [...warnings([...threats, ...site_loss]), ...stopped, ...doubts],
-          next_failure.outcome === "unknown"
-            ? ["no service runs at this site", ...standby_site].join("; ")
-            : `survived by all services${chosen}`,
-        )
+        const { next_failure, threats, site_loss, standby_site } = judge(agent)
+        const { outcome, text, details } = next_failure
+        const found = [text, ...details, ...standby_site].join("; ")
+        if (outcome === "survived") return [pass(found)]
+        const problems = warnings([...threats, ...site_loss])
+        if (problems.length > 0)
+          return [...problems, ...doubtsIn(agent.status).map((doubt) => unknown(doubt, seeStatus))]
+        return [
+          outcome === "unknown"
+            ? unknown(found.replace(/^unknown[:;] /, ""), seeStatus)
+            : warn(found, seeStatus),
+        ]
       }),
   },
   {

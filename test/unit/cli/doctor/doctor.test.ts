@@ -331,7 +331,12 @@ const cases: readonly Case[] = [
     "cluster-faults",
     "next-failure",
   ].map((id): Case => ({ id, finds: "unknown", says: /agent is unreachable/, more: { agent: undefined } })),
-  { id: "next-failure", finds: "unknown", says: /no quorum/, status: { rights: { voice: { held: false } } } },
+  {
+    id: "next-failure",
+    finds: "unknown",
+    says: /services may not run on this node/,
+    status: { rights: { voice: { held: false } } },
+  },
   {
     id: "next-failure",
     finds: "unknown",
@@ -344,7 +349,13 @@ const cases: readonly Case[] = [
     says: /if n1 is lost, no path/,
     status: { outlook: [{ service: "web", threats: [], doubts: [{ loss: "n1", reason: "no path" }] }] },
   },
-  { id: "next-failure", finds: "pass", says: /no service runs at this site/ },
+  { id: "next-failure", finds: "unknown", says: /^could not tell: no service runs at this site$/ },
+  {
+    id: "next-failure",
+    finds: "pass",
+    says: /^survived/,
+    status: { outlook: [{ service: "web", threats: [] }] },
+  },
   { id: "agent", finds: "warn", says: /n1 is gather/, status: { membership: "gather" } },
   {
     id: "socket-buffers",
@@ -661,7 +672,7 @@ const cases: readonly Case[] = [
   ...([false, true] as const).map(
     (by_design): Case => ({
       id: "next-failure",
-      finds: by_design ? "pass" : "warn",
+      finds: "warn",
       says: /if n1 is lost, web stops: n2 is in standby/,
       status: {
         outlook: [{ service: "web", threats: [{ loss: "n1", reason: "n2 is in standby", by_design }] }],
