@@ -1,0 +1,36 @@
+/**
+ * Files that take long, the slowest first. Vitest knows durations only from an earlier run on the same machine, and otherwise
+ * starts with the largest files. Some of these are small.
+ */
+export const longest: readonly string[] = [
+  "test/e2e/databases/postgresql-cluster.test.ts",
+  "test/simulation/model-check.test.ts",
+  "test/e2e/virtual-ips/failover.test.ts",
+  "test/simulation/mutations.test.ts",
+  "test/e2e/dashboard.test.ts",
+  "test/e2e/upgrades/rolling-upgrade.test.ts",
+  "test/e2e/upgrades/rolling-upgrade-first.test.ts",
+  "test/simulation/replicas/replicas.test.ts",
+  "test/e2e/hosts/hosts.test.ts",
+  "test/simulation/ring/size.test.ts",
+  "test/e2e/hosts/fence-devices.test.ts",
+  "test/simulation/quorum/quiet-witness.test.ts",
+  "test/simulation/ring/meshes.test.ts",
+  "test/e2e/changes/configuration-changes.test.ts",
+  "test/simulation/seeds.test.ts",
+  "test/e2e/one-site.test.ts",
+  "test/simulation/derived.test.ts",
+  "test/e2e/witness/witness.test.ts",
+  "test/e2e/spare-links.test.ts",
+  "test/e2e/two-sites.test.ts",
+  "test/e2e/links.test.ts",
+  "test/e2e/qnetd/qnetd.test.ts",
+  "test/e2e/databases/postgresql.test.ts",
+  "test/e2e/installation/npm-install.test.ts",
+  "test/e2e/installation/debian-package.test.ts",
+  "test/e2e/witness/false-witness.test.ts",
+  "test/e2e/hosts/adjusted-clocks.test.ts",
+  "test/e2e/hosts/watchdog.test.ts",
+  "test/e2e/hostile-datagrams.test.ts",
+  "test/e2e/virtual-ips/gate.test.ts",
+]
