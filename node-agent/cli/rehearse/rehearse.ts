@@ -2,7 +2,7 @@
 import { reasonOf } from "../../../protocol/result.ts"
 import { lockRehearsal } from "../../host/control/api/rehearsal.ts"
 import type { NodeReport } from "../../host/control/history/answers.ts"
-import { agentOption, fetchConfiguration, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
+import { agentOption, fetchConfiguration, fetchStatus, OlderAgent } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 import { uninterrupted } from "../interruption.ts"
@@ -51,7 +51,8 @@ your preferences, also when it is interrupted.`,
   async run({ words: [name], values, show, isJson }) {
     const { "runtime-dir": runtimeDirectory, yes } = values
     const say = (line: string): void => (isJson ? undefined : print(line))
-    if (isFirstRelease(await fetchStatus(runtimeDirectory))) throw new OlderAgent()
+    // The field came with rehearsals. Older agents of other nodes show up in the survey.
+    if ((await fetchStatus(runtimeDirectory)).successor_runs === undefined) throw new OlderAgent()
     // The lock comes before the survey, so that of two rehearsals at least one sees the other.
     const release = yes ? await lock(runtimeDirectory) : () => undefined
     try {

@@ -9,10 +9,12 @@ import { siteId } from "../../../protocol/units.ts"
 import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import type { ServicePlacement } from "../../host/control/api/rehearsal.ts"
+import { ticketObstacles } from "../../host/control/services/ticket-obstacles.ts"
 import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { CommandFailure } from "../command.ts"
 import { findNode } from "../operator/commands.ts"
 import { operatorName } from "../operator/name.ts"
+import { checkTargetSite } from "../operator/target-site.ts"
 import { duration, shownReason } from "../status/words.ts"
 import { holdsTicket, type Observation, Observer, type Switchover } from "./observer.ts"
 import { faultsOf, type Survey, type Trip } from "./plan.ts"
@@ -47,6 +49,9 @@ export class RoundTrip {
   /** What differs from the plan, if the trip does not begin. */
   #left: readonly string[] = []
   #hasFailed = false
+  #hasArrived = false
+  /** The other site has accepted the order to return the ticket. */
+  #isRecalled = false
 
   constructor(survey: Survey, trip: Trip, options: TripOptions) {
     const names = [trip.service, ...trip.moves_along]
@@ -87,6 +92,8 @@ export class RoundTrip {
       this.#left = [`${describe(moved)}; the rehearsal did not cause that`]
       return this.#fail(`${moved.name} has moved or stopped since the plan was made`)
     }
+    const taken = here.find((each) => this.#isTakenOver(each))
+    if (taken !== undefined) return this.#fail(commandFor(taken))
     if (signal.aborted) return
     this.#before = here
     const refusal = await this.#depart()
@@ -105,6 +112,7 @@ export class RoundTrip {
       if (arrival !== undefined && (!hasArrived || epochs !== arrival.epochs))
         return this.#fail(`${this.#trip.service} was not seen to keep running on ${this.#trip.to}`)
       if (hasArrived) {
+        this.#hasArrived = true
         arrival ??= { at: performance.now(), epochs }
         deadline = performance.now() + allowance
       }
@@ -121,8 +129,12 @@ export class RoundTrip {
     const [service] = this.#services
     if (service === undefined) return undefined
     const { to } = this.#trip
-    if (this.#away !== undefined)
-      return this.#order({ kind: "ticket-move", ticket: service.ticket, to: siteId(to) })
+    if (this.#away !== undefined) {
+      const command = { kind: "ticket-move", ticket: service.ticket, to: siteId(to) } as const
+      // The plan may be minutes old.
+      await checkTargetSite(this.#options.runtimeDirectory, command)
+      return this.#order(command)
+    }
     this.#pendingAt = this.#before.find(({ name }) => name === service.name)?.epoch
     const refusal = await this.#move(service, to, "once")
     if (refusal !== undefined && refusal.reason !== "timeout") this.#pendingAt = undefined
@@ -139,9 +151,11 @@ export class RoundTrip {
       if (problem !== undefined) return problem
       if (service.down || service.state === "blocked" || service.state === "failed") return describe(service)
     }
+    const held = there.find(isHeldBack)
+    if (held !== undefined) return commandFor(held)
     for (const service of here) {
       const { name, is_up, owner, epoch } = service
-      if (this.#isTakenOver(service)) return `an operator has given a command for ${name}`
+      if (this.#isTakenOver(service)) return commandFor(service)
       const isNew = epoch !== this.#before.find((each) => each.name === name)?.epoch
       if (is_up && isNew && owner !== this.#trip.to)
         return `${name} started on ${owner}, not on ${this.#trip.to}`
@@ -190,6 +204,11 @@ export class RoundTrip {
         const isLeaderGivenUp =
           this.#away === undefined && givenUp.some(({ name }) => name === this.#trip.service)
         if (isHeld && (givenUp.length === open.length || isLeaderGivenUp)) return left
+        const kept = isHeld ? undefined : this.#keptAway(seen)
+        if (kept !== undefined) {
+          this.#fail(commandFor(kept))
+          return left
+        }
         if (performance.now() < retryAt) continue
         const hasOrdered = isHeld ? await this.#moveHome(open) : await this.#recallTicket(seen)
         if (hasOrdered) retryAt = performance.now() + retryInterval
@@ -200,6 +219,16 @@ export class RoundTrip {
       }
     }
     return left
+  }
+
+  /**
+   * The ticket stays at the other site if its return would undo an operator's stop there, or if maintenance
+   * would keep a service from starting here.
+   */
+  #keptAway({ here, there }: Observation): ServicePlacement | undefined {
+    if (this.#isRecalled) return undefined
+    const maintained = here.find(({ reason_code }) => reason_code === "maintenance")
+    return maintained ?? (this.#hasArrived ? there.find(isHeldBack) : undefined)
   }
 
   #isRestored({ name, is_up, owner, epoch, reason_code, preferred }: ServicePlacement): boolean {
@@ -238,11 +267,13 @@ export class RoundTrip {
     return hasOrdered
   }
 
-  /** Asks the other site for the ticket, once that site has it and no service is starting there. */
+  /** Asks the other site for the ticket once it has it, nothing is starting there, and this site is able. */
   async #recallTicket({ status, here, there }: Observation): Promise<boolean> {
     const holder = status.rights.mandates.find(({ ticket }) => ticket === this.#away?.ticket)?.holder
     if (this.#away === undefined || holder === undefined || holder === status.node.site) return false
     if (there.some(({ state }) => state === "starting") && !this.#hasFailed) return false
+    const config = { ...this.#survey.config, services: this.#services }
+    if (ticketObstacles(status, config, this.#away.ticket).length > 0) return false
     // Without this, a service could start on the first of its nodes, and would have to move once more.
     for (const service of this.#services) {
       const now = here.find(({ name }) => name === service.name)
@@ -251,7 +282,8 @@ export class RoundTrip {
         await this.#move(service, home, "once")
     }
     const question = { kind: "ticket-return", ticket: this.#away.ticket, by: operatorName() } as const
-    await this.#observer.ask<CommandResult>(status, holder, question)
+    const answer = await this.#observer.ask<CommandResult>(status, holder, question)
+    this.#isRecalled ||= answer?.kind === "ok" && answer.value.kind !== "refused"
     return true
   }
 
@@ -285,6 +317,14 @@ export class RoundTrip {
     const result = await askCore(this.#options.runtimeDirectory, command, `${operatorName()} (rehearsal)`)
     return result.kind === "refused" ? new Refusal(result) : undefined
   }
+}
+
+function isHeldBack({ is_halted, reason_code }: ServicePlacement): boolean {
+  return is_halted || reason_code === "maintenance"
+}
+
+function commandFor({ name }: ServicePlacement): string {
+  return `an operator has given a command for ${name}`
 }
 
 function timeoutOf({ timings }: ClusterConfig, services: readonly ServiceConfig[]): number {

@@ -116,6 +116,20 @@ describe("at one site", () => {
     expect(await placement("a1")).toEqual(["cache a2 -", "job a1 -", "ledger a2 -"])
   })
 
+  it("keeps a preference that an operator sets before the service's turn", async () => {
+    await prepare()
+    await run("a1", "node standby a3")
+    const { ended, printed } = start("a1", "rehearse --yes --hold 2")
+    await printed("job: a1 -> a2")
+    await run("a1", "service move ledger a3")
+    const { output } = await ended
+    const after = await placement("a1")
+    await run("a1", "service move ledger a1")
+    await run("a1", "node online a3")
+    expect(output).toContain("problem: an operator has given a command for ledger")
+    expect(after).toContain("ledger a1 a3")
+  })
+
   it("does not start a service that an operator stops meanwhile", async () => {
     await prepare()
     const { ended, printed } = start("a1", "rehearse job --yes --hold 600")
@@ -126,6 +140,37 @@ describe("at one site", () => {
       output: expect.stringContaining("NOT RESTORED: job is stopped"),
     })
     expect(await placement("a1")).toEqual(["cache a1 -", "ledger a1 a1"])
+  })
+})
+
+describe("an operator's command while the services are at the other site", () => {
+  const lab = useLab({
+    name: "rehearse-away",
+    sites: [
+      { name: "north", nodes: ["n1"] },
+      { name: "south", nodes: ["s1"] },
+    ],
+    hasWitness: true,
+    timings: quickSites,
+    services: (layout) => [flag("job", layout)],
+  })
+  const { start, run, placement, placed } = operatorOf(lab)
+
+  it.each([
+    ["n1", "maintenance on", "maintenance off", ["job s1 -", "ledger s1 -"]],
+    ["s1", "service stop job", "service start job", ["ledger s1 -"]],
+  ])("leaves the ticket there: on %s, %s", async (node, command, undo, expected) => {
+    if (lab.owner().node === "s1") await run("s1", "ticket move main north")
+    await placed("n1", ["job n1 -", "ledger n1 -"])
+    const { ended, printed } = start("n1", "rehearse job --yes --hold 600")
+    for (const name of ["job", "ledger"]) await printed(`${name}: n1 -> s1`)
+    await run(node, command)
+    const { status, output } = await ended
+    const there = await placement("s1")
+    await run(node, undo)
+    expect(output).toContain("NOT RESTORED: job is not back")
+    expect(status).toBe(1)
+    expect(there).toEqual(expected)
   })
 })
 

@@ -45,6 +45,7 @@ it("commands work with an agent of 0.1.0, or say that it is too old", async () =
     "key status",
     "key rotate",
     "ping a2",
+    "rehearse",
     `service move ${serviceName} a2 --once`,
   ])
     expect(onOldAgent(line), line).toEqual({

@@ -21,6 +21,8 @@ export type ServicePlacement = Pick<
 > & {
   /** It is running and has not been told to stop. With replicas, the primary also accepts writes. */
   readonly is_up: boolean
+  /** Its site has the ticket, but an operator keeps it from running there. Set before the stop finishes. */
+  readonly is_halted: boolean
 }
 
 export function placementsIn({ age_ms, status }: StatusAnswer): Placements {
@@ -28,7 +30,9 @@ export function placementsIn({ age_ms, status }: StatusAnswer): Placements {
     const { name, state, owner, epoch, reason, reason_code, preferred, down, failures, replicas } = service
     const isOpen = replicas?.some(({ node, role }) => node === owner && role === "primary") ?? true
     const is_up = state === "running" && reason_code !== "stopping" && isOpen
-    return { name, state, owner, epoch, reason, reason_code, preferred, down, failures, is_up }
+    const isAway = status.rights.mandates.some(({ ticket, held }) => ticket === service.ticket && !held)
+    const is_halted = service.expected === false && !isAway
+    return { name, state, owner, epoch, reason, reason_code, preferred, down, failures, is_up, is_halted }
   })
   return { age_ms, services }
 }
