@@ -26,8 +26,11 @@ export const serviceChecks: readonly Check[] = [
           const { problems, warnings } = await driverOf(resource).checkMachine(resource, service)
           const where = `service ${service.name}, resource ${resource.name}`
           const fix = `correct this on ${machine.node?.self.name}, or remove the node from \`nodes\` of ${service.name}`
+          // Only warnings, because a command may be on a disk that is mounted only on the owner.
           return [
-            ...problems.map((text) => problem(machine, `${where}: ${text}`, fix)),
+            ...problems.map((text) =>
+              machine.isRoot ? warn(`${where}: ${text}`, fix) : problem(machine, `${where}: ${text}`, fix),
+            ),
             ...warnings.map((text) => warn(`${where}: ${text}`, "check whether this applies to the service")),
           ]
         })

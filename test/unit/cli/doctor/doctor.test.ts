@@ -275,7 +275,7 @@ const cases: readonly Case[] = [
   },
   {
     id: "resources",
-    finds: "fail",
+    finds: "warn",
     says: /service web, resource r: .*\/missing/,
     more: serviceWith(running("/missing")),
   },
