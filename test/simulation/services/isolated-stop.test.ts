@@ -1,6 +1,7 @@
 /** [R13] A node that no peer receives from cannot announce that it is leaving. */
 import { expect, test } from "vitest"
 import { calmConfigOf } from "../../support/calm.ts"
+import { service } from "../../support/config-builder.ts"
 import { World } from "../world/world.ts"
 
 test.each(["1x3", "2x2"] as const)(
@@ -32,4 +33,18 @@ test("[R13] two idle nodes that are stopped one right after the other exit withi
     const areStopped = () => first.node === undefined && second.node === undefined
     expect({ delay, stopped: world.runUntil(areStopped, 1000) }).toEqual({ delay, stopped: true })
   }
+})
+
+test("[R13] a coordinator that is stopped while it assigns a service to itself leaves it to the others", () => {
+  // Without a proof, an assignment that is left behind blocks the service until an operator confirms.
+  const world = new World(calmConfigOf("1x3", { service: [service("ledger")] }), { seed: 5 })
+  world.start()
+  const { id } = world.host(1)
+  const isAssigning = () => [...(world.host(1).node?.view?.assigning.values() ?? [])].includes(id)
+  for (let past = 0; past < 30_000 && !isAssigning(); past += 0.1) world.run(0.1)
+  expect(isAssigning()).toBe(true)
+  world.event(id, { kind: "stop-requested" })
+  expect(world.runUntil(() => world.host(1).node === undefined, 5_000)).toBe(true)
+  expect(world.runUntil(() => world.active("ledger").length === 1, 10_000)).toBe(true)
+  expect(world.violations).toEqual([])
 })
