@@ -69,7 +69,7 @@ it("[R13] [H22] stops that a live change made slow are waited for, also by syste
   systemd.stdout.on("data", (text) => {
     reported += text
   })
-  const { pid } = agent
+  const pid = agent.launcherPid
   await agent.stop(120_000)
   await until("the exit status", () => lab.exitStatus(pid) !== undefined)
   expect(lab.exitStatus(pid)).toBe(0)
