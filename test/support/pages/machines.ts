@@ -1,7 +1,7 @@
 /**
  * An operator's computer and some hosts, on which nothing but Quorumbeat is installed. Everything that needs
  * the internet is replaced: /opt/quorumbeat is this program instead of a clone, and the witness is the one that
- * docs/installation.md runs, behind HTTPS, instead of the one that `npm run deploy` puts on Cloudflare.
+ * docs/witness.md runs, behind HTTPS, instead of the one that `npm run deploy` puts on Cloudflare.
  */
 import { execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -135,7 +135,7 @@ export class PageMachines {
 
   /** On the operator's computer, with the keys that are in its home. */
   async startWitness(): Promise<void> {
-    const [witness] = blocksOf("docs/installation.md").filter(({ text }) =>
+    const [witness] = blocksOf("docs/witness.md").filter(({ text }) =>
       /^quorumbeat witness --/.test(text),
     )
     const proxy = [process.execPath, join(import.meta.dirname, "https-proxy.ts")]
