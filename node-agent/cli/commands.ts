@@ -28,7 +28,7 @@ const commands: Readonly<Record<string, () => Promise<Command>>> = {
   rehearse: async () => (await import("./rehearse/rehearse.ts")).rehearse,
   guard: async () => (await import("./guard.ts")).guard,
   fence: async () => (await import("./operator/commands.ts")).fence,
-  witness: async () => (await import("./witness.ts")).witness,
+  witness: async () => (await import("./witness/witness.ts")).witness,
   qnetd: async () => (await import("./qnetd/qnetd.ts")).qnetd,
   alerts: async () => (await import("./alerts/alerts.ts")).alerts,
   ping: async () => (await import("./ping/ping.ts")).ping,

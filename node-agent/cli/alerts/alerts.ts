@@ -16,7 +16,7 @@ import {
 import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
 import { readDuration, readTime } from "../time.ts"
-import { findWitnessHere, witnessOptions } from "../witness-client.ts"
+import { findWitnessHere, witnessOptions } from "../witness/client.ts"
 import { rehearseFile } from "./dry-run.ts"
 import { checkRules, putRules, readRulesFile, withFileName } from "./rules-file.ts"
 import * as screen from "./screen.ts"

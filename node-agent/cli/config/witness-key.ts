@@ -5,7 +5,7 @@ import { siteId } from "../../../protocol/units.ts"
 import { fetchWitnessKeys, type KeysOfWitness } from "../../host/witness/keys.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
-import { trustAuthority } from "../witness-authority.ts"
+import { trustAuthority } from "../witness/authority.ts"
 import type { Step } from "./steps.ts"
 
 /** The public keys of a cluster's witness, authenticated by the key that the cluster already trusts. */

@@ -16,7 +16,7 @@ import { refuseHazards } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { readSecretInput } from "../input.ts"
 import { onTerminal } from "../interruption.ts"
-import { authorityText, storeAuthority, trustAuthority } from "../witness-authority.ts"
+import { authorityText, storeAuthority, trustAuthority } from "../witness/authority.ts"
 import { type Answers, askAgain } from "./questions.ts"
 
 export interface FirstNode {

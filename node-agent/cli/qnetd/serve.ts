@@ -17,7 +17,7 @@ import { openToolSocket } from "../../qnetd/host/tool-socket.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
-import { authorityFile } from "../witness-authority.ts"
+import { authorityFile } from "../witness/authority.ts"
 
 interface ServeValues {
   readonly listen?: string | undefined

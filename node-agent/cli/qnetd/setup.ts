@@ -16,7 +16,7 @@ import {
 import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { readInput } from "../input.ts"
-import { readCredential } from "../witness-client.ts"
+import { readCredential } from "../witness/client.ts"
 import { corosyncFileOf, runningValues } from "./corosync-file.ts"
 
 interface RegisterValues {

@@ -9,7 +9,7 @@ import { CommandFailure, exitStatus } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 import { gatherHistory } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
-import { credentialOptions, findWitness, readCredential } from "../witness-client.ts"
+import { credentialOptions, findWitness, readCredential } from "../witness/client.ts"
 import { type ReportedIncident, reportText } from "./markdown.ts"
 
 /** The report covers this much time before and after the incident. */

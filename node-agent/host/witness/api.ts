@@ -7,6 +7,8 @@ export interface WitnessApi {
   readonly url: string
   readonly cluster: string
   readonly credential: string
+  /** The witness's key, which also vouches for a self-signed certificate. */
+  readonly publicKey?: string | undefined
 }
 
 export interface ApiCall {

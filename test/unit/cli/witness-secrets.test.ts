@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished, vi } from "vitest"
-import { readCredentialDigest, readReceiverKeys } from "../../../node-agent/cli/witness-secrets.ts"
+import { readCredentialDigest, readReceiverKeys } from "../../../node-agent/cli/witness/secrets.ts"
 import { sha256Hex } from "../../../node-agent/host/files/toml-file.ts"
 import { temporaryDirectory } from "../host/fixtures.ts"
 

@@ -1,19 +1,19 @@
 /** `quorumbeat witness`: runs a witness, registers a cluster with one, or trusts a new one. */
 
-import { locations } from "../../protocol/witness/place.ts"
-import { readNodeKey } from "../host/files/key.ts"
-import type { WitnessApi } from "../host/witness/api.ts"
-import { runEmbeddedWitness } from "../host/witness/embedded.ts"
-import { fetchKeyUse } from "../host/witness/keys.ts"
-import { moveCluster, placeNote, registerCluster } from "../host/witness/registration.ts"
-import { putRules, readRulesFile, withFileName } from "./alerts/rules-file.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "./command.ts"
-import { action, type Options, type Values } from "./command-line/description.ts"
-import { command } from "./command-line/parse.ts"
-import { readConfiguration } from "./config/this-node.ts"
-import { coreAction } from "./operator/action.ts"
-import { findWitness, operatorCredentialOption, readCredential, witnessOptions } from "./witness-client.ts"
-import { readCredentialDigest, readReceiverKeys } from "./witness-secrets.ts"
+import { locations } from "../../../protocol/witness/place.ts"
+import { readNodeKey } from "../../host/files/key.ts"
+import type { WitnessApi } from "../../host/witness/api.ts"
+import { runEmbeddedWitness } from "../../host/witness/embedded.ts"
+import { fetchKeyUse } from "../../host/witness/keys.ts"
+import { moveCluster, placeNote, registerCluster } from "../../host/witness/registration.ts"
+import { putRules, readRulesFile, withFileName } from "../alerts/rules-file.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { action, type Options, type Values } from "../command-line/description.ts"
+import { command } from "../command-line/parse.ts"
+import { readConfiguration } from "../config/this-node.ts"
+import { coreAction } from "../operator/action.ts"
+import { findWitness, operatorCredentialOption, readCredential, witnessOptions } from "./client.ts"
+import { readCredentialDigest, readReceiverKeys } from "./secrets.ts"
 
 const serveOptions = {
   listen: {

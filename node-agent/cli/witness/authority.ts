@@ -2,11 +2,11 @@
 
 import { existsSync, mkdirSync } from "node:fs"
 import { dirname } from "node:path"
-import { readAuthorities } from "../host/files/authorities.ts"
-import { replaceFileNow } from "../host/files/replace.ts"
-import { print, usageFailure } from "./command.ts"
-import type { Options } from "./command-line/description.ts"
-import { defaultPaths } from "./paths.ts"
+import { readAuthorities } from "../../host/files/authorities.ts"
+import { replaceFileNow } from "../../host/files/replace.ts"
+import { print, usageFailure } from "../command.ts"
+import type { Options } from "../command-line/description.ts"
+import { defaultPaths } from "../paths.ts"
 
 export const authorityOption = {
   "witness-ca": {

@@ -1,13 +1,13 @@
 /** How commands find the witness of a cluster, and the credential for it. */
 import { existsSync } from "node:fs"
-import type { WitnessApi } from "../host/witness/api.ts"
-import { usageFailure } from "./command.ts"
-import type { Options, Values } from "./command-line/description.ts"
-import { readConfiguration } from "./config/this-node.ts"
-import { readSecretInput } from "./input.ts"
-import { configOption } from "./paths.ts"
-import { corosyncClusterHere } from "./qnetd/corosync-file.ts"
-import { authorityOption, trustAuthority } from "./witness-authority.ts"
+import type { WitnessApi } from "../../host/witness/api.ts"
+import { usageFailure } from "../command.ts"
+import type { Options, Values } from "../command-line/description.ts"
+import { readConfiguration } from "../config/this-node.ts"
+import { readSecretInput } from "../input.ts"
+import { configOption } from "../paths.ts"
+import { corosyncClusterHere } from "../qnetd/corosync-file.ts"
+import { authorityOption, trustAuthority } from "./authority.ts"
 
 /** For requests that a per-cluster credential is not allowed to make. */
 export const operatorCredentialOption = {

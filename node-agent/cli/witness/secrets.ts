@@ -3,9 +3,9 @@
  * refuses to start costs all its clusters a vote.
  */
 import { createHash, randomBytes } from "node:crypto"
-import { readSecret } from "../host/files/key.ts"
-import { meaningfulLines } from "../host/files/text.ts"
-import { usageFailure, warn } from "./command.ts"
+import { readSecret } from "../../host/files/key.ts"
+import { meaningfulLines } from "../../host/files/text.ts"
+import { usageFailure, warn } from "../command.ts"
 
 /** SHA-256 of the operator's credential, in hexadecimal. */
 export function readCredentialDigest(path: string): string {
