@@ -82,7 +82,14 @@ async function installProgram(
     const dist = built ?? join(workplace, "dist")
     if (built === undefined) await build({ outdir: dist })
     mkdirSync(to, { recursive: true })
-    for (const name of ["commands.js", "realtime.js", "control.js", "simulation.js", "dashboard"])
+    for (const name of [
+      "commands.js",
+      "realtime.js",
+      "control.js",
+      "simulation.js",
+      "witness.js",
+      "dashboard",
+    ])
       cpSync(join(dist, name), join(to, name), { recursive: true })
     const entry = readFileSync(join(dist, "quorumbeat.js"), "utf8")
     write(join(to, "quorumbeat.js"), entry.replace(/^#!.*/, `#!${prefix}/lib/quorumbeat/${runtimeName}`))

@@ -28,10 +28,11 @@ it("the program runs on the Node in it, and calls the C library", () => {
   expect(run("--input-type=module", "-e", call)).toBe("true\n")
 })
 
-it("it has neither npm nor what only a witness needs", () => {
+it("it has the Worker that `witness deploy` uploads, and neither npm nor workerd", () => {
   const contents = execFileSync("dpkg-deb", ["-c", debian.file], { encoding: "utf8" })
   expect(contents).toContain("./usr/bin/quorumbeat -> ../lib/quorumbeat/quorumbeat.js")
-  expect(contents).not.toMatch(/workerd|wrangler|\/npm|witness\.js/)
+  expect(contents).toContain("./usr/lib/quorumbeat/witness.js")
+  expect(contents).not.toMatch(/workerd|wrangler|\/npm/)
 })
 
 it("it is installed, started, killed, upgraded, removed and purged, while a second node keeps the service running", {
