@@ -5,6 +5,7 @@
  *   GET    /v1/health                        public; calls no object
  *   GET    /v1/witness                       public: the witness's public keys
  *   GET    /v1/witness/clusters              clusters that still need the old witness key
+ *   ...    /v1/invitations, /v1/clusters     invitations, and what a credential opens: `http/invitations.ts`
  *   POST   /v1/clusters/:cluster/summaries   for nodes: takes signed documents, returns signed replies
  *   PUT    /v1/clusters/:cluster             creates the cluster or replaces its configuration
  *   GET    /v1/clusters/:cluster             leases, sites, nodes, quota, events, incidents, deliveries
@@ -21,7 +22,6 @@
 
 import { type Context, Hono } from "hono"
 import type { RouterRoute } from "hono/types"
-import * as v from "valibot"
 import { expositionType } from "../protocol/exposition.ts"
 import { err, ok, type Result } from "../protocol/result.ts"
 import { wallTime } from "../protocol/units.ts"
@@ -36,12 +36,13 @@ import { describePlace } from "./common/place.ts"
 import { reaches, type Scope } from "./common/scopes.ts"
 import { json, refusal } from "./http/answers.ts"
 import { apiRoutes, pageOf } from "./http/api.ts"
-import { limitBody, readJsonBody, readTextBody } from "./http/body.ts"
+import { limitBody, readApiBody, readJsonBody } from "./http/body.ts"
 import { askCluster, clusterNamePattern, objectAt, placeOf, registryOf, remember } from "./http/clusters.ts"
 import { runCommand } from "./http/commands.ts"
 import { bearerOf, isClusterCredential, isOperator } from "./http/credential.ts"
 import { assetOf } from "./http/dashboard/assets.ts"
 import { createDashboard } from "./http/dashboard/routes.ts"
+import { claimInvitation, invitationRoutes, mayBeInvited, register } from "./http/invitations.ts"
 import { describeKeyUse } from "./http/key-use.ts"
 import { metricsOf } from "./http/metrics.ts"
 import { allowOrigins } from "./http/origins.ts"
@@ -54,8 +55,8 @@ export { ClusterWitness }
 
 interface Variables {
   readonly Bindings: Environment<ClusterWitness>
-  /** The credential's scope and name. */
-  readonly Variables: { scope: Scope; name: string }
+  /** The credential's scope and name, or else an invitation that may register the cluster. */
+  readonly Variables: { scope: Scope; name: string; invitation?: string }
 }
 
 const app = new Hono<Variables>()
@@ -84,6 +85,11 @@ app.get("/v1/witness/clusters", async (context) => {
   const page = pageOf(context.req.query(), clustersPerPageMax, clustersPerPageMax)
   return context.json(await describeKeyUse(context.env, keys.value, page))
 })
+
+app.route(
+  "/",
+  invitationRoutes((environment, credential) => authorize(environment, "", credential)),
+)
 
 app.use("/v1/clusters/:cluster/*", async (context, next) => {
   return clusterNamePattern.test(context.req.param("cluster")) ? next() : refusal("cluster-name-malformed")
@@ -118,7 +124,14 @@ app.use("/v1/clusters/:cluster/*", async (context, next) => {
     context.req.param("cluster"),
     bearerOf(context.req.header("authorization")),
   )
-  if (authorized.kind === "error") return refusal(authorized.error)
+  if (authorized.kind === "error") {
+    const credential = bearerOf(context.req.header("authorization")) ?? ""
+    const isRegistration = context.req.method === "PUT" && context.req.path.split("/").length === 4
+    if (!isRegistration || !(await mayBeInvited(context.env, authorized.error, credential)))
+      return refusal(authorized.error)
+    context.set("invitation", credential)
+    return next()
+  }
   context.set("scope", authorized.value.scope)
   context.set("name", authorized.value.name)
   return next()
@@ -143,18 +156,21 @@ for (const { method, path, scope, body: expected, command } of apiRoutes) {
 
 app.put("/v1/clusters/:cluster", async (context) => {
   const cluster = context.req.param("cluster")
-  if (!reaches(context.get("scope"), "admin")) return refusal("scope-too-small", "it needs scope admin")
+  const invitation = context.get("invitation")
+  if (invitation === undefined && !reaches(context.get("scope"), "admin"))
+    return refusal("scope-too-small", "it needs scope admin")
   const keys = await readWitnessKeys(context.env)
   if (keys.kind === "error") return refusal(keys.error)
   const body = await readJsonBody(context.req.raw)
   if (body.kind === "error") return refusal(body.error)
   const parsed = parseConfiguration(body.value)
   if (parsed.kind === "error") return refusal("configuration-malformed", parsed.error.detail)
+  const claim = invitation === undefined ? undefined : await claimInvitation(context.env, cluster, invitation)
+  if (claim?.kind === "error") return refusal(claim.error.reason, claim.error.detail)
   const place = await placeForRegistration(context.env, cluster, context.req.query(), nearOf(context))
   if (place.kind === "error") return refusal(place.error.reason, place.error.detail)
-  const answer = await objectAt(context.env, place.value).configure(cluster, body.value)
+  const answer = await register(context.env, { cluster, place: place.value, text: body.value }, claim?.value)
   if (answer.kind === "refused") return refusal(answer.reason, answer.detail)
-  await registryOf(context.env).registerCluster(cluster)
   remember(cluster, place.value)
   const { witness, created } = answer
   const { location, jurisdiction, near } = place.value
@@ -255,31 +271,6 @@ async function authorize(
   if (!isClusterCredential(credential)) return err("credential-invalid")
   const granted = await askCluster(environment, cluster, async (object) => await object.authorize(credential))
   return granted?.kind === "granted" ? ok(granted) : err("credential-invalid")
-}
-
-interface BodyFault {
-  readonly reason: RequestReason
-  readonly detail?: string
-}
-
-async function readApiBody(
-  request: Request,
-  expected: (typeof apiRoutes)[number]["body"],
-): Promise<Result<unknown, BodyFault>> {
-  if (expected === undefined) return ok(undefined)
-  const type = expected.kind === "json" ? "application/json" : "application/toml"
-  const text = await readTextBody(request, type)
-  if (text.kind === "error") return err({ reason: text.error })
-  if (expected.kind === "toml") return ok(text.value)
-  try {
-    const value: unknown = JSON.parse(text.value)
-    const parsed = v.safeParse(expected.schema, value)
-    if (parsed.success) return ok(value)
-    const [issue] = parsed.issues
-    return err({ reason: "body-malformed", detail: `${v.getDotPath(issue) ?? "body"}: ${issue.message}` })
-  } catch {
-    return err({ reason: "body-not-json" })
-  }
 }
 
 /** Higher than for other lists, because events are cheap to list. */

@@ -31,6 +31,7 @@ import { Changes } from "./changes.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
 import { type DocumentAnswer, readDocument, type VerifiedDocument } from "./documents.ts"
 import type { Handover } from "./handover.ts"
+import { type Invitation, type InvitationAnswer, type InvitationCommand, Invitations } from "./invitations.ts"
 import { metered } from "./meter.ts"
 import { describeCluster } from "./overview.ts"
 import { expire, mayMeetRivals, type Outcome, receive } from "./record.ts"
@@ -85,6 +86,7 @@ export class ClusterWitness extends DurableObject<Environment> {
   readonly #replyKeys: ReplyKeys
   readonly #alarm: Alarm
   readonly #registry: Registry
+  readonly #invitations: Invitations
   /** Posts that claim a quorum lease and wait for rival claims. */
   #rivals: readonly PendingPost[] = []
 
@@ -95,6 +97,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     const dueAt = (armed?: WallTime): WallTime | undefined => this.#dueAt(armed)
     this.#tables = new Tables(sql)
     this.#registry = new Registry(ctx.storage, this.#tables, sql)
+    this.#invitations = new Invitations(this.#tables, sql)
     this.#credentials = new Credentials(sql)
     this.#changes = new Changes(sql)
     this.#store = new ClusterStore({
@@ -130,7 +133,7 @@ export class ClusterWitness extends DurableObject<Environment> {
   }
 
   /** Creates the cluster or replaces its configuration, unless the stored one is newer. Leases are kept. */
-  async configure(cluster: string, text: string): Promise<ConfigureAnswer> {
+  async configure(cluster: string, text: string, invitation?: Invitation): Promise<ConfigureAnswer> {
     const parsed = parseConfiguration(text)
     if (parsed.kind === "error") {
       return { kind: "refused", reason: "configuration-malformed", detail: parsed.error.detail }
@@ -138,10 +141,14 @@ export class ClusterWitness extends DurableObject<Environment> {
     const stored = this.#store.known?.configuration
     if (this.#store.isSealed)
       return { kind: "refused", reason: "unavailable", detail: "the cluster has moved" }
+    const uninvited = stored && invitation && this.#credentials.refuseInvitation(invitation)
+    if (uninvited !== undefined) return { kind: "refused", reason: uninvited, detail: "" }
     const reason = stored && refuseConfiguration(stored, parsed.value)
     if (reason !== undefined)
       return { kind: "refused", reason, detail: `the stored version is ${stored?.version}` }
     const { record } = this.#store.configure(cluster, keepingDocument(stored, parsed.value))
+    // No `await` separates the two writes, so the platform commits both or neither.
+    if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
     return { kind: "configured", witness: record.witness, created: stored === undefined }
   }
 
@@ -278,6 +285,15 @@ export class ClusterWitness extends DurableObject<Environment> {
 
   async unregisterCluster(name: string): Promise<void> {
     this.#registry.unregister(name)
+    this.#invitations.forgetCluster(name)
+  }
+
+  async invitation(command: InvitationCommand): Promise<InvitationAnswer> {
+    return this.ctx.storage.transactionSync(() => this.#invitations.run(command, readClock()))
+  }
+
+  async openInvitations(): Promise<readonly Invitation[]> {
+    return this.#invitations.open(readClock())
   }
 
   async registeredClusters(): Promise<readonly string[]> {

@@ -7,8 +7,10 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
+import type { RequestReason } from "../common/errors.ts"
 import type { Scope } from "../common/scopes.ts"
 import type { CountedSql } from "../storage/sql.ts"
+import type { Invitation } from "./invitations.ts"
 import { type Credential, expiryReports, nextExpiryReport, revocationEvents } from "./watch/credentials.ts"
 
 export type Authorization =
@@ -56,10 +58,32 @@ export class Credentials {
   ): Promise<{ readonly credential: Credential; readonly text: string }> {
     const id = hex(crypto.getRandomValues(new Uint8Array(4)))
     const text = `qb_${id}_${hex(crypto.getRandomValues(new Uint8Array(secretBytes)))}`
-    const credential: Credential = { id, name, scope, hash: await sha256(text), createdAt: now, expiresAt }
+    const credential: Credential = { id, name, scope, hash: await hashOf(text), createdAt: now, expiresAt }
     this.#store(credential)
     this.load()
     return { credential, text }
+  }
+
+  /** Why the holder of a claimed invitation may not configure this cluster, which exists. */
+  refuseInvitation({ id, hash, isNamed }: Invitation): RequestReason | undefined {
+    if (this.list().some((each) => each.hash === hash)) return undefined
+    if (this.#accepted().includes(id)) return "credential-invalid"
+    if (!isNamed) return "cluster-exists"
+    return this.list().length >= credentialsMax ? "limit-reached" : undefined
+  }
+
+  /** Makes an invitation an admin credential. Its id outlives it, so that a revocation is final. */
+  acceptInvitation({ id, hash }: Invitation, now: WallTime): void {
+    const accepted = this.#accepted()
+    if (accepted.includes(id)) return
+    const replace = "INSERT OR REPLACE INTO settings (name, text) VALUES ('invitations', ?)"
+    this.#sql.run(replace, JSON.stringify([...accepted, id]))
+    this.#store({ id, name: `invitation-${id}`, scope: "admin", hash, createdAt: now, expiresAt: undefined })
+  }
+
+  #accepted(): readonly string[] {
+    const [row] = this.#sql.rows("SELECT text FROM settings WHERE name = 'invitations'")
+    return JSON.parse(String(row?.text ?? "[]"))
   }
 
   /** Removes a credential, in one transaction with the events that it returns. */
@@ -75,12 +99,16 @@ export class Credentials {
   }
 
   async authorize(text: string, now: WallTime): Promise<Authorization> {
-    const id = /^qb_([0-9a-f]{8})_[0-9a-f]{64}$/.exec(text)?.[1]
+    const id = idOf(text)
     const credential = this.list().find((each) => each.id === id)
     if (credential === undefined || (credential.expiresAt ?? now + 1) <= now) return { kind: "refused" }
-    if (!sameHash(credential.hash, await sha256(text))) return { kind: "refused" }
+    if (!isSameHash(credential.hash, await hashOf(text))) return { kind: "refused" }
     return { kind: "granted", scope: credential.scope, name: credential.name }
   }
+}
+
+export function idOf(text: string): string | undefined {
+  return /^qb_([0-9a-f]{8})_[0-9a-f]{64}$/.exec(text)?.[1]
 }
 
 export function describeCredential({ hash: _, told: __, createdAt, expiresAt, ...rest }: Credential): object {
@@ -91,15 +119,15 @@ export function expiryOf(days: number | undefined, now: WallTime): WallTime | un
   return days === undefined ? undefined : wallTime(now + days * 86_400_000)
 }
 
-function sameHash(a: string, b: string): boolean {
+export function isSameHash(a: string, b: string): boolean {
   const encoder = new TextEncoder()
   return crypto.subtle.timingSafeEqual(encoder.encode(a), encoder.encode(b))
 }
 
-async function sha256(text: string): Promise<string> {
+export async function hashOf(text: string): Promise<string> {
   return hex(new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text))))
 }
 
-function hex(bytes: Uint8Array): string {
+export function hex(bytes: Uint8Array): string {
   return [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("")
 }

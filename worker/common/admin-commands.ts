@@ -10,6 +10,16 @@ export const credentialSchema = v.strictObject({
   expires_in_days: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(3_650))),
 })
 
+export const invitationSchema = v.strictObject({
+  cluster: v.optional(
+    v.pipe(
+      v.string(),
+      v.regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, "expected 1 to 63 letters, digits, '.', '_' or '-'"),
+    ),
+  ),
+  expires_in_days: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(365)), 7),
+})
+
 export type AdminCommand =
   | ({ readonly kind: "list-credentials" | "list-changes" } & PageQuery)
   | { readonly kind: "create-credential"; readonly credential: v.InferOutput<typeof credentialSchema> }

@@ -66,6 +66,17 @@ const requestErrors = {
   "scope-too-small": { status: 403, message: "the credential's scope does not allow this" },
   "credential-missing": { status: 401, message: "a credential is required: Authorization: Bearer ..." },
   "credential-invalid": { status: 403, message: "the credential is not valid for this cluster" },
+  "invitation-invalid": {
+    status: 403,
+    message: "the invitation has expired or was revoked; `quorumbeat witness invite` prints a new one",
+  },
+  "unknown-invitation": { status: 404, message: "no such invitation" },
+  "cluster-exists": {
+    status: 409,
+    message:
+      "the witness already has a cluster of this name; choose another name, or use an invitation for " +
+      "that cluster (`quorumbeat witness invite NAME`)",
+  },
   "operator-credential-not-set": {
     status: 500,
     message: "the witness has no secret OPERATOR_CREDENTIAL_SHA256",

@@ -3,13 +3,16 @@
  * so no route can read too much or wait too long. Otherwise a client that trickles bytes could hold its
  * connection and memory indefinitely.
  */
+
 import type { MiddlewareHandler } from "hono"
+import * as v from "valibot"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { postBytesMax } from "../../protocol/witness/summaries.ts"
 import { rulesBytesMax } from "../alerts/rules/rules.ts"
 import { configurationBytesMax } from "../arbiter/configuration.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { refusal } from "./answers.ts"
+import type { ApiRoute } from "./api.ts"
 
 const bodyBytesMax = Math.max(postBytesMax, configurationBytesMax, rulesBytesMax)
 
@@ -91,4 +94,29 @@ function joined(chunks: readonly Uint8Array[], length: number): Uint8Array {
     offset += chunk.length
   }
   return whole
+}
+
+interface BodyFault {
+  readonly reason: RequestReason
+  readonly detail?: string
+}
+
+export async function readApiBody(
+  request: Request,
+  expected: ApiRoute["body"],
+): Promise<Result<unknown, BodyFault>> {
+  if (expected === undefined) return ok(undefined)
+  const type = expected.kind === "json" ? "application/json" : "application/toml"
+  const text = await readTextBody(request, type)
+  if (text.kind === "error") return err({ reason: text.error })
+  if (expected.kind === "toml") return ok(text.value)
+  try {
+    const value: unknown = JSON.parse(text.value)
+    const parsed = v.safeParse(expected.schema, value)
+    if (parsed.success) return ok(value)
+    const [issue] = parsed.issues
+    return err({ reason: "body-malformed", detail: `${v.getDotPath(issue) ?? "body"}: ${issue.message}` })
+  } catch {
+    return err({ reason: "body-not-json" })
+  }
 }

@@ -1,9 +1,15 @@
 /**
- * Checks the deployment's own credential by its hash, in constant time. The credential itself is not stored.
+ * The checks of credentials that need no object. The deployment's own credential is compared by its hash, in
+ * constant time, and is not stored.
  */
 
+import { exportJWK } from "jose"
+import { assert } from "../../protocol/assert.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
+import { hex, isSameHash } from "../cluster/credentials.ts"
+import type { Environment } from "../common/environment.ts"
 import type { RequestReason } from "../common/errors.ts"
+import { readWitnessKeys, type WitnessKey, type WitnessKeys } from "./signing.ts"
 
 /** The credential after `Bearer`; `undefined` if there is none. */
 export function bearerOf(authorization: string | undefined): string | undefined {
@@ -25,4 +31,40 @@ export async function isOperator(
   const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(credential))
   const wanted = Uint8Array.from(expected.trim().match(/../g) ?? [], (byte) => Number.parseInt(byte, 16))
   return ok(crypto.subtle.timingSafeEqual(digest, wanted))
+}
+
+const nonceBytes = 20
+const tagBytes = 16
+
+/** A new cluster credential whose last bytes are a MAC of the others, under the newest witness key. */
+export async function mintCredential(keys: WitnessKeys): Promise<string> {
+  const nonce = hex(crypto.getRandomValues(new Uint8Array(nonceBytes)))
+  const start = `qb_${nonce.slice(0, 8)}_${nonce.slice(8)}`
+  return start + (await tagOf(start, keys.at(-1) ?? keys[0]))
+}
+
+/**
+ * Whether this witness minted the credential. Calls no object, and grants nothing: a revoked credential is
+ * still genuine. Valid credentials that a cluster created, or that predate a key rotation, are not.
+ */
+export async function isGenuine(environment: Environment, credential: string): Promise<boolean> {
+  const keys = await readWitnessKeys(environment)
+  if (keys.kind === "error" || !isClusterCredential(credential)) return false
+  const [start, tag] = [credential.slice(0, -2 * tagBytes), credential.slice(-2 * tagBytes)]
+  const expected = await Promise.all(keys.value.map((key) => tagOf(start, key)))
+  return expected.some((each) => isSameHash(each, tag))
+}
+
+async function tagOf(text: string, { privateKey }: WitnessKey): Promise<string> {
+  const encode = (value: string): Uint8Array => new TextEncoder().encode(value)
+  const { d } = await exportJWK(privateKey)
+  assert(d !== undefined, "a witness key is a private key")
+  const material = await crypto.subtle.importKey("raw", encode(d), "HKDF", false, ["deriveBits"])
+  const [salt, info] = [encode("quorumbeat credential 1"), encode(text)]
+  const tag = await crypto.subtle.deriveBits(
+    { name: "HKDF", hash: "SHA-256", salt, info },
+    material,
+    8 * tagBytes,
+  )
+  return hex(new Uint8Array(tag))
 }

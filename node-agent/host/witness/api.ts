@@ -11,9 +11,12 @@ export interface WitnessApi {
   readonly publicKey?: string | undefined
 }
 
+/** For requests that are not about one cluster. */
+export type WitnessAccess = Omit<WitnessApi, "cluster"> & { readonly cluster?: string | undefined }
+
 export interface ApiCall {
   readonly method: "GET" | "POST" | "PUT" | "DELETE"
-  /** Relative to the cluster's path. */
+  /** Relative to the cluster's path, unless it begins with `/v1/`. */
   readonly path: string
   readonly body?:
     | { readonly type: "json"; readonly value: object }
@@ -24,7 +27,7 @@ export interface ApiCall {
 const timeout = 50_000
 
 /** Returns the parsed JSON response. */
-export async function callWitness(api: WitnessApi, call: ApiCall): Promise<Result<unknown, string>> {
+export async function callWitness(api: WitnessAccess, call: ApiCall): Promise<Result<unknown, string>> {
   const answer = await askWitness(api, call)
   if (answer.kind === "error") return answer
   const { url, status, isOk, text } = answer.value
@@ -45,11 +48,12 @@ export interface WitnessAnswer {
 
 /** Returns the response regardless of its status. An error means that there was no response. */
 export async function askWitness(
-  { url: base, cluster, credential }: WitnessApi,
+  { url: base, cluster = "", credential }: WitnessAccess,
   { method, path, body }: ApiCall,
   redirect: "error" | "follow" = "error",
 ): Promise<Result<WitnessAnswer, string>> {
-  const url = `${base.replace(/\/+$/, "")}/v1/clusters/${encodeURIComponent(cluster)}${path}`
+  const parent = path.startsWith("/v1/") ? "" : `/v1/clusters/${encodeURIComponent(cluster)}`
+  const url = `${base.replace(/\/+$/, "")}${parent}${path}`
   const type = body === undefined ? {} : { "content-type": `application/${body.type}` }
   const content = body === undefined ? null : body.type === "json" ? JSON.stringify(body.value) : body.text
   const headers = { authorization: bearer(credential), ...type }

@@ -1,0 +1,110 @@
+/**
+ * An invitation to a witness: one word with the witness's URL and public key, and the credential for one
+ * cluster (`worker/cluster/invitations.ts`). It is `qbw1.` and then, in base64url:
+ *
+ *   public key (32 bytes) | credential (36) | cluster name, or nothing | space | URL | checksum (4)
+ */
+import { createHash } from "node:crypto"
+import * as v from "valibot"
+import { err, ok, type Result } from "../../../protocol/result.ts"
+import { callWitness, type WitnessAccess } from "./api.ts"
+import { fetchWitnessKeys } from "./keys.ts"
+
+export interface Invitation {
+  readonly url: string
+  readonly publicKey: string
+  readonly credential: string
+  /** The only name that it can register. Without it, any name that is not in use. */
+  readonly cluster?: string | undefined
+}
+
+const prefix = "qbw1."
+const keyBytes = 32
+const credentialBytes = 36
+const checksumBytes = 4
+const credentialPattern = /^qb_([0-9a-f]{8})_([0-9a-f]{64})$/
+
+/** The id under which the witness lists a credential. Undefined for the operator's credential. */
+export function credentialId(credential: string): string | undefined {
+  return credentialPattern.exec(credential)?.[1]
+}
+
+function formatInvitation({ url, publicKey, credential, cluster = "" }: Invitation): string {
+  const content = Buffer.concat([
+    Buffer.from(publicKey, "base64url"),
+    Buffer.from(credential.replace(credentialPattern, "$1$2"), "hex"),
+    Buffer.from(`${cluster} ${url}`),
+  ])
+  return prefix + Buffer.concat([content, checksumOf(content)]).toString("base64url")
+}
+
+/** Ignores white space, which terminals and mail programs insert. Errors never quote the text. */
+export function parseInvitation(text: string): Result<Invitation, string> {
+  const word = text.replace(/\s/g, "")
+  if (!word.startsWith(prefix))
+    return err(
+      /^qbw\d+\./.test(word)
+        ? "the invitation was made by a newer version of Quorumbeat; upgrade this machine"
+        : `expected an invitation, which begins with "${prefix}"; \`quorumbeat witness invite\` prints one`,
+    )
+  const bytes = Buffer.from(word.slice(prefix.length), "base64url")
+  const content = bytes.subarray(0, -checksumBytes)
+  const [, cluster, url] = /^(\S*) (\S+)$/.exec(content.subarray(keyBytes + credentialBytes).toString()) ?? []
+  if (!checksumOf(content).equals(bytes.subarray(-checksumBytes)) || url === undefined || !URL.canParse(url))
+    return err("the invitation is truncated or mistyped (its checksum is wrong); copy the whole word again")
+  const secret = content.subarray(keyBytes, keyBytes + credentialBytes).toString("hex")
+  return ok({
+    url,
+    publicKey: content.subarray(0, keyBytes).toString("base64url"),
+    credential: `qb_${secret.slice(0, 8)}_${secret.slice(8)}`,
+    ...(cluster ? { cluster } : {}),
+  })
+}
+
+const issuedSchema = v.object({ credential: v.pipe(v.string(), v.regex(credentialPattern)) })
+
+/** Has the witness issue an invitation, and returns the word. Needs the operator's credential. */
+export async function requestInvitation(
+  operator: WitnessAccess,
+  cluster?: string,
+  days?: number,
+): Promise<Result<string, string>> {
+  const keys = await fetchWitnessKeys(operator.url, operator.publicKey)
+  if (keys.kind === "error") return keys
+  const body = { type: "json", value: { cluster, expires_in_days: days } } as const
+  const issued = await read(
+    issuedSchema,
+    callWitness(operator, { method: "POST", path: "/v1/invitations", body }),
+  )
+  if (issued.kind === "error") return issued
+  const url = new URL(operator.url).href.replace(/\/+$/, "")
+  return ok(formatInvitation({ url, publicKey: keys.value.newest, ...issued.value, cluster }))
+}
+
+const reachSchema = v.object({
+  clusters: v.array(v.string()),
+  /** Only for an invitation that has not been used. */
+  invitation: v.optional(v.object({ cluster: v.optional(v.string()), expires_at_ms: v.number() })),
+})
+
+/** The clusters that the operator's credential or an invitation opens. */
+export function fetchReach(
+  access: WitnessAccess,
+): Promise<Result<v.InferOutput<typeof reachSchema>, string>> {
+  return read(reachSchema, callWitness(access, { method: "GET", path: "/v1/clusters" }))
+}
+
+async function read<T>(
+  schema: v.GenericSchema<unknown, T>,
+  call: Promise<Result<unknown, string>>,
+): Promise<Result<T, string>> {
+  const answer = await call
+  if (answer.kind === "error")
+    return answer.error === "no such resource" ? err("the witness is too old for this; upgrade it") : answer
+  const parsed = v.safeParse(schema, answer.value)
+  return parsed.success ? ok(parsed.output) : err("the answer is not that of a witness")
+}
+
+function checksumOf(content: Uint8Array): Buffer {
+  return createHash("sha256").update(content).digest().subarray(0, checksumBytes)
+}

@@ -1,0 +1,145 @@
+/** The routes that issue, list and revoke invitations, and the registration of a cluster with one. */
+import { Hono } from "hono"
+import * as v from "valibot"
+import type { Result } from "../../protocol/result.ts"
+import { wallTime } from "../../protocol/units.ts"
+import type { ClusterWitness, ConfigureAnswer } from "../cluster/cluster.ts"
+import { hashOf, idOf } from "../cluster/credentials.ts"
+import type { Invitation, InvitationAnswer, InvitationCommand } from "../cluster/invitations.ts"
+import { invitationSchema } from "../common/admin-commands.ts"
+import { readClock } from "../common/clock.ts"
+import type { Environment } from "../common/environment.ts"
+import type { RequestReason } from "../common/errors.ts"
+import type { Place } from "../common/place.ts"
+import { json, refusal } from "./answers.ts"
+import { readApiBody } from "./body.ts"
+import { askCluster, objectAt, registryOf } from "./clusters.ts"
+import { runCommand } from "./commands.ts"
+import { bearerOf, isGenuine, mintCredential } from "./credential.ts"
+import { readWitnessKeys } from "./signing.ts"
+
+type Deployment = Environment<ClusterWitness>
+
+/** Succeeds only for the operator's credential. */
+type AuthorizeOperator = (
+  deployment: Deployment,
+  credential: string | undefined,
+) => Promise<Result<unknown, RequestReason>>
+
+export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings: Deployment }> {
+  const app = new Hono<{ Bindings: Deployment }>()
+
+  app.get("/v1/clusters", async ({ req, env }) => {
+    const credential = bearerOf(req.header("authorization"))
+    const operator = await authorize(env, credential)
+    if (operator.kind === "ok") return answer({ clusters: await registryOf(env).registeredClusters() })
+    if (credential === undefined || !(await mayBeInvited(env, operator.error, credential)))
+      return refusal(operator.error)
+    return describeReach(env, credential)
+  })
+
+  app.use("/v1/invitations/*", async ({ req, env }, next) => {
+    const operator = await authorize(env, bearerOf(req.header("authorization")))
+    if (operator.kind === "ok") return next()
+    const isOther = operator.error === "credential-invalid"
+    return refusal(operator.error, isOther ? "it needs the operator's credential" : undefined)
+  })
+
+  app.post("/v1/invitations", async ({ req, env }) => {
+    const body = await readApiBody(req.raw, { kind: "json", schema: invitationSchema })
+    if (body.kind === "error") return refusal(body.error.reason, body.error.detail)
+    const { cluster, expires_in_days: days } = v.parse(invitationSchema, body.value)
+    const keys = await readWitnessKeys(env)
+    if (keys.kind === "error") return refusal(keys.error)
+    const credential = await mintCredential(keys.value)
+    const createdAt = readClock()
+    const invitation: Invitation = {
+      ...(await holderOf(credential)),
+      ...{ state: "unused", cluster, isNamed: cluster !== undefined },
+      ...{ createdAt, expiresAt: wallTime(createdAt + days * 86_400_000) },
+    }
+    const issued = await run(env, { kind: "issue", invitation })
+    if (issued.kind === "error") return refusal(issued.error.reason)
+    return answer({ ...describe(invitation), credential }, 201)
+  })
+
+  app.get("/v1/invitations", async ({ env }) => {
+    const open: readonly Invitation[] = await registryOf(env).openInvitations()
+    return answer({ invitations: open.map(describe) })
+  })
+
+  app.delete("/v1/invitations/:id", async ({ req, env }) => {
+    const id = req.param("id")
+    const revoked = await run(env, { kind: "revoke", id })
+    if (revoked.kind === "error") return refusal(revoked.error.reason)
+    const { cluster } = revoked.value
+    const command = { to: "administration", command: { kind: "revoke-credential", id } } as const
+    // The cluster does not have the credential if it was never used, or is already revoked.
+    if (cluster !== undefined) await runCommand(env, cluster, command, "operator")
+    return answer({ revoked: id, cluster })
+  })
+
+  return app
+}
+
+/** Whether a credential that `authorize` refused for `reason` is worth a call to the registry. */
+export async function mayBeInvited(
+  deployment: Deployment,
+  reason: RequestReason,
+  credential: string,
+): Promise<boolean> {
+  return reason === "credential-invalid" && (await isGenuine(deployment, credential))
+}
+
+/** Binds the invitation to this name. Must precede anything else that a registration stores. */
+export async function claimInvitation(
+  deployment: Deployment,
+  cluster: string,
+  credential: string,
+): Promise<InvitationAnswer> {
+  return run(deployment, { kind: "claim", cluster, ...(await holderOf(credential)) })
+}
+
+/** Configures the cluster and lists it in the registry. A claimed `invitation` becomes its credential. */
+export async function register(
+  deployment: Deployment,
+  { cluster, place, text }: { readonly cluster: string; readonly place: Place; readonly text: string },
+  invitation: Invitation | undefined,
+): Promise<ConfigureAnswer> {
+  const configured: ConfigureAnswer = await objectAt(deployment, place).configure(cluster, text, invitation)
+  if (configured.kind === "configured") await registryOf(deployment).registerCluster(cluster)
+  if (invitation === undefined) return configured
+  const holder = { id: invitation.id, hash: invitation.hash, cluster }
+  if (configured.kind === "configured") await run(deployment, { kind: "use", ...holder })
+  else if (configured.reason === "cluster-exists") await run(deployment, { kind: "release", ...holder })
+  return configured
+}
+
+async function describeReach(deployment: Deployment, credential: string): Promise<Response> {
+  const shown = await run(deployment, { kind: "show", ...(await holderOf(credential)) })
+  if (shown.kind === "error") return refusal(shown.error.reason)
+  const { cluster, state } = shown.value
+  const access =
+    cluster === undefined
+      ? undefined
+      : await askCluster(deployment, cluster, async (object) => await object.authorize(credential))
+  if (access?.kind === "granted") return answer({ clusters: [cluster] })
+  if (state === "used") return refusal("invitation-invalid")
+  return answer({ clusters: [], invitation: describe(shown.value) })
+}
+
+function describe({ id, cluster, createdAt, expiresAt }: Invitation): object {
+  return { id, cluster, created_at_ms: createdAt, expires_at_ms: expiresAt }
+}
+
+async function holderOf(credential: string): Promise<Pick<Invitation, "id" | "hash">> {
+  return { id: idOf(credential) ?? "", hash: await hashOf(credential) }
+}
+
+async function run(deployment: Deployment, command: InvitationCommand): Promise<InvitationAnswer> {
+  return await registryOf(deployment).invitation(command)
+}
+
+function answer(body: object, status: 200 | 201 = 200): Response {
+  return json(JSON.stringify(body), status)
+}
