@@ -52,7 +52,7 @@ export class IncidentsStore {
   /** Reads everything from storage, at startup and after a failed transaction. */
   load(now: WallTime): void {
     this.#state = { incidents: this.#tables.liveIncidents(now), groups: this.#tables.groups() }
-    this.#silences = this.#tables.silences()
+    this.#silences = this.#tables.silences(now)
     const rules = this.#tables.setting("rules")
     this.#rules = rules === undefined ? noRules : JSON.parse(rules)
   }
@@ -61,6 +61,12 @@ export class IncidentsStore {
     return this.#rules
   }
 
+  /** All stored silences, expired ones included. */
+  storedSilences(): readonly Silence[] {
+    return this.#tables.silences(wallTime(0))
+  }
+
+  /** The silences that can still apply. */
   get silences(): readonly Silence[] {
     return this.#silences
   }
@@ -109,12 +115,8 @@ export class IncidentsStore {
 
   silence(silence: Silence, now: WallTime): void {
     this.#tables.storeSilence(silence)
-    const old = this.#silences.filter(({ endsAt }) => endsAt < now - silenceKeptMs)
-    for (const { id } of old) this.#tables.removeSilence(id)
-    this.#silences = [
-      ...this.#silences.filter((each) => each.id !== silence.id && !old.includes(each)),
-      silence,
-    ]
+    this.#tables.removeSilences(wallTime(now - silenceKeptMs))
+    this.#silences = [...this.#silences.filter(({ id }) => id !== silence.id), silence]
     this.#apply(recheckGroups(this.#state, this.#circumstances(), now), now)
   }
 
@@ -147,6 +149,5 @@ export class IncidentsStore {
       assert(notification.incidents.length > 0, "a notification is about something")
       this.#dependencies.post(notification, now)
     }
-    if (state !== before) this.#tables.trim()
   }
 }

@@ -178,7 +178,7 @@ export class AlertService {
       case "list-deliveries":
         return this.#listDeliveries(command)
       case "replay":
-        return this.#replay([command.id], now)
+        return this.#replayOne(command.id, now)
       case "replay-dead":
         return this.#replay(this.#deadOf(command.receiver), now)
       case "test":
@@ -202,7 +202,7 @@ export class AlertService {
   }
 
   #listSilences(query: PageQuery, now: WallTime): AlertAnswer {
-    const { page, next } = pageById(this.incidents.silences, query)
+    const { page, next } = pageById(this.incidents.storedSilences(), query)
     return ok({ silences: page.map((silence) => describeSilence(silence, now)), next })
   }
 
@@ -234,7 +234,7 @@ export class AlertService {
     const { starts_at_ms: startsAt = now, ends_at_ms: endsAt, ...rest } = silence
     if (endsAt <= now) return refused("body-malformed", "ends_at_ms: the time is in the past")
     if (endsAt <= startsAt) return refused("body-malformed", "ends_at_ms: not after starts_at_ms")
-    if (this.incidents.silences.length >= silencesMax)
+    if (this.incidents.storedSilences().length >= silencesMax)
       return refused("limit-reached", `${silencesMax} silences`)
     const id = crypto.randomUUID().slice(0, 8)
     const set = { ...rest, id, startsAt: wallTime(startsAt), endsAt: wallTime(endsAt) }
@@ -320,19 +320,18 @@ export class AlertService {
     return ok({ deliveries: page.map(describeDelivery), next })
   }
 
-  #deadOf(receiver: string): readonly string[] {
+  #deadOf(receiver: string): readonly QueuedNotification[] {
     const dead = this.tables.newestNotifications(1_000, "dead")
-    return dead.filter(({ notification }) => notification.receiver === receiver).map(({ id }) => id)
+    return dead.filter(({ notification }) => notification.receiver === receiver)
   }
 
-  #replay(ids: readonly string[], now: WallTime): AlertAnswer {
-    const found: QueuedNotification[] = []
-    for (const id of ids) {
-      const queued = this.tables.notification(id)
-      if (queued === undefined) return refused("unknown-delivery", id)
-      if (queued.state === "pending") return refused("delivery-pending", id)
-      found.push(queued)
-    }
+  #replayOne(id: string, now: WallTime): AlertAnswer {
+    const queued = this.tables.notification(id)
+    if (queued === undefined) return refused("unknown-delivery", id)
+    return queued.state === "pending" ? refused("delivery-pending", id) : this.#replay([queued], now)
+  }
+
+  #replay(found: readonly QueuedNotification[], now: WallTime): AlertAnswer {
     this.#dependencies.commit(now, () => {
       for (const queued of found) this.#outbox.replay(queued, now)
       return []

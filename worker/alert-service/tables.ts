@@ -2,7 +2,7 @@
  * The tables of the alert service: incidents, groups, notifications, silences and settings. Each item has one
  * row, which is written only when it changes. Rows read count towards the free plan's quota too, so
  * `incidents-store.ts` and `outbox.ts` keep everything that can still change in memory and read it only when
- * the object starts.
+ * the object starts. Those queries name their index, so that they can never scan the history.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
@@ -12,25 +12,34 @@ import { type Incident, symptomOf } from "../alerts/incidents.ts"
 import type { DeliveryState, QueuedNotification } from "../alerts/outbox/state.ts"
 import type { Silence } from "../alerts/suppression.ts"
 import type { TimeCursor } from "../common/page.ts"
+import { Counter } from "../storage/counters.ts"
 import type { CountedSql, Row } from "../storage/sql.ts"
 
-const notificationsKept = 2_000
-const incidentsKept = 2_000
 const newestOfAll: TimeCursor = { time: Number.MAX_SAFE_INTEGER, id: "" }
-/** Calls of `trim` between two cleanups. */
-const trimmedEvery = 100
+const silenceEnd = "json_extract(text, '$.endsAt')"
+/** The newest notifications that `recentDeliveries` counts. */
+const deliveriesCounted = 200
+
+export interface DeliveryCount {
+  readonly receiver: string
+  readonly state: string
+  readonly count: number
+}
 
 export class AlertTables {
   readonly #sql: CountedSql
-  #sinceTrim = 0
+  /** `newest` reveals notifications of an older witness, which does not maintain this counter. */
+  readonly #deliveries: Counter<{ readonly newest: number; readonly counts: readonly DeliveryCount[] }>
 
   constructor(sql: CountedSql) {
     this.#sql = sql
+    this.#deliveries = new Counter(sql, "deliveries")
   }
 
   /** Incidents that can still change, by symptom. */
   liveIncidents(now: WallTime): ReadonlyMap<string, Incident> {
-    const live = "SELECT text FROM incidents WHERE resolved_ms IS NULL OR resolved_ms > ? ORDER BY since_ms"
+    const from = "SELECT since_ms, id, text FROM incidents INDEXED BY incidents_by_end"
+    const live = `${from} WHERE resolved_ms IS NULL UNION ALL ${from} WHERE resolved_ms > ? ORDER BY since_ms, id`
     const incidents = this.#sql.rows(live, now - flapWindowMs).map(toIncident)
     return new Map(incidents.map((incident) => [symptomOf(incident.kind, incident.subject), incident]))
   }
@@ -38,17 +47,20 @@ export class AlertTables {
   /** The newest incidents before `cursor`, resolved ones included. */
   newestIncidents(limit: number, cursor = newestOfAll): readonly Incident[] {
     const page =
-      "SELECT text FROM incidents WHERE since_ms < ? OR (since_ms = ? AND id > ?) ORDER BY since_ms DESC, id LIMIT ?"
+      "SELECT text FROM incidents WHERE since_ms <= ? AND (since_ms < ? OR id > ?) ORDER BY since_ms DESC, id LIMIT ?"
     return this.#sql.rows(page, cursor.time, cursor.time, cursor.id, limit).map(toIncident)
   }
 
   incident(id: string): Incident | undefined {
-    const newest = "SELECT text FROM incidents WHERE id >= ? AND id < ? ORDER BY since_ms DESC LIMIT 1"
+    const newest = "SELECT text FROM incidents WHERE id >= ? AND id < ? ORDER BY +since_ms DESC LIMIT 1"
     return this.#sql.rows(newest, id, `${id}g`).map(toIncident)[0]
   }
 
   storeIncident(incident: Incident): void {
-    const replace = "INSERT OR REPLACE INTO incidents (id, since_ms, resolved_ms, text) VALUES (?, ?, ?, ?)"
+    // Unlike REPLACE, an update does not rewrite the index of the time.
+    const replace =
+      "INSERT INTO incidents (id, since_ms, resolved_ms, text) VALUES (?, ?, ?, ?) " +
+      "ON CONFLICT DO UPDATE SET resolved_ms = excluded.resolved_ms, text = excluded.text"
     this.#sql.run(replace, incident.id, incident.since, incident.resolvedAt ?? null, JSON.stringify(incident))
   }
 
@@ -69,7 +81,8 @@ export class AlertTables {
 
   /** Oldest first. */
   pendingNotifications(): readonly QueuedNotification[] {
-    const pending = "SELECT * FROM letters WHERE state = 'pending' ORDER BY posted_ms"
+    const pending =
+      "SELECT * FROM letters INDEXED BY letters_pending WHERE state = 'pending' ORDER BY posted_ms"
     return this.#sql.rows(pending).map(toNotification)
   }
 
@@ -80,17 +93,34 @@ export class AlertTables {
     cursor = newestOfAll,
   ): readonly QueuedNotification[] {
     const page =
-      "SELECT * FROM letters WHERE (state = ? OR ? = '') AND (posted_ms < ? OR (posted_ms = ? AND id > ?)) " +
+      "SELECT * FROM letters WHERE (state = ? OR ? = '') AND posted_ms <= ? AND (posted_ms < ? OR id > ?) " +
       "ORDER BY posted_ms DESC, id LIMIT ?"
     return this.#sql
       .rows(page, state ?? "", state ?? "", cursor.time, cursor.time, cursor.id, limit)
       .map(toNotification)
   }
 
-  /** The notifications about one incident, oldest first. */
+  /** The newest notifications by receiver and state. They are counted again only after one has changed. */
+  recentDeliveries(): readonly DeliveryCount[] {
+    const [last] = this.#sql.rows("SELECT posted_ms FROM letters ORDER BY posted_ms DESC LIMIT 1")
+    if (last === undefined) return []
+    const newest = Number(last.posted_ms)
+    const stored = this.#deliveries.read()
+    if (stored?.newest === newest) return stored.counts
+    const recent = "SELECT receiver, state FROM letters ORDER BY posted_ms DESC, id LIMIT ?"
+    const counts = this.#sql
+      .rows(`SELECT receiver, state, count(*) AS count FROM (${recent}) GROUP BY 1, 2`, deliveriesCounted)
+      .map((row) => ({ receiver: String(row.receiver), state: String(row.state), count: Number(row.count) }))
+    this.#deliveries.store({ newest, counts })
+    return counts
+  }
+
+  /** The notifications about one incident, oldest first. None is older than the incident. */
   notificationsAbout(incident: string): readonly QueuedNotification[] {
-    const about = "SELECT * FROM letters WHERE instr(notification, ?) > 0 ORDER BY posted_ms LIMIT 200"
-    return this.#sql.rows(about, `"${incident}"`).map(toNotification)
+    const about =
+      "SELECT * FROM letters WHERE posted_ms >= (SELECT min(since_ms) FROM incidents WHERE id = ?) " +
+      "AND instr(notification, ?) > 0 ORDER BY posted_ms LIMIT 200"
+    return this.#sql.rows(about, incident, `"${incident}"`).map(toNotification)
   }
 
   notification(id: string): QueuedNotification | undefined {
@@ -101,7 +131,7 @@ export class AlertTables {
   reference(receiver: string, dedupKey: string): string | undefined {
     const latest =
       "SELECT reference FROM letters WHERE receiver = ? AND dedup_key = ? AND reference IS NOT NULL " +
-      "ORDER BY posted_ms DESC LIMIT 1"
+      "ORDER BY +posted_ms DESC LIMIT 1"
     const [row] = this.#sql.rows(latest, receiver, dedupKey)
     return row === undefined || row.reference === "" ? undefined : String(row.reference)
   }
@@ -110,12 +140,13 @@ export class AlertTables {
   lastDelivered(receiver: string, dedupKey: string): QueuedNotification | undefined {
     const latest =
       "SELECT * FROM letters WHERE receiver = ? AND dedup_key = ? AND state = 'delivered' " +
-      "ORDER BY posted_ms DESC LIMIT 1"
+      "ORDER BY +posted_ms DESC LIMIT 1"
     return this.#sql.rows(latest, receiver, dedupKey).map(toNotification)[0]
   }
 
   storeNotification(queued: QueuedNotification): void {
     const { notification, log } = queued
+    this.#deliveries.remove()
     this.#sql.run(
       "INSERT OR REPLACE INTO letters VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
       queued.id,
@@ -133,8 +164,10 @@ export class AlertTables {
     )
   }
 
-  silences(): readonly Silence[] {
-    return this.#sql.rows("SELECT text FROM silences").map(({ text }): Silence => JSON.parse(String(text)))
+  /** The silences that end at `from` or later. */
+  silences(from: WallTime): readonly Silence[] {
+    const ending = `SELECT text FROM silences INDEXED BY silences_by_end WHERE ${silenceEnd} >= ?`
+    return this.#sql.rows(ending, from).map(({ text }): Silence => JSON.parse(String(text)))
   }
 
   storeSilence(silence: Silence): void {
@@ -145,8 +178,8 @@ export class AlertTables {
     )
   }
 
-  removeSilence(id: string): void {
-    this.#sql.run("DELETE FROM silences WHERE id = ?", id)
+  removeSilences(endedBefore: WallTime): void {
+    this.#sql.run(`DELETE FROM silences WHERE ${silenceEnd} < ?`, endedBefore)
   }
 
   setting(name: string): string | undefined {
@@ -160,25 +193,10 @@ export class AlertTables {
 
   /** Removes all alert data, credentials and events of a deleted cluster. */
   clear(): void {
-    for (const table of ["incidents", "groups", "letters", "silences", "settings", "credentials", "events"]) {
+    const history = ["incidents", "letters", "events", "counters"]
+    for (const table of [...history, "groups", "silences", "settings", "credentials"]) {
       this.#sql.run(`DELETE FROM ${table}`)
     }
-  }
-
-  /** Removes the oldest finished notifications and incidents, once in `trimmedEvery` calls. */
-  trim(): void {
-    this.#sinceTrim += 1
-    if (this.#sinceTrim < trimmedEvery) return
-    this.#sinceTrim = 0
-    this.#sql.run(
-      "DELETE FROM letters WHERE state != 'pending' AND id NOT IN (SELECT id FROM letters ORDER BY posted_ms DESC LIMIT ?)",
-      notificationsKept,
-    )
-    this.#sql.run(
-      "DELETE FROM incidents WHERE resolved_ms IS NOT NULL AND since_ms < " +
-        "(SELECT coalesce(min(since_ms), 0) FROM (SELECT since_ms FROM incidents ORDER BY since_ms DESC LIMIT ?))",
-      incidentsKept,
-    )
   }
 }
 

@@ -38,7 +38,7 @@ export class Changes {
   page({ after, limit }: PageQuery): object {
     const { time, id } = readTimeCursor(after) ?? { time: Number.MAX_SAFE_INTEGER, id: "" }
     const newest =
-      "SELECT * FROM changes WHERE at_ms < ? OR (at_ms = ? AND id > ?) ORDER BY at_ms DESC, id LIMIT ?"
+      "SELECT * FROM changes WHERE at_ms <= ? AND (at_ms < ? OR id > ?) ORDER BY at_ms DESC, id LIMIT ?"
     const changes = this.#sql.rows(newest, time, time, id, limit).map(
       (row): Change => ({
         id: String(row.id),

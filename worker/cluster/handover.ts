@@ -15,6 +15,7 @@ const queries: Readonly<Record<string, string>> = {
   configuration: whole("configuration"),
   credentials: whole("credentials"),
   settings: whole("settings"),
+  counters: whole("counters"),
   silences: whole("silences"),
   groups: whole("groups"),
   incidents: newest("incidents", "resolved_ms IS NULL DESC, since_ms"),

@@ -16,6 +16,7 @@ import { type Evidence, isBefore, noEvidence, originOf } from "../alerts/evidenc
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { parseConfiguration, type WitnessConfiguration } from "../arbiter/configuration.ts"
 import { readClock } from "../common/clock.ts"
+import { withTrimming } from "../storage/history.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import { clearHandover, type Handover, readHandover, storeHandover } from "./handover.ts"
@@ -156,14 +157,11 @@ export class ClusterStore {
       const configuration = decision.configuration ?? known.configuration
       if (decision.configuration !== undefined)
         tables.storeConfiguration(known.cluster, JSON.stringify(decision.configuration))
-      if (isNews) {
-        this.#storeEvents(events, evidence, now)
-        tables.trimEvents()
-      }
+      if (isNews) withTrimming(sql, () => this.#storeEvents(events, evidence, now))
       return { decision, next: { ...known, configuration, record, revision: known.revision + 1 } }
     })
     this.#known = next
-    this.count({ rowsWritten: sql.takeRowsWritten() }, now)
+    this.count(sql.takeCounts(), now)
     return decision
   }
 
@@ -173,8 +171,9 @@ export class ClusterStore {
     const known = this.#known
     // A delivery attempt may finish after its cluster was deleted.
     const evidence = known === undefined ? noEvidence : this.#evidence(known.record, known.configuration)
-    this.#transact(() => this.#storeEvents(tables.unknownEvents(work()), evidence, now))
-    this.count({ rowsWritten: sql.takeRowsWritten() }, now)
+    const write = (): void => this.#storeEvents(tables.unknownEvents(work()), evidence, now)
+    this.#transact(() => withTrimming(sql, write))
+    this.count(sql.takeCounts(), now)
   }
 
   /** Adds to the day's quota usage. The counts are stored with the next write of the record. */

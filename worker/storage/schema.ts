@@ -1,8 +1,8 @@
 /**
  * The object's SQLite tables: their migrations, oldest first, and the queries on those that are not about
- * alerts (`alert-service/tables.ts` has the others). Tables are WITHOUT ROWID and have no secondary index, so
- * that each write costs one row of the quota. Events have unique ids: one that is reported twice is stored
- * and delivered once.
+ * alerts (`alert-service/tables.ts` has the others). Each row that a query scans counts towards the quota, and
+ * so does each index entry that it writes. Tables are therefore WITHOUT ROWID, and only the history has
+ * indexes. Events have unique ids: one that is reported twice is stored and delivered once.
  */
 
 import type { WallTime } from "../../protocol/units.ts"
@@ -46,12 +46,18 @@ const migrations: readonly string[] = [
      at_ms INTEGER NOT NULL, id TEXT NOT NULL, person TEXT NOT NULL, what TEXT NOT NULL, subject TEXT NOT NULL,
      PRIMARY KEY (at_ms, id)
    ) WITHOUT ROWID;`,
+  // No table changes its columns, so that a witness of version 4 still works with these tables.
+  `CREATE INDEX events_by_time ON events (recorded_ms DESC, id);
+   CREATE INDEX incidents_by_time ON incidents (since_ms DESC, id);
+   CREATE INDEX incidents_by_end ON incidents (resolved_ms);
+   CREATE INDEX letters_by_time ON letters (posted_ms DESC, id);
+   CREATE INDEX letters_pending ON letters (posted_ms) WHERE state = 'pending';
+   CREATE INDEX silences_by_end ON silences (json_extract(text, '$.endsAt'));
+   CREATE TABLE counters (name TEXT PRIMARY KEY, text TEXT NOT NULL) WITHOUT ROWID;`,
 ]
 
-/** Enough for a week of a busy cluster's events, against which operators can test new alert rules. */
-const eventsKept = 5_000
-/** Calls of `trimEvents` between two cleanups. */
-const trimmedEvery = 100
+/** An event that arrives after its own end is only a few posts late. */
+const eventsSearched = 500
 
 export interface StoredEvent extends PlacedEvent {
   readonly recordedAt: WallTime
@@ -61,7 +67,6 @@ export interface StoredEvent extends PlacedEvent {
 export class Tables {
   readonly #sql: CountedSql
   #exist = false
-  #sinceTrim = 0
 
   constructor(sql: CountedSql) {
     this.#sql = sql
@@ -146,50 +151,33 @@ export class Tables {
 
   /** One page of events, ordered by id, so that the next page can start without reading the earlier ones. */
   eventsAfter(id: string, since: WallTime, limit: number): readonly StoredEvent[] {
-    const page = "SELECT * FROM events WHERE id > ? AND recorded_ms >= ? ORDER BY id LIMIT ?"
+    const page = "SELECT * FROM events WHERE id > ? AND +recorded_ms >= ? ORDER BY id LIMIT ?"
     return this.#rows(page, id, since, limit).map(toEvent)
   }
 
-  /** The ids of a node's events of these kinds about one subject. */
+  /** The ids of a node's recent events of these kinds about one subject. */
   eventsOf(node: number, kinds: readonly string[], subject: string): readonly string[] {
+    if (kinds.length === 0) return []
     const own =
-      "SELECT id FROM events WHERE id > ? AND id < ? AND subject = ? AND kind IN (SELECT value FROM json_each(?))"
+      `SELECT id FROM (SELECT id, kind, subject FROM events ORDER BY recorded_ms DESC LIMIT ${eventsSearched}) ` +
+      "WHERE id > ? AND id < ? AND subject = ? AND kind IN (SELECT value FROM json_each(?))"
     const prefix = `${node}:${node}-`
     return this.#rows(own, prefix, `${prefix}~`, subject, JSON.stringify(kinds)).map(({ id }) => String(id))
   }
 
-  /**
-   * The newest events before `cursor`, each as the JSON of the API. Sorting only the ids and writing the JSON
-   * in the database takes less than half of the time of reading whole rows (5 instead of 13 ms for 1000 of
-   * 5000).
-   */
+  /** The newest events before `cursor`, each as the JSON of the API, which the database writes faster. */
   newestEvents(
     limit: number,
     cursor?: TimeCursor,
   ): readonly { readonly cursor: string; readonly json: string }[] {
     const { time, id } = cursor ?? { time: Number.MAX_SAFE_INTEGER, id: "" }
-    const page =
-      "SELECT id FROM events WHERE recorded_ms < ? OR (recorded_ms = ? AND id > ?) " +
-      "ORDER BY recorded_ms DESC, id LIMIT ?"
     const written =
-      `SELECT recorded_ms || '_' || event.id AS cursor, ${eventAsJson} AS json ` +
-      `FROM (${page}) AS page CROSS JOIN events AS event ON event.id = page.id`
+      `SELECT recorded_ms || '_' || event.id AS cursor, ${eventAsJson} AS json FROM events AS event ` +
+      "WHERE recorded_ms <= ? AND (recorded_ms < ? OR id > ?) ORDER BY recorded_ms DESC, id LIMIT ?"
     return this.#rows(written, time, time, id, limit).map((row) => ({
       cursor: String(row.cursor),
       json: String(row.json),
     }))
-  }
-
-  /** Removes the oldest events, once in `trimmedEvery` calls, because counting reads every row. */
-  trimEvents(): void {
-    this.#sinceTrim += 1
-    if (this.#sinceTrim < trimmedEvery) return
-    this.#sinceTrim = 0
-    const [row] = this.#rows("SELECT count(*) AS count FROM events")
-    const surplus = Number(row?.count ?? 0) - eventsKept
-    if (surplus <= 0) return
-    const oldest = "SELECT id FROM events ORDER BY recorded_ms, id LIMIT ?"
-    this.#run(`DELETE FROM events WHERE id IN (${oldest})`, surplus)
   }
 
   /** Whether the cluster has moved to another object (SPEC W18). */

@@ -1,8 +1,14 @@
-/** The object's SQLite database with a count of written rows, because the free plan limits them. */
+/** The object's SQLite database with counts of rows read and written, because the free plan limits both. */
 export type Row = Record<string, SqlStorageValue>
+
+export interface RowCounts {
+  readonly rowsRead: number
+  readonly rowsWritten: number
+}
 
 export class CountedSql {
   readonly #sql: SqlStorage
+  #rowsRead = 0
   #rowsWritten = 0
 
   constructor(sql: SqlStorage) {
@@ -11,19 +17,29 @@ export class CountedSql {
 
   /** Runs a statement that writes, and returns the number of rows that count towards the quota. */
   run(query: string, ...bindings: readonly SqlStorageValue[]): number {
-    const { rowsWritten } = this.#sql.exec(query, ...bindings)
+    const { rowsRead, rowsWritten } = this.#sql.exec(query, ...bindings)
+    this.#rowsRead += rowsRead
     this.#rowsWritten += rowsWritten
     return rowsWritten
   }
 
   rows(query: string, ...bindings: readonly (string | number | null)[]): readonly Row[] {
-    return this.#sql.exec(query, ...bindings).toArray()
+    const cursor = this.#sql.exec(query, ...bindings)
+    const rows = cursor.toArray()
+    this.#rowsRead += cursor.rowsRead
+    return rows
   }
 
-  /** Rows written since the last call. */
-  takeRowsWritten(): number {
-    const rows = this.#rowsWritten
+  /** Rows written since the last `takeCounts`. */
+  get rowsWritten(): number {
+    return this.#rowsWritten
+  }
+
+  /** The counts since the last call. */
+  takeCounts(): RowCounts {
+    const counts = { rowsRead: this.#rowsRead, rowsWritten: this.#rowsWritten }
+    this.#rowsRead = 0
     this.#rowsWritten = 0
-    return rows
+    return counts
   }
 }
