@@ -28,7 +28,8 @@ import { wallTime } from "../protocol/units.ts"
 import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
 import { parseConfiguration } from "./arbiter/configuration.ts"
 import { ClusterWitness } from "./cluster/cluster.ts"
-import type { OverdueCluster } from "./cluster/registry.ts"
+import { hashOf } from "./cluster/credentials.ts"
+import type { Listed, OverdueCluster } from "./cluster/registry.ts"
 import { readClock } from "./common/clock.ts"
 import type { Environment } from "./common/environment.ts"
 import type { RequestReason } from "./common/errors.ts"
@@ -37,7 +38,15 @@ import { reaches, type Scope } from "./common/scopes.ts"
 import { json, refusal } from "./http/answers.ts"
 import { apiRoutes, pageOf } from "./http/api.ts"
 import { limitBody, readApiBody, readJsonBody } from "./http/body.ts"
-import { askCluster, clusterNamePattern, objectAt, placeOf, registryOf, remember } from "./http/clusters.ts"
+import {
+  askCluster,
+  checkAccess,
+  clusterNamePattern,
+  lookUp,
+  objectAt,
+  placeOf,
+  registryOf,
+} from "./http/clusters.ts"
 import { runCommand } from "./http/commands.ts"
 import { bearerOf, isClusterCredential, isOperator } from "./http/credential.ts"
 import { assetOf } from "./http/dashboard/assets.ts"
@@ -48,7 +57,7 @@ import { metricsOf } from "./http/metrics.ts"
 import { allowOrigins } from "./http/origins.ts"
 import { moveCluster, placeForRegistration } from "./http/placement.ts"
 import { answerPost } from "./http/posts.ts"
-import { limitOf, postLimit, RateLimiter, requestLimit } from "./http/rate-limit.ts"
+import { RateLimiter, requestLimit } from "./http/rate-limit.ts"
 import { readWitnessKeys, signKeys } from "./http/signing.ts"
 
 export { ClusterWitness }
@@ -60,9 +69,7 @@ interface Variables {
 }
 
 const app = new Hono<Variables>()
-// Each isolate counts independently.
 const requests = new RateLimiter()
-const posts = new RateLimiter()
 
 app.use(async (context, next) => (URL.canParse(context.req.url) ? next() : refusal("url-malformed")))
 app.use(allowOrigins, limitBody)
@@ -97,8 +104,6 @@ app.use("/v1/clusters/:cluster/*", async (context, next) => {
 
 app.post("/v1/clusters/:cluster/summaries", async (context) => {
   const cluster = context.req.param("cluster")
-  const limit = limitOf(context.env.POSTS_PER_SECOND, postLimit)
-  if (!posts.allows(cluster, limit, readClock())) return refusal("rate-limited")
   const body = await readJsonBody(context.req.raw)
   if (body.kind === "error") return refusal(body.error)
   const post = parsePost(body.value)
@@ -171,7 +176,7 @@ app.put("/v1/clusters/:cluster", async (context) => {
   if (place.kind === "error") return refusal(place.error.reason, place.error.detail)
   const answer = await register(context.env, { cluster, place: place.value, text: body.value }, claim?.value)
   if (answer.kind === "refused") return refusal(answer.reason, answer.detail)
-  remember(cluster, place.value)
+  await lookUp(context.env, cluster)
   const { witness, created } = answer
   const { location, jurisdiction, near } = place.value
   const described = {
@@ -264,13 +269,28 @@ async function authorize(
   credential: string | undefined,
 ): Promise<Result<Granted, RequestReason>> {
   if (credential === undefined || credential === "") return err("credential-missing")
-  if (!requests.allows(cluster, requestLimit, readClock())) return err("rate-limited")
   const operator = await isOperator(credential, environment.OPERATOR_CREDENTIAL_SHA256)
   if (operator.kind === "error") return operator
+  if (!operator.value && !(await isListed(environment, cluster, credential))) return err("credential-invalid")
+  if (!requests.allows(cluster, requestLimit, readClock())) return err("rate-limited")
   if (operator.value) return ok({ scope: "admin", name: "operator" })
-  if (!isClusterCredential(credential)) return err("credential-invalid")
   const granted = await askCluster(environment, cluster, async (object) => await object.authorize(credential))
-  return granted?.kind === "granted" ? ok(granted) : err("credential-invalid")
+  if (granted?.kind === "granted") return ok(granted)
+  // The credential has expired or was revoked since this isolate read it.
+  await lookUp(environment, cluster)
+  return err("credential-invalid")
+}
+
+/** Whether the registry lists this credential for the cluster, or has no list yet. */
+async function isListed(
+  environment: Environment<ClusterWitness>,
+  cluster: string,
+  credential: string,
+): Promise<boolean> {
+  if (!isClusterCredential(credential) || !clusterNamePattern.test(cluster)) return false
+  const hash = await hashOf(credential)
+  const lists = async ({ access }: Listed): Promise<boolean> => access?.credentials.includes(hash) ?? true
+  return (await checkAccess(environment, cluster, lists, (fits) => fits)) ?? false
 }
 
 /** Higher than for other lists, because events are cheap to list. */
@@ -285,8 +305,8 @@ const calledAgainMs = 60_000
 
 /**
  * Runs each minute. A cluster whose alarm was lost would otherwise not notice silent sites. Only clusters
- * whose alarm should have fired are called, because each call counts towards the quota. Any remaining
- * clusters are called in the next run.
+ * whose alarm should have fired are called, because each call counts towards the quota. A run that reaches
+ * the plan's limit of requests ends there, and the next one continues.
  */
 async function pokeClusters(environment: Environment<ClusterWitness>): Promise<void> {
   const registry = registryOf(environment)

@@ -25,6 +25,7 @@ import { nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
 import type { KnownPlace, Place } from "../common/place.ts"
 import { Tables } from "../storage/schema.ts"
 import { CountedSql } from "../storage/sql.ts"
+import { type Access, AccessCopy, type NodeKey } from "./access.ts"
 import { type AdminAnswer, administer } from "./administration.ts"
 import { Alarm, alarmLost, overdueMs } from "./alarm.ts"
 import { Changes } from "./changes.ts"
@@ -35,18 +36,13 @@ import { type Invitation, type InvitationAnswer, type InvitationCommand, Invitat
 import { metered } from "./meter.ts"
 import { describeCluster } from "./overview.ts"
 import { expire, mayMeetRivals, type Outcome, receive } from "./record.ts"
-import { type Move, type OverdueCluster, Registry } from "./registry.ts"
+import { type Directory, type Listed, type Move, type OverdueCluster, Registry } from "./registry.ts"
 import { ReplyKeys } from "./reply-keys.ts"
 import { ClusterStore, type KnownCluster } from "./store.ts"
 import { deadManAt, forOtherWork, heardBefore, isDeadMan, withTimes } from "./watch/dead-man.ts"
 
 /** Name of the instance that lists the clusters. No cluster can have this name. */
 export const registryName = ":registry"
-
-export interface NodeKey {
-  readonly node: number
-  readonly key: string
-}
 
 export type PostAnswer =
   | { readonly kind: "unknown-cluster" }
@@ -77,7 +73,7 @@ interface PendingPost {
   outcomes: readonly Outcome[] | undefined
 }
 
-export class ClusterWitness extends DurableObject<Environment> {
+export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   readonly #tables: Tables
   readonly #store: ClusterStore
   readonly #alerts: AlertService
@@ -87,10 +83,11 @@ export class ClusterWitness extends DurableObject<Environment> {
   readonly #alarm: Alarm
   readonly #registry: Registry
   readonly #invitations: Invitations
+  readonly #accessCopy: AccessCopy
   /** Posts that claim a quorum lease and wait for rival claims. */
   #rivals: readonly PendingPost[] = []
 
-  constructor(ctx: DurableObjectState, env: Environment) {
+  constructor(ctx: DurableObjectState, env: Environment<ClusterWitness>) {
     super(ctx, env)
     const sql = new CountedSql(ctx.storage.sql)
     const cluster = (): string => this.#store.known?.cluster ?? ""
@@ -124,6 +121,9 @@ export class ClusterWitness extends DurableObject<Environment> {
       dueAt,
     })
     this.#replyKeys = new ReplyKeys(this.#alerts.tables)
+    this.#accessCopy = new AccessCopy(this.#alerts.tables, (access) =>
+      env.CLUSTER.getByName(registryName).noteAccess(cluster(), access),
+    )
     this.#alarm = new Alarm(ctx.storage, {
       cluster,
       dueAt,
@@ -149,17 +149,16 @@ export class ClusterWitness extends DurableObject<Environment> {
     const { record } = this.#store.configure(cluster, keepingDocument(stored, parsed.value))
     // No `await` separates the two writes, so the platform commits both or neither.
     if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
+    await this.#copyAccess("keep")
     return { kind: "configured", witness: record.witness, created: stored === undefined }
   }
 
-  /** The public keys with which the Worker verifies the nodes' documents. */
+  /** For a cluster whose keys the registry does not have yet. */
   async nodeKeys(): Promise<readonly NodeKey[] | undefined> {
     if (this.#store.known === undefined) return undefined
     this.#noteCall()
-    const revoked = this.#revokedKeys()
-    return this.#store.known.configuration.nodes
-      .filter((node) => !revoked.includes(node.public_key))
-      .map((node) => ({ node: node.node, key: node.public_key }))
+    await this.#copyAccess("keepInBackground")
+    return this.#access()?.keys
   }
 
   /**
@@ -183,6 +182,7 @@ export class ClusterWitness extends DurableObject<Environment> {
         replyKey,
       )
     await this.#alarm.keep()
+    await this.#copyAccess("keepInBackground", revoked)
     const refusedNodes = known.configuration.nodes.filter((each) => revoked.includes(each.public_key))
     const refused = refusedNodes.length === 0 ? undefined : refusedNodes.map(({ node }) => node)
     const next = outcomes.values()
@@ -259,6 +259,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     const answer = await administer(command, { credentials, changes, configuration, revokeKey, commit })
     if (answer.kind === "ok") changes.note(by, command, readClock())
     await this.#alarm.keep()
+    await this.#copyAccess("keep")
     return asText(answer)
   }
 
@@ -266,6 +267,7 @@ export class ClusterWitness extends DurableObject<Environment> {
   async authorize(credential: string): Promise<Authorization | undefined> {
     if (this.#store.known === undefined) return undefined
     this.#noteCall()
+    await this.#copyAccess("keepInBackground")
     return this.#credentials.authorize(credential, readClock())
   }
 
@@ -274,6 +276,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     const { known } = this.#store
     if (known === undefined) return false
     this.#store.remove(known, () => this.#alerts.tables.clear())
+    this.#accessCopy.forget()
     await this.ctx.storage.deleteAlarm()
     return true
   }
@@ -308,8 +311,16 @@ export class ClusterWitness extends DurableObject<Environment> {
     this.#registry.noteCalled(next)
   }
 
-  async placeOf(cluster: string): Promise<KnownPlace | undefined> {
-    return this.#registry.placeOf(cluster)
+  async placeOf(cluster: string): Promise<Listed | undefined> {
+    return this.#registry.listed(cluster)
+  }
+
+  async directory(): Promise<Directory> {
+    return this.#registry.directory()
+  }
+
+  async noteAccess(cluster: string, access: Access): Promise<void> {
+    this.#registry.noteAccess(cluster, access)
   }
 
   async assignPlace(cluster: string, wanted: Place): Promise<KnownPlace> {
@@ -353,6 +364,7 @@ export class ClusterWitness extends DurableObject<Environment> {
     if (this.#store.known !== undefined && (await this.#alarm.isLost()))
       this.#store.commitAlerts(now, () => [alarmLost(now)])
     await this.#alarm.keep()
+    await this.#copyAccess("keep")
     return wallTime(((await this.#alarm.armed()) ?? now + idleMs) + overdueMs)
   }
 
@@ -423,6 +435,18 @@ export class ClusterWitness extends DurableObject<Environment> {
     const silence = deadManAt(record.watch, configuration, armed, readClock())
     const due = silence === undefined ? other : [silence, ...other]
     return due.length === 0 ? undefined : wallTime(Math.min(...due))
+  }
+
+  #access(revoked = this.#revokedKeys()): Access | undefined {
+    const keys = this.#store.known?.configuration.nodes
+      .filter((node) => !revoked.includes(node.public_key))
+      .map((node) => ({ node: node.node, key: node.public_key }))
+    return keys && { keys, credentials: this.#credentials.hashes(readClock()) }
+  }
+
+  async #copyAccess(how: "keep" | "keepInBackground", revoked?: readonly string[]): Promise<void> {
+    const access = this.#store.known && this.#access(revoked)
+    if (access !== undefined) await this.#accessCopy[how](access, readClock())
   }
 
   #noteCall(): void {

@@ -23,13 +23,20 @@ export const credentialsMax = 50
 export class Credentials {
   readonly #sql: CountedSql
   #nextReport: WallTime | undefined
+  #loaded: readonly Credential[] = []
 
   constructor(sql: CountedSql) {
     this.#sql = sql
   }
 
   load(): void {
-    this.#nextReport = nextExpiryReport(this.list())
+    this.#loaded = this.list()
+    this.#nextReport = nextExpiryReport(this.#loaded)
+  }
+
+  /** The hashes of the credentials that are valid now. */
+  hashes(now: WallTime): readonly string[] {
+    return this.#loaded.filter(({ expiresAt }) => (expiresAt ?? now + 1) > now).map(({ hash }) => hash)
   }
 
   /** When `reportExpiry` has something to report. */

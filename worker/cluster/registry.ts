@@ -1,12 +1,20 @@
 /**
- * The list of all clusters, kept in a separate object: where their objects are located, and when the cron
- * trigger has to call them.
+ * The list of all clusters, kept in a separate object: where their objects are located, who may call them,
+ * and when the cron trigger has to.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { AlertTables } from "../alert-service/tables.ts"
 import { type KnownPlace, movedFrom, type Place } from "../common/place.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
+import type { Access } from "./access.ts"
+
+/** `access` is missing until the object of a cluster that an earlier release registered is first called. */
+export interface Listed extends KnownPlace {
+  readonly access?: Access | undefined
+}
+
+export type Directory = readonly { readonly name: string; readonly listed: Listed }[]
 
 export interface OverdueCluster {
   readonly name: string
@@ -37,7 +45,26 @@ export class Registry {
   }
 
   unregister(name: string): void {
-    if (this.#tables.exist()) this.#tables.unregisterCluster(name)
+    if (!this.#tables.exist()) return
+    this.#tables.unregisterCluster(name)
+    this.noteAccess(name, { keys: [], credentials: [] })
+  }
+
+  noteAccess(cluster: string, access: Access): void {
+    this.#tables.migrate()
+    this.#settings.storeSetting(`access:${cluster}`, JSON.stringify(access))
+  }
+
+  listed(cluster: string): Listed | undefined {
+    const place = this.placeOf(cluster)
+    return place && { ...place, access: this.#accessOf(cluster) }
+  }
+
+  directory(): Directory {
+    return this.names().map((name) => ({
+      name,
+      listed: { ...(this.#tables.place(name) ?? { object: name }), access: this.#accessOf(name) },
+    }))
   }
 
   names(): readonly string[] {
@@ -99,6 +126,11 @@ export class Registry {
     if (this.placeOf(cluster)?.object !== from) return false
     this.#tables.storePlace(cluster, place)
     return true
+  }
+
+  #accessOf(cluster: string): Access | undefined {
+    const text = this.#settings.setting(`access:${cluster}`)
+    return text === undefined ? undefined : JSON.parse(text)
   }
 
   /** One row for all clusters, because each written row counts towards the quota. */

@@ -12,7 +12,7 @@ import type { Move } from "../cluster/registry.ts"
 import type { Environment } from "../common/environment.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { describePlace, type KnownPlace, type Place } from "../common/place.ts"
-import { objectAt, registryOf, remember } from "./clusters.ts"
+import { lookUp, objectAt, registryOf } from "./clusters.ts"
 
 export interface Refusal {
   readonly reason: RequestReason
@@ -72,7 +72,7 @@ export async function moveCluster(
   if (!(await objectAt(deployment, next).adopt(handover))) throw new Error("the new object did not take over")
   if (!(await registry.endMove(cluster, from.object, next)))
     return err({ reason: "unavailable", detail: "another request moved the cluster" })
-  remember(cluster, next)
+  await lookUp(deployment, cluster)
   await objectAt(deployment, from)
     .forget()
     .catch((error) => {

@@ -1,19 +1,20 @@
 /**
  * Answers the signed documents of a post with signed replies. The Worker verifies signatures before it calls
- * the cluster's object, so that forged documents cost the object nothing. Each document is answered or
+ * the cluster's object or counts the post, so that forged documents cost the cluster nothing. Each document is answered or
  * refused individually.
  */
 
 import { assert } from "../../protocol/assert.ts"
 import { err, ok, type Result } from "../../protocol/result.ts"
-import type { WallTime } from "../../protocol/units.ts"
 import type { Post, PostedReply } from "../../protocol/witness/summaries.ts"
-import type { ClusterWitness, NodeKey, PostAnswer } from "../cluster/cluster.ts"
+import type { NodeKey } from "../cluster/access.ts"
+import type { ClusterWitness, PostAnswer } from "../cluster/cluster.ts"
 import type { DocumentAnswer, VerifiedDocument } from "../cluster/documents.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import { type DocumentReason, errorAnswer, type RequestReason } from "../common/errors.ts"
-import { askCluster } from "./clusters.ts"
+import { askCluster, checkAccess, lookUp } from "./clusters.ts"
+import { limitOf, postLimit, RateLimiter } from "./rate-limit.ts"
 import {
   readHeader,
   replyKey,
@@ -23,6 +24,8 @@ import {
   type WitnessKeys,
 } from "./signing.ts"
 
+const posts = new RateLimiter()
+
 /** One reply per document. Returns an error if every document was refused. */
 export async function answerPost(
   environment: Environment<ClusterWitness>,
@@ -31,14 +34,19 @@ export async function answerPost(
   keys: WitnessKeys,
 ): Promise<Result<readonly PostedReply[], RequestReason>> {
   const key = replyKey(keys, witnessKey)
-  const verified = await verifyAll(environment, cluster, documents)
-  if (verified.kind === "error") return verified
-  const genuine = verified.value.flatMap((each) => (each.kind === "ok" ? [each.value] : []))
+  const verified = await withRetry(() => verifyAll(environment, cluster, documents))
+  if (verified === undefined) return err("unknown-cluster")
+  const genuine = verified.flatMap((each) => (each.kind === "ok" ? [each.value] : []))
+  const limit = limitOf(environment.POSTS_PER_SECOND, postLimit)
+  if (genuine.length > 0 && !posts.allows(cluster, limit, readClock())) return err("rate-limited")
   const noted = keys.length > 1 ? key.publicKey : undefined
   const answered = genuine.length === 0 ? [] : await askObject(environment, cluster, genuine, noted)
   if (answered === undefined) return err("unknown-cluster")
+  // The key was revoked or replaced since this isolate read it.
+  if (answered.some((each) => each.kind === "refused" && each.reason === "unknown-key"))
+    await lookUp(environment, cluster)
   const next = answered.values()
-  const answers = verified.value.map((each): DocumentAnswer => {
+  const answers = verified.map((each): DocumentAnswer => {
     if (each.kind === "error") return { kind: "refused", reason: each.error }
     const answer = next.next().value
     assert(answer !== undefined, "the object answers every document")
@@ -49,33 +57,21 @@ export async function answerPost(
   return ok(await Promise.all(answers.map((answer) => postedReply(answer, cluster, key))))
 }
 
-/** Cached keys of this age are read again if a document does not verify with them. */
-const refreshAfterMs = 5_000
-
-interface CachedKeys {
-  readonly keys: ReadonlyMap<number, string>
-  readonly readAt: WallTime
-}
-
-// Keys per cluster, for the life of the isolate. The object checks each key against its configuration again.
-const keyCache = new Map<string, CachedKeys>()
-// With four nodes per cluster, the cache takes 6 MB. Beyond this limit, most posts need two calls to the
-// object.
-const clustersCachedMax = 10_000
-
-async function verifyAll(
+/** `undefined` if there is no such cluster. */
+function verifyAll(
   environment: Environment<ClusterWitness>,
   cluster: string,
   documents: readonly string[],
-): Promise<Result<readonly Result<VerifiedDocument, DocumentReason>[], RequestReason>> {
-  const cached = keyCache.get(cluster)
-  if (cached !== undefined) {
-    const verified = await verifyWith(cached.keys, cluster, documents)
-    const fits = verified.every((each) => each.kind === "ok" || !mayBeStale(each.error))
-    if (fits || Math.abs(readClock() - cached.readAt) < refreshAfterMs) return ok(verified)
-  }
-  const keys = await readKeys(environment, cluster)
-  return keys === undefined ? err("unknown-cluster") : ok(await verifyWith(keys, cluster, documents))
+): Promise<readonly Result<VerifiedDocument, DocumentReason>[] | undefined> {
+  return checkAccess(
+    environment,
+    cluster,
+    async (listed) => {
+      const keys = listed.access?.keys ?? (await askForKeys(environment, cluster))
+      return Promise.all(documents.map((document) => verify(keys, cluster, document)))
+    },
+    (verified) => verified.every((each) => each.kind === "ok" || !mayBeStale(each.error)),
+  )
 }
 
 /** Whether a document may have been refused because the cached keys are stale. */
@@ -83,41 +79,29 @@ function mayBeStale(reason: DocumentReason): boolean {
   return reason === "unknown-key" || reason === "signature-invalid"
 }
 
-async function readKeys(
+/** For a cluster whose object has not been called since the witness was upgraded. */
+async function askForKeys(
   environment: Environment<ClusterWitness>,
   cluster: string,
-): Promise<ReadonlyMap<number, string> | undefined> {
-  const listed = await withRetry(() =>
-    askCluster(
-      environment,
-      cluster,
-      async (object): Promise<readonly NodeKey[] | undefined> => await object.nodeKeys(),
-    ),
+): Promise<readonly NodeKey[]> {
+  const keys = await askCluster(
+    environment,
+    cluster,
+    async (object): Promise<readonly NodeKey[] | undefined> => await object.nodeKeys(),
   )
-  if (listed === undefined) return undefined
-  if (keyCache.size >= clustersCachedMax) keyCache.clear()
-  const keys = new Map(listed.map(({ node, key }) => [node, key]))
-  keyCache.set(cluster, { keys, readAt: readClock() })
-  return keys
-}
-
-function verifyWith(
-  keys: ReadonlyMap<number, string>,
-  cluster: string,
-  documents: readonly string[],
-): Promise<readonly Result<VerifiedDocument, DocumentReason>[]> {
-  return Promise.all(documents.map((document) => verify(keys, cluster, document)))
+  await lookUp(environment, cluster)
+  return keys ?? []
 }
 
 async function verify(
-  keys: ReadonlyMap<number, string>,
+  keys: readonly NodeKey[],
   cluster: string,
   document: string,
 ): Promise<Result<VerifiedDocument, DocumentReason>> {
   const header = readHeader(document, cluster)
   if (header.kind === "error") return header
   const { node } = header.value
-  const key = keys.get(node)
+  const key = keys.find((each) => each.node === node)?.key
   if (key === undefined) return err("unknown-key")
   const payload = await verifySummary(document, key)
   return payload.kind === "ok" ? ok({ payload: payload.value, node, key }) : payload

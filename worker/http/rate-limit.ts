@@ -1,7 +1,7 @@
 /**
- * Limits the requests for one cluster, so that no cluster can overload a shared witness. Each isolate counts
- * independently, before it verifies a signature or wakes an object: an exact count is not needed to stop a
- * flood. Pure.
+ * Limits the requests for one cluster, so that no cluster can overload a shared witness. Only requests with a
+ * valid signature or credential count (SPEC W21). Each isolate counts independently, before it wakes an
+ * object: an exact count is not needed to stop a flood. Pure.
  */
 import type { WallTime } from "../../protocol/units.ts"
 
@@ -19,6 +19,8 @@ export interface Limit {
 export const postLimit: Limit = { perSecond: 40, burst: 200 }
 /** For operators, dashboards and scripts. */
 export const requestLimit: Limit = { perSecond: 10, burst: 100 }
+/** How often requests that fit no known key or credential make an isolate ask the registry. */
+export const doubtLimit: Limit = { perSecond: 0.2, burst: 5 }
 
 /** The bucket after one more request; `undefined` if the limit is reached. */
 export function take(

@@ -1,0 +1,71 @@
+/**
+ * What it takes to recognize a cluster's own requests. Each cluster's object keeps a copy of it in the
+ * registry, so that the Worker can turn strangers away without waking the cluster (SPEC W21). The copy admits
+ * nobody: the object checks every key and credential again.
+ */
+import type { WallTime } from "../../protocol/units.ts"
+import type { AlertTables } from "../alert-service/tables.ts"
+
+export interface NodeKey {
+  readonly node: number
+  readonly key: string
+}
+
+export interface Access {
+  /** The public keys of the nodes, without revoked ones. */
+  readonly keys: readonly NodeKey[]
+  /** The SHA-256 of each credential. */
+  readonly credentials: readonly string[]
+}
+
+const setting = "access_sent"
+const dayMs = 86_400_000
+/** A slow registry must not delay a vote. */
+const patienceMs = 100
+
+export class AccessCopy {
+  readonly #settings: AlertTables
+  readonly #send: (access: Access) => Promise<void>
+  #sent: string | undefined
+  #sending: Promise<void> = Promise.resolve()
+
+  constructor(settings: AlertTables, send: (access: Access) => Promise<void>) {
+    this.#settings = settings
+    this.#send = send
+  }
+
+  /**
+   * Sends `access` if the registry does not have it, and once a day in case the registry was restored. After
+   * a failure, the next call tries again.
+   */
+  keep(access: Access, now: WallTime): Promise<void> {
+    const text = JSON.stringify({ ...access, day: Math.floor(now / dayMs) })
+    this.#sent ??= this.#settings.setting(setting)
+    if (text === this.#sent) return this.#sending
+    this.#sent = text
+    // One after the other, so that the newest arrives last.
+    this.#sending = this.#sending.then(async () => {
+      try {
+        await this.#send(access)
+        if (this.#sent === text) this.#settings.storeSetting(setting, text)
+      } catch (error) {
+        this.#sent = ""
+        console.error({ message: "the registry did not take a cluster's keys", error: String(error) })
+      }
+    })
+    return this.#sending
+  }
+
+  /** Like `keep`, but lets a slow call finish in the background. */
+  async keepInBackground(access: Access, now: WallTime): Promise<void> {
+    const { promise: impatient, resolve } = Promise.withResolvers<void>()
+    const timer = setTimeout(resolve, patienceMs)
+    await Promise.race([this.keep(access, now), impatient])
+    clearTimeout(timer)
+  }
+
+  /** The registry drops the copy of a deleted cluster. */
+  forget(): void {
+    this.#sent = ""
+  }
+}
