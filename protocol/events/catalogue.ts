@@ -350,6 +350,10 @@ export const catalogue = catalogueOf({
   }),
   "receiver-works": ends(["receiver-failing"], "receiver", "accepts notifications again"),
   "receiver-replaced": ends(["receiver-failing"], "receiver", "was removed or has new settings"),
+  "heartbeat-failing": opens("warning", "witness", "does not reach its monitor", {
+    advice: "Check `url` and `method` in `[heartbeat]`. Until a ping arrives, the monitor may not be armed.",
+  }),
+  "heartbeat-works": ends(["heartbeat-failing"], "witness", "reaches its monitor again, or has a new one"),
   "delivery-failed": happens("warning", "receiver", "missed a notification", {
     advice: "Send it again with `quorumbeat alerts replay --receiver NAME --credential-file FILE`.",
   }),

@@ -478,4 +478,37 @@ describe("the second monitoring service", () => {
     await runAlarm(cluster)
     expect(beats.length, "again after the cron trigger has set the alarm").toBeGreaterThanOrEqual(5)
   })
+
+  it("[A17] can be a GET, and is an incident while it keeps failing, also if the object sleeps", async () => {
+    let status = 404
+    const methods = new Set<string>()
+    vi.spyOn(globalThis, "fetch").mockImplementation(async (url, init) => {
+      methods.add(new Request(url, init).method)
+      return new Response("", { status })
+    })
+    const cluster = await TestCluster.create({ dead_man_ms: 3_600_000 })
+    await cluster.rules('[heartbeat]\nurl = "https://hc.example.com/ping/1"\nmethod = "GET"\n')
+    const openAfter = async (pings: number): Promise<readonly string[]> => {
+      for (let ping = 0; ping < pings; ping += 1) {
+        advance(61)
+        await evictDurableObject(cluster.stub)
+        await runAlarm(cluster)
+      }
+      type Listed = { incidents: { title: string; detail: string }[] }
+      const { incidents } = await cluster.ask<Listed>("GET", "/alerts/incidents")
+      return incidents.map(({ title, detail }) => `${title}: ${detail}`)
+    }
+    const failing = [
+      "witness heartbeat does not reach its monitor: 3 pings in a row failed: status 404 to GET",
+    ]
+    expect(await openAfter(2)).toEqual([])
+    expect(await openAfter(1)).toEqual(failing)
+    status = 200
+    expect(await openAfter(2)).toEqual([])
+    status = 404
+    expect(await openAfter(3)).toEqual(failing)
+    await cluster.rules("")
+    expect(await openAfter(1), "the heartbeat was removed").toEqual([])
+    expect([...methods]).toEqual(["GET"])
+  })
 })

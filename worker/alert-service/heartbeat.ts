@@ -19,6 +19,8 @@ export interface HeartbeatDependencies {
   readonly policy: () => TargetPolicy
   /** Whether at least one receiver is working. */
   readonly isHeard: () => boolean
+  /** Called after each ping, with the reason if it failed. */
+  readonly pinged: (failure: string | undefined) => void
   /** Called when `nextAt` may have changed. */
   readonly changed: () => void
 }
@@ -67,14 +69,20 @@ export class Heartbeat {
   }
 
   async #beat(): Promise<void> {
-    const { cluster, target, policy } = this.#dependencies
+    const { cluster, target, policy, pinged } = this.#dependencies
     try {
       const to = await target()
       if (to === undefined) return
-      const request = { method: "POST", url: to.url, headers: { "user-agent": userAgent }, body: "" } as const
+      const request = {
+        method: to.method ?? "POST",
+        url: to.url,
+        headers: { "user-agent": userAgent },
+        body: "",
+      }
       const answer = await attempt(request, { policy: policy(), timeoutMs })
-      if (answer.kind === "answered" && answer.status < 300) return
-      logFailure(cluster(), answer.kind === "failed" ? answer.reason : `status ${answer.status}`)
+      // The runtime's error may quote the URL, which is a secret.
+      if (answer.kind === "failed") pinged(answer.reason.replaceAll(new URL(to.url).href, "the URL"))
+      else pinged(answer.status < 300 ? undefined : `status ${answer.status} to ${request.method}`)
     } catch (error) {
       // The address is encrypted, and the key for it is missing or wrong.
       logFailure(cluster(), String(error))

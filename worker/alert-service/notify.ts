@@ -17,7 +17,8 @@ export async function attempt(
   const timeout = new AbortController()
   const timer = setTimeout(() => timeout.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
   try {
-    const { url, ...init } = request
+    const { url, method, headers, body } = request
+    const init = method === "GET" ? { method, headers } : { method, headers, body }
     const response = await fetch(url, { ...init, redirect: "manual", signal: timeout.signal })
     return {
       kind: "answered",

@@ -29,6 +29,7 @@ import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import { type AlertAnswer, type AlertCommand, refused } from "./commands.ts"
 import { Heartbeat } from "./heartbeat.ts"
+import { isPingNews, notePing } from "./heartbeat-failures.ts"
 import { IncidentsStore, silencesMax } from "./incidents-store.ts"
 import { StoredOutbox } from "./outbox.ts"
 import { describeDelivery, describeIncident, describeSilence, explain } from "./overview.ts"
@@ -89,6 +90,10 @@ export class AlertService {
       cluster,
       target: async () => (await this.#secrets.read()).heartbeat,
       policy,
+      pinged: (failure) => {
+        const now = readClock()
+        if (isPingNews(this.tables, failure)) commit(now, () => notePing(this.tables, failure, now))
+      },
       isHeard: () => this.#outbox.hasWorkingReceiver(readClock()),
       changed,
     })
@@ -266,7 +271,11 @@ export class AlertService {
       ...describeReceiver(receiver),
       failing: this.#outbox.failing(receiver.name, readClock()),
     }))
-    const beat = heartbeat && { origin: new URL(heartbeat.url).origin, every_ms: heartbeat.every }
+    const beat = heartbeat && {
+      origin: new URL(heartbeat.url).origin,
+      every_ms: heartbeat.every,
+      method: heartbeat.method,
+    }
     return { rules: { ...this.incidents.rules, receiver: undefined }, receivers: shown, heartbeat: beat }
   }
 
@@ -277,7 +286,7 @@ export class AlertService {
     const { rules, secrets, warnings } = parsed.value
     if (kind === "replace-rules") {
       // Without their key, the old receivers cannot be compared, so all are treated as changed.
-      const { receivers: previous } = await this.#secrets.read().catch(() => noSecrets)
+      const { receivers: previous, heartbeat } = await this.#secrets.read().catch(() => noSecrets)
       const sealed = await this.#secrets.seal(secrets)
       const now = readClock()
       this.#dependencies.commit(now, () => {
@@ -285,7 +294,8 @@ export class AlertService {
         this.tables.storeSetting("heartbeat_every_ms", String(secrets.heartbeat?.every ?? ""))
         const events = this.#outbox.replaceReceivers(secrets.receivers, previous, now)
         this.incidents.replaceRules(rules, now)
-        return events
+        const isSameMonitor = JSON.stringify(heartbeat) === JSON.stringify(secrets.heartbeat)
+        return isSameMonitor ? events : [...events, ...notePing(this.tables, undefined, now)]
       })
       this.#heartbeat.every = secrets.heartbeat?.every
     }

@@ -66,7 +66,7 @@ export interface Notification {
 }
 
 export interface HttpRequest {
-  readonly method: "POST" | "PATCH" | "PUT" | "DELETE"
+  readonly method: "GET" | "POST" | "PATCH" | "PUT" | "DELETE"
   readonly url: string
   readonly headers: Readonly<Record<string, string>>
   readonly body: string

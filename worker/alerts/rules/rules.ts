@@ -21,7 +21,7 @@ import { type Places, placeOf, readToml } from "../../../protocol/configuration/
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { listOf } from "../../../protocol/list.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import { type Millis, millis } from "../../../protocol/units.ts"
+import { millis } from "../../../protocol/units.ts"
 import { severitySchema } from "../../../protocol/witness/schemas.ts"
 import { nameSetting } from "../receivers/kind.ts"
 import { type Receiver, receiverSchema, receiverTargets } from "../receivers/receiver.ts"
@@ -123,7 +123,13 @@ const documentSchema = tableOf({
   inhibit: v.optional(listOf(inhibitSchema, listMax), []),
   time: v.optional(listOf(timeSchema, listMax), []),
   kind: v.optional(v.record(v.string(), kindSchema), {}),
-  heartbeat: v.optional(tableOf({ url: urlSchema, every: v.optional(durationSchema, "60s") })),
+  heartbeat: v.optional(
+    tableOf({
+      url: urlSchema,
+      every: v.optional(durationSchema, "60s"),
+      method: v.optional(v.picklist(["GET", "POST"])),
+    }),
+  ),
 })
 
 /** The document without its secrets. The router needs only the names of the receivers. */
@@ -134,7 +140,7 @@ export type AlertRules = Omit<v.InferOutput<typeof documentSchema>, "receiver" |
 /** The part of the document that contains secrets. */
 export interface AlertSecrets {
   readonly receivers: readonly Receiver[]
-  readonly heartbeat: { readonly url: string; readonly every: Millis } | undefined
+  readonly heartbeat: v.InferOutput<typeof documentSchema>["heartbeat"]
 }
 
 export interface RulesDocument {
