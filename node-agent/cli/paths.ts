@@ -9,6 +9,7 @@ export const defaultPaths = {
   alerts: "/etc/quorumbeat/alerts.toml",
   state: "/var/lib/quorumbeat",
   runtime: "/run/quorumbeat",
+  ownWitness: "/var/lib/quorumbeat-witness",
   qnetd: "/etc/quorumbeat/qnetd",
   qnetdState: "/var/lib/quorumbeat/qnetd",
   qnetdStatusSocket: "/run/quorumbeat-qnetd/status.sock",

@@ -1,45 +1,40 @@
-/** Builds the Debian package from the installed files, a control file and the scripts in `debian/`. */
+/** Builds a Debian package from the installed files, a control file and the scripts in `debian/NAME/`. */
 import { execFileSync } from "node:child_process"
 import { createHash } from "node:crypto"
 import { chmodSync, mkdirSync, readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Commit } from "./commit.ts"
-import { type Architecture, compressed, install, write } from "./installation.ts"
+import { compressed, write } from "./installation.ts"
+import type { Package, PackageOptions } from "./packages.ts"
 
-export interface DebianOptions {
-  /** An empty staging directory. */
-  readonly workplace: string
-  readonly outdir: string
-  readonly architecture: Architecture
-  readonly version: string
-  readonly commit: Commit
+export interface DebianOptions extends PackageOptions {
   /** `gzip` and `none` are faster, for tests. */
   readonly compression: "xz" | "gzip" | "none"
-  /** As for `install`. */
-  readonly built?: string
-  readonly node?: string
 }
 
 const levels = { xz: 2, gzip: 1, none: 0 } as const
 
 /** Returns the path of the package. */
 export async function buildDebianPackage(options: DebianOptions): Promise<string> {
-  const { workplace: root, outdir, architecture, version, commit, compression, built, node } = options
-  await install({ root, prefix: "/usr", architecture, version, built, node })
-  mkdirSync(join(root, "etc/quorumbeat"), { recursive: true })
-  write(join(root, "etc/default/quorumbeat"), scriptText("default"))
-  write(join(root, "usr/share/lintian/overrides/quorumbeat"), scriptText("lintian-overrides"))
-  write(join(root, "usr/share/doc/quorumbeat/changelog.gz"), compressed(changelog(version, commit)))
-  for (const name of ["postinst", "prerm", "postrm"]) {
-    write(join(root, "DEBIAN", name), scriptText(name))
-    chmodSync(join(root, "DEBIAN", name), 0o755)
+  const { workplace: root, outdir, architecture, version, commit, compression } = options
+  const { name, install } = options.package
+  const textOf = (file: string): string =>
+    readFileSync(join(import.meta.dirname, "debian", name, file), "utf8")
+  await install({ ...options, root, prefix: "/usr" })
+  if (name === "quorumbeat") mkdirSync(join(root, "etc/quorumbeat"), { recursive: true })
+  write(join(root, "etc/default", name), textOf("default"))
+  write(join(root, "usr/share/lintian/overrides", name), textOf("lintian-overrides"))
+  write(join(root, "usr/share/doc", name, "changelog.gz"), compressed(changelog(version, commit)))
+  for (const script of ["postinst", "prerm", "postrm"]) {
+    write(join(root, "DEBIAN", script), textOf(script))
+    chmodSync(join(root, "DEBIAN", script), 0o755)
   }
-  write(join(root, "DEBIAN/conffiles"), "/etc/default/quorumbeat\n")
+  write(join(root, "DEBIAN/conffiles"), `/etc/default/${name}\n`)
   const files = filesIn(root)
   const bytes = files.reduce((sum, file) => sum + readFileSync(join(root, file)).length, 0)
   write(join(root, "DEBIAN/md5sums"), files.map((file) => checksumLine(root, file)).join(""))
   write(join(root, "DEBIAN/control"), control(options, Math.ceil(bytes / 1024)))
-  const path = join(outdir, `quorumbeat_${version}_${architecture}.deb`)
+  const path = join(outdir, `${name}_${version}_${architecture}.deb`)
   execFileSync(
     "dpkg-deb",
     ["--root-owner-group", `-Z${compression}`, `-z${levels[compression]}`, "--build", root, path],
@@ -51,28 +46,29 @@ export async function buildDebianPackage(options: DebianOptions): Promise<string
   return path
 }
 
-function scriptText(name: string): string {
-  return readFileSync(join(import.meta.dirname, "debian", name), "utf8")
+function relations(name: Package["name"], version: string): string {
+  return name === "quorumbeat"
+    ? `Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 8)
+Recommends: nftables
+Suggests: bind9-dnsutils, fence-agents, resource-agents`
+    : `Depends: quorumbeat (= ${version}), libc6 (>= 2.28), openssl, systemd | systemd-sysusers
+Recommends: ca-certificates`
 }
 
-function control({ version, architecture, commit }: DebianOptions, kilobytes: number): string {
-  return `Package: quorumbeat
+function control(options: DebianOptions, kilobytes: number): string {
+  const { version, architecture, commit } = options
+  const { name, summary, description } = options.package
+  const lines = description.split("\n").map((line) => ` ${line || "."}`)
+  return `Package: ${name}
 Version: ${version}
 Architecture: ${architecture}
 Maintainer: ${commit.author}
 Installed-Size: ${kilobytes}
-Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 8)
-Recommends: nftables
-Suggests: bind9-dnsutils, fence-agents, resource-agents
+${relations(name, version)}
 Section: admin
 Priority: optional
-Description: high-availability cluster agent
- Quorumbeat keeps a service running on exactly one of a few machines. When a
- machine dies, the service starts on another one. When the link between two
- sites is cut, exactly one site continues.
- .
- This package contains the agent that runs on every cluster node, with its own
- Node.js runtime. The witness is installed separately.
+Description: ${summary}
+${lines.join("\n")}
 `
 }
 

@@ -1,6 +1,6 @@
 /**
  * The installed files: the agent with a bundled Node, so it needs neither npm nor a system Node, and its
- * supporting files. The Debian package and the archive contain the same files under different prefixes.
+ * supporting files, and what a witness needs besides. All formats contain the same files, under their prefix.
  */
 import {
   chmodSync,
@@ -18,13 +18,18 @@ import { basename, dirname, join, resolve } from "node:path"
 import { gzipSync } from "node:zlib"
 import { build } from "../build.ts"
 import { completions } from "./completions.ts"
-import { licences } from "./licences.ts"
+import { licences, witnessLicences } from "./licences.ts"
 import { manualPages } from "./manual.ts"
 import { unpackNpmPackage } from "./npm-package.ts"
 
 /** Maps Debian's architecture names to npm's. */
 export const architectures = { amd64: "x64", arm64: "arm64" } as const
 export type Architecture = keyof typeof architectures
+
+export const workerdPackages = {
+  amd64: "@cloudflare/workerd-linux-64",
+  arm64: "@cloudflare/workerd-linux-arm64",
+} as const
 
 export interface Installation {
   /** The staging directory that represents `/`. */
@@ -37,6 +42,8 @@ export interface Installation {
   readonly built?: string | undefined
   /** Directory with the Node package as installed by npm. If omitted, it is fetched from the registry. */
   readonly node?: string | undefined
+  /** The same for the package with workerd's binary. */
+  readonly workerd?: string | undefined
 }
 
 /** Not `node`, because Debian expects scripts for `node` to use its own package. */
@@ -51,10 +58,7 @@ export async function install(installation: Installation): Promise<void> {
   await installProgram(program, installation)
   mkdirSync(join(own, "bin"), { recursive: true })
   symlinkSync("../lib/quorumbeat/quorumbeat.js", join(own, "bin/quorumbeat"))
-  for (const name of ["quorumbeat.service", "quorumbeat-qnetd.service"]) {
-    const unit = readFileSync(join(import.meta.dirname, name), "utf8")
-    write(join(own, "lib/systemd/system", name), unit.replaceAll("/usr/bin", `${prefix}/bin`))
-  }
+  for (const name of ["quorumbeat.service", "quorumbeat-qnetd.service"]) installUnit(name, installation)
   for (const [name, text] of await manualPages(version))
     write(join(own, `share/man/man${name.at(-1)}/${name}.gz`), compressed(text))
   const { bash, zsh, fish } = await completions()
@@ -71,6 +75,29 @@ export async function install(installation: Installation): Promise<void> {
     join(own, "share/doc/quorumbeat/CHANGELOG.md.gz"),
     compressed(readFileSync(join(sources, "CHANGELOG.md"), "utf8")),
   )
+}
+
+/** Adds workerd and the witness's service to the files of `install`. */
+export async function installWitness(installation: Installation): Promise<void> {
+  const { root, prefix, architecture, workerd } = installation
+  const own = join(root, prefix)
+  const workplace = mkdtempSync(join(tmpdir(), "quorumbeat-package-"))
+  try {
+    if (workerd === undefined) unpackNpmPackage(workerdPackages[architecture], workplace)
+    cpSync(join(workerd ?? workplace, "bin/workerd"), join(own, "lib/quorumbeat/workerd"))
+    chmodSync(join(own, "lib/quorumbeat/workerd"), 0o755)
+  } finally {
+    rmSync(workplace, { recursive: true, force: true })
+  }
+  installUnit("quorumbeat-witness.service", installation)
+  const user = readFileSync(join(import.meta.dirname, "quorumbeat-witness.sysusers"), "utf8")
+  write(join(own, "lib/sysusers.d/quorumbeat-witness.conf"), user)
+  write(join(own, "share/doc/quorumbeat-witness/copyright"), witnessLicences)
+}
+
+function installUnit(name: string, { root, prefix }: Installation): void {
+  const unit = readFileSync(join(import.meta.dirname, name), "utf8")
+  write(join(root, prefix, "lib/systemd/system", name), unit.replaceAll("/usr/bin", `${prefix}/bin`))
 }
 
 async function installProgram(

@@ -23,6 +23,13 @@ const own = `Quorumbeat is licensed under the Apache License, Version 2.0. On De
 Quorumbeat contains the following programs and libraries, each with its own licence.
 `
 
+export const witnessLicences = `Quorumbeat and workerd are licensed under the Apache License, Version 2.0. On Debian systems its text is in
+/usr/share/common-licenses/Apache-2.0.
+
+The program workerd is Cloudflare's unmodified build of version ${packageJson.dependencies.workerd}. Its source, and the list of the
+libraries that it contains, are at https://github.com/cloudflare/workerd.
+`
+
 function withDependencies(names: readonly string[]): readonly string[] {
   const found = new Set(names)
   // The set grows during the loop as dependencies are found.

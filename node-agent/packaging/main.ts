@@ -1,16 +1,17 @@
 /**
- * `npm run package [-- ARCHITECTURE...]`: writes a Debian package and an archive for other distributions to
+ * `npm run package [-- ARCHITECTURE...]`: writes Debian packages, and archives for other distributions, to
  * `dist/packages`, for each architecture.
  */
-import { execFileSync } from "node:child_process"
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs"
+import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, relative, resolve } from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
 import { reasonOf } from "../../protocol/result.ts"
-import { type Commit, lastCommit } from "./commit.ts"
+import { buildArchive } from "./archive.ts"
+import { lastCommit } from "./commit.ts"
 import { buildDebianPackage } from "./debian.ts"
-import { type Architecture, architectures, install } from "./installation.ts"
+import { type Architecture, architectures } from "./installation.ts"
+import { agentPackage, witnessPackage } from "./packages.ts"
 
 const outdir = resolve(import.meta.dirname, "../../dist/packages")
 const { version } = packageJson
@@ -27,36 +28,16 @@ async function main(names: readonly string[]): Promise<number> {
   mkdirSync(outdir, { recursive: true })
   const commit = lastCommit()
   for (const architecture of known.filter((each) => names.length === 0 || names.includes(each))) {
-    const debian = await inWorkplace((workplace) =>
-      buildDebianPackage({ workplace, outdir, architecture, version, commit, compression: "xz" }),
-    )
-    const archive = await inWorkplace((workplace) => buildArchive(workplace, architecture, commit))
-    for (const path of [debian, archive]) {
-      const size = (statSync(path).size / 1_000_000).toFixed(1)
-      process.stdout.write(`${relative(process.cwd(), path)}  ${size} MB\n`)
+    for (const each of [agentPackage, witnessPackage]) {
+      const options = { package: each, outdir, architecture, version, commit, compression: "xz" } as const
+      for (const build of [buildDebianPackage, buildArchive]) {
+        const path = await inWorkplace((workplace) => build({ ...options, workplace }))
+        const size = (statSync(path).size / 1_000_000).toFixed(1)
+        process.stdout.write(`${relative(process.cwd(), path)}  ${size} MB\n`)
+      }
     }
   }
   return 0
-}
-
-/** Builds an archive to be unpacked in `/usr/local`. */
-async function buildArchive(
-  workplace: string,
-  architecture: Architecture,
-  { time }: Commit,
-): Promise<string> {
-  await install({ root: workplace, prefix: "/usr/local", architecture, version })
-  const path = join(outdir, `quorumbeat-${version}-linux-${architectures[architecture]}.tar.gz`)
-  const reproducible = [`--mtime=@${time}`, "--owner=0", "--group=0", "--numeric-owner"]
-  // Omit directories, because unpacking them would modify the existing ones.
-  const root = join(workplace, "usr/local")
-  const files = readdirSync(root, { recursive: true, withFileTypes: true })
-    .filter((entry) => !entry.isDirectory())
-    .map((entry) => relative(root, join(entry.parentPath, entry.name)))
-  execFileSync("tar", ["-czf", path, ...reproducible, "-C", root, "-T", "-"], {
-    input: files.sort().join("\n"),
-  })
-  return path
 }
 
 async function inWorkplace<T>(work: (workplace: string) => Promise<T>): Promise<T> {

@@ -15,6 +15,7 @@ import {
 } from "node:fs"
 import { dirname, join, resolve } from "node:path"
 import { buildDebianPackage } from "../../node-agent/packaging/debian.ts"
+import { agentPackage } from "../../node-agent/packaging/packages.ts"
 import { type Enrolment, writeToken } from "../../node-agent/qnetd/host/enrolment.ts"
 import type { Workplace } from "../support/cluster/workplace.ts"
 import { fetchKernel, type Image, kernelFile } from "./image.ts"
@@ -104,6 +105,7 @@ export async function makeDebian(
   const contents = join(directory, "contents")
   mkdirSync(contents)
   const built = await buildDebianPackage({
+    package: agentPackage,
     ...{ workplace: contents, outdir: directory, built: dirname(program), node, compression, commit },
     ...{ architecture: process.arch === "arm64" ? "arm64" : "amd64", version: "0.0.1" },
   })

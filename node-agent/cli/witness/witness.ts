@@ -1,49 +1,17 @@
 /** `quorumbeat witness`: runs a witness, registers a cluster with one, or trusts a new one. */
 
 import { locations } from "../../../protocol/witness/place.ts"
-import { readNodeKey } from "../../host/files/key.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
-import { runEmbeddedWitness } from "../../host/witness/embedded.ts"
 import { fetchKeyUse } from "../../host/witness/keys.ts"
 import { moveCluster, placeNote, registerCluster } from "../../host/witness/registration.ts"
 import { putRules, readRulesFile, withFileName } from "../alerts/rules-file.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { coreAction } from "../operator/action.ts"
 import { findWitness, operatorCredentialOption, readCredential, witnessOptions } from "./client.ts"
-import { readCredentialDigest, readReceiverKeys } from "./secrets.ts"
-
-const serveOptions = {
-  listen: {
-    value: "HOST:PORT",
-    default: "127.0.0.1:8787",
-    about: "address to listen on. Plain HTTP; use a proxy for HTTPS",
-  },
-  "state-dir": { value: "DIR", required: true, about: "data directory, used only by this witness" },
-  key: { value: "FILE", required: true, about: "its Ed25519 key (quorumbeat keygen --witness)" },
-  "next-key": {
-    value: "FILE",
-    about: "the key that will replace it, during a rotation (quorumbeat key rotate-witness)",
-  },
-  ...operatorCredentialOption,
-  "receiver-key": {
-    value: "FILE",
-    multiple: true,
-    about:
-      "key for the secrets of alert receivers (quorumbeat keygen --receivers). Can be repeated, the newest " +
-      "first. Without it, a key is derived from the witness's own",
-  },
-  "allow-private-receivers": { about: "allow sending alerts to private addresses" },
-  "posts-per-second": { value: "N", about: "requests per second that one cluster may make (default 40)" },
-  "allow-origin": {
-    value: "ORIGIN",
-    multiple: true,
-    about:
-      "let web pages from this origin, for example https://status.example.com, call the API. Can be repeated",
-  },
-} as const satisfies Options
+import { plainOptions, serveAction, servePlain } from "./serve.ts"
 
 const requestOptions = { ...witnessOptions, ...operatorCredentialOption } as const satisfies Options
 
@@ -68,11 +36,12 @@ const registerOptions = {
 
 export const witness = command("witness", {
   summary: "run a witness, register or move a cluster, or trust a new witness",
-  about: `Without an action, runs a witness on this machine instead of on Cloudflare. The machine should share neither power nor
-network with the sites.`,
-  options: serveOptions,
-  run: ({ values }) => serve(values),
+  about: `Without an action, runs a witness on this machine with the given keys and plain HTTP, for use behind a TLS proxy.
+\`quorumbeat witness serve\` needs neither.`,
+  options: plainOptions,
+  run: ({ values }) => servePlain(values),
   actions: {
+    serve: serveAction,
     register: action({
       summary: "register a new or changed cluster with the witness",
       options: registerOptions,
@@ -106,41 +75,6 @@ network with the sites.`,
     }),
   },
 })
-
-async function serve(values: Values<typeof serveOptions>): Promise<number> {
-  const credentialDigest = readCredentialDigest(values["credential-file"])
-  const nextKeyFile = values["next-key"]
-  const receiverKeys = values["receiver-key"].flatMap(readReceiverKeys).join(" ")
-  const origins = values["allow-origin"].map(originOf).join(" ")
-  const result = await runEmbeddedWitness({
-    listen: values.listen,
-    stateDirectory: values["state-dir"],
-    bindings: {
-      WITNESS_KEY: readWitnessKey(values.key),
-      ...(nextKeyFile === undefined ? {} : { WITNESS_KEY_NEXT: readWitnessKey(nextKeyFile) }),
-      OPERATOR_CREDENTIAL_SHA256: credentialDigest,
-      ...(receiverKeys === "" ? {} : { RECEIVER_KEY: receiverKeys }),
-      ...(origins === "" ? {} : { ALLOWED_ORIGINS: origins }),
-      ...(values["allow-private-receivers"] ? { ALLOW_PRIVATE_RECEIVERS: "1" } : {}),
-      ...(values["posts-per-second"] === undefined ? {} : { POSTS_PER_SECOND: values["posts-per-second"] }),
-    },
-  })
-  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
-  return result.value
-}
-
-function readWitnessKey(file: string): string {
-  const key = readNodeKey(file)
-  if (key.kind === "error") throw usageFailure(key.error)
-  return JSON.stringify(key.value.privateKey.export({ format: "jwk" }))
-}
-
-function originOf(text: string): string {
-  const origin = URL.canParse(text) ? new URL(text).origin : undefined
-  if (origin === undefined || ![origin, `${origin}/`].includes(text))
-    throw usageFailure(`--allow-origin ${text}: expected an origin, for example https://status.example.com`)
-  return origin
-}
 
 async function register(values: Values<typeof registerOptions>): Promise<number> {
   const place = { location: values.location, jurisdiction: values.jurisdiction }

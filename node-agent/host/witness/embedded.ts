@@ -6,14 +6,24 @@
  * inside a site fails together with that site.
  *
  * workerd does not lock its state directory, and two instances on one directory would act as two witnesses.
- * This file takes a lock to prevent that.
+ * The caller takes a lock to prevent that.
+ *
+ * workerd has no cron triggers, so this process calls the Worker's `scheduled` handler through a second
+ * socket. Without that, a cluster whose alarm was lost would not notice silent sites.
  */
-import { spawn } from "node:child_process"
+import { spawn, spawnSync } from "node:child_process"
+import { randomUUID } from "node:crypto"
 import { copyFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
-import { err, ok, type Result } from "../../../protocol/result.ts"
+import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { lockFileName, takeLock } from "../files/lock.ts"
+
+/** Both are PEM. */
+export interface KeyPair {
+  readonly chain: string
+  readonly privateKey: string
+}
 
 export interface EmbeddedWitness {
   /** Address and port, for example `127.0.0.1:8787`. */
@@ -21,7 +31,21 @@ export interface EmbeddedWitness {
   readonly stateDirectory: string
   /** Secrets and settings under the names that the Worker reads. */
   readonly bindings: Readonly<Record<string, string>>
+  /** Without it, the witness serves plain HTTP. */
+  readonly tls?: KeyPair
 }
+
+export interface Supervision {
+  /** From `lockStateDirectory`. workerd inherits it. */
+  readonly lock: number
+  readonly warn: (message: string) => void
+  /** Called once the witness answers. */
+  readonly onReady?: () => void
+}
+
+export const objectsFolder = "objects"
+/** In ms, as the cron trigger in wrangler.toml. */
+const cronInterval = 60_000
 
 /**
  * As in wrangler.toml. workerd derives the key of the object's storage from the first two, so state
@@ -32,41 +56,111 @@ export const objectClass = "ClusterWitness"
 export const compatibilityDate = "2026-10-01"
 export const compatibilityFlags = ["global_fetch_strictly_public"]
 
-/** Runs until workerd exits and returns its exit status. An error says why it did not start. */
-export async function runEmbeddedWitness(witness: EmbeddedWitness): Promise<Result<number, string>> {
-  const workerd = findWorkerd()
-  const bundle = findBundle()
-  if (workerd === undefined)
-    return err(
-      "workerd is not installed. The node packages do not include it: run the witness from the npm package or a clone",
-    )
-  if (bundle === undefined) return err("witness.js is not next to this program; run `npm run build`")
-  mkdirSync(join(witness.stateDirectory, "objects"), { recursive: true, mode: 0o700 })
-  const lock = takeLock(join(witness.stateDirectory, lockFileName), 0)
-  if (lock.kind === "failed") return err(`${witness.stateDirectory}: ${lock.reason}`)
+/** Creates the directory, and returns the descriptor of its lock. */
+export function lockStateDirectory(directory: string): Result<number, string> {
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
+  } catch (cause) {
+    return err(`${directory}: cannot be created: ${reasonOf(cause)}`)
+  }
+  const lock = takeLock(join(directory, lockFileName), 0)
+  if (lock.kind === "failed") return err(`${directory}: ${lock.reason}`)
   if (lock.kind === "held")
-    return err(
-      `${witness.stateDirectory}: another witness (pid ${lock.holder}) uses this directory; stop it first`,
-    )
-  copyFileSync(bundle, join(witness.stateDirectory, "witness.js"))
-  const configuration = join(witness.stateDirectory, "workerd.capnp")
-  const pages = join(dirname(bundle), "dashboard")
-  writeFileSync(configuration, workerdConfiguration(witness, pages), { mode: 0o600 })
-  return new Promise((resolve) => {
-    const child = spawn(workerd, ["serve", configuration], {
-      stdio: ["ignore", "inherit", "inherit", lock.descriptor],
-    })
-    for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => child.kill(signal))
-    child.on("error", (cause) => resolve(err(`workerd cannot be run: ${cause.message}`)))
-    child.on("exit", (status, signal) => resolve(ok(signal === null ? (status ?? 1) : 0)))
-  })
+    return err(`${directory}: another witness (pid ${lock.holder}) uses this directory; stop it first`)
+  return ok(lock.descriptor)
 }
 
-/** `pages` is the directory with the dashboard's files. */
+/** Runs until workerd exits and returns its exit status. An error says why it did not start, or crashed. */
+export async function runEmbeddedWitness(
+  witness: EmbeddedWitness,
+  { lock, warn, onReady }: Supervision,
+): Promise<Result<number, string>> {
+  const workerd = findWorkerd()
+  const bundle = findBundle()
+  if (workerd === undefined) return err("workerd is not installed; install the package quorumbeat-witness")
+  if (bundle === undefined) return err("witness.js is not next to this program; run `npm run build`")
+  const inState = (name: string): string => join(witness.stateDirectory, name)
+  const cronSocket = `${workerName}-${randomUUID()}`
+  try {
+    mkdirSync(inState(objectsFolder), { recursive: true, mode: 0o700 })
+    copyFileSync(bundle, inState("witness.js"))
+    writeFileSync(inState("authorities.pem"), trustedAuthorities())
+    const configuration = workerdConfiguration(witness, join(dirname(bundle), "dashboard"), cronSocket)
+    writeFileSync(inState("workerd.capnp"), configuration, { mode: 0o600 })
+  } catch (cause) {
+    return err(`${witness.stateDirectory}: cannot be written: ${reasonOf(cause)}`)
+  }
+  const [program, ...words] = endingWithParent([workerd, "serve", "--control-fd=4", inState("workerd.capnp")])
+  const child = spawn(program, words, {
+    stdio: ["ignore", "inherit", "inherit", lock, "pipe"],
+    env: { ...process.env, SSL_CERT_FILE: inState("authorities.pem") },
+  })
+  let cron: NodeJS.Timeout | undefined
+  let reports = ""
+  // workerd writes one line of JSON for each TCP socket that it has opened.
+  child.stdio[4]?.on("data", (chunk) => {
+    reports += chunk
+    if (cron !== undefined || !reports.includes('"socket":"http"')) return
+    cron = setInterval(() => runCron(cronSocket, warn), cronInterval)
+    onReady?.()
+  })
+  const stopSignals: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM"]
+  for (const signal of stopSignals) process.on(signal, () => child.kill(signal))
+  return new Promise<Result<number, string>>((resolve) => {
+    child.on("error", (cause) => resolve(err(`workerd cannot be run: ${cause.message}`)))
+    child.on("exit", (status, signal) => {
+      if (signal === null) resolve(ok(status ?? 1))
+      else resolve(stopSignals.includes(signal) ? ok(0) : err(`workerd was killed by ${signal}`))
+    })
+  }).finally(() => clearInterval(cron))
+}
+
+/** An orphaned workerd would keep the lock, so no supervisor could start the witness again. */
+function endingWithParent(command: readonly [string, ...string[]]): readonly [string, ...string[]] {
+  const options = ["--pdeathsig", "KILL", "--"]
+  // util-linux before 2.33 does not have the option. systemd ends the orphan there.
+  return spawnSync("setpriv", [...options, "true"]).status === 0
+    ? ["setpriv", ...options, ...command]
+    : command
+}
+
+/** For alert receivers. workerd itself finds the system's CAs only in the paths that Debian uses. */
+function trustedAuthorities(): string {
+  const { getCACertificates } = process.getBuiltinModule("node:tls")
+  return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])].join("\n")
+}
+
+function runCron(socket: string, warn: Supervision["warn"]): void {
+  const fail = (reason: string): void => warn(`the check for lost alarms failed: ${reason}`)
+  const options = { socketPath: `\0${socket}`, agent: false, signal: AbortSignal.timeout(cronInterval) }
+  process
+    .getBuiltinModule("node:http")
+    .get(options, (response) => {
+      response.resume()
+      if (response.statusCode !== 204) fail(`status ${response.statusCode}`)
+    })
+    .on("error", (cause) => fail(cause.message))
+}
+
+/** Adds an entry point for the cron socket to the Worker. */
+const mainModule = `import witness from "witness.js";
+export * from "witness.js";
+export default witness;
+export const cron = {
+  async fetch(_request, environment, context) {
+    await witness.scheduled({ scheduledTime: Date.now() }, environment, context);
+    return new Response(null, { status: 204 });
+  },
+};`
+
+/** `pages` is the directory with the dashboard's files, and `cronSocket` the name of an abstract socket. */
 export function workerdConfiguration(
-  { listen, bindings, stateDirectory }: EmbeddedWitness,
+  { listen, bindings, stateDirectory, tls }: EmbeddedWitness,
   pages: string,
+  cronSocket: string,
 ): string {
+  const keyPair = tls && `(privateKey = ${quote(tls.privateKey)}, certificateChain = ${quote(tls.chain)})`
+  const protocol = keyPair === undefined ? "http = ()" : `https = (tlsOptions = (keypair = ${keyPair}))`
   const settings = Object.entries(bindings).map(
     ([name, text]) => `    (name = ${quote(name)}, text = ${quote(text)}),`,
   )
@@ -76,14 +170,21 @@ export function workerdConfiguration(
 const config :Workerd.Config = (
   services = [
     (name = "witness", worker = .witness),
-    (name = "disk", disk = (path = ${quote(join(stateDirectory, "objects"))}, writable = true)),
+    (name = "disk", disk = (path = ${quote(join(stateDirectory, objectsFolder))}, writable = true)),
     (name = "pages", disk = (path = ${quote(pages)})),
     (name = "out", network = (allow = [${reach}], tlsOptions = (trustBrowserCas = true))),
   ],
-  sockets = [(name = "http", address = ${quote(listen)}, http = (), service = "witness")],
+  sockets = [
+    (name = "cron", address = ${quote(`unix-abstract:${cronSocket}`)}, http = (),
+      service = (name = "witness", entrypoint = "cron")),
+    (name = "http", address = ${quote(listen)}, ${protocol}, service = "witness"),
+  ],
 );
 const witness :Workerd.Worker = (
-  modules = [(name = "witness.js", esModule = embed "witness.js")],
+  modules = [
+    (name = "main.js", esModule = ${quote(mainModule)}),
+    (name = "witness.js", esModule = embed "witness.js"),
+  ],
   compatibilityDate = ${quote(compatibilityDate)},
   compatibilityFlags = [${compatibilityFlags.map(quote).join(", ")}],
   globalOutbound = "out",
@@ -105,7 +206,10 @@ function quote(text: string): string {
   return JSON.stringify(text)
 }
 
+/** The package quorumbeat-witness puts it next to the program. Otherwise npm has installed it. */
 function findWorkerd(): string | undefined {
+  const packaged = join(import.meta.dirname, "workerd")
+  if (existsSync(packaged)) return packaged
   try {
     const workerd: { readonly default?: string } = createRequire(import.meta.url)("workerd")
     return workerd.default

@@ -25,6 +25,7 @@ it("a setting cannot end its quoted text", () => {
   const text = workerdConfiguration(
     { listen: "127.0.0.1:8787", stateDirectory: "/state", bindings },
     "/pages",
+    "cron",
   )
   expect(text).toContain(String.raw`text = "{\"d\":\"a\\b\"}\n"`)
   expect(text).toContain('path = "/state/objects"')
@@ -32,7 +33,7 @@ it("a setting cannot end its quoted text", () => {
 
 it("[A4] by default a name that resolves to a private address is not reached either", () => {
   const of = (bindings: Readonly<Record<string, string>>) =>
-    workerdConfiguration({ listen: "127.0.0.1:8787", stateDirectory: "/state", bindings }, "/pages")
+    workerdConfiguration({ listen: "127.0.0.1:8787", stateDirectory: "/state", bindings }, "/pages", "cron")
   expect(of({})).toContain('network = (allow = ["public"],')
   expect(of({ ALLOW_PRIVATE_RECEIVERS: "0" })).toContain('network = (allow = ["public"],')
   expect(of({ ALLOW_PRIVATE_RECEIVERS: "1" })).toContain('network = (allow = ["private", "public"],')

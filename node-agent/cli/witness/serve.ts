@@ -1,0 +1,213 @@
+/**
+ * Runs a witness on this machine. `witness serve` keeps its own keys and serves HTTPS. `witness` without an
+ * action is given its keys, and serves plain HTTP for a TLS proxy.
+ */
+import { existsSync } from "node:fs"
+import { hostname } from "node:os"
+import type { Result } from "../../../protocol/result.ts"
+import { instant } from "../../../protocol/units.ts"
+import { type NodeKey, readNodeKey } from "../../host/files/key.ts"
+import { loadNative } from "../../host/kernel/native.ts"
+import { ServiceManager } from "../../host/kernel/service-manager.ts"
+import { lockStateDirectory, runEmbeddedWitness } from "../../host/witness/embedded.ts"
+import {
+  formatListener,
+  hostOf,
+  likelyUrl,
+  listenFault,
+  localUrl,
+  parseListener,
+  parsePublicUrl,
+} from "../../host/witness/own/address.ts"
+import {
+  type Certificate,
+  ensurePinnedCertificate,
+  faultOf,
+  readCertificate,
+} from "../../host/witness/own/certificate.ts"
+import { createSecrets, filesIn } from "../../host/witness/own/directory.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
+import { action, type Options, type Values } from "../command-line/description.ts"
+import { defaultPaths } from "../paths.ts"
+import { storeAddress } from "./own.ts"
+import { readCredentialDigest, readReceiverKeys } from "./secrets.ts"
+
+const settingOptions = {
+  "allow-private-receivers": { about: "allow sending alerts to private addresses" },
+  "posts-per-second": { value: "N", about: "requests per second that one cluster may make (default 40)" },
+  "allow-origin": {
+    value: "ORIGIN",
+    multiple: true,
+    about:
+      "let web pages from this origin, for example https://status.example.com, call the API. Can be repeated",
+  },
+} as const satisfies Options
+
+export const plainOptions = {
+  listen: {
+    value: "HOST:PORT",
+    default: "127.0.0.1:8787",
+    about: "address to listen on. Plain HTTP; use a proxy for HTTPS",
+  },
+  "state-dir": { value: "DIR", required: true, about: "data directory, used only by this witness" },
+  key: { value: "FILE", required: true, about: "its Ed25519 key (quorumbeat keygen --witness)" },
+  "next-key": {
+    value: "FILE",
+    about: "the key that will replace it, during a rotation (quorumbeat key rotate-witness)",
+  },
+  "credential-file": {
+    value: "FILE",
+    required: true,
+    about: "operator credential for the witness (quorumbeat keygen --credential)",
+  },
+  "receiver-key": {
+    value: "FILE",
+    multiple: true,
+    about:
+      "key for the secrets of alert receivers (quorumbeat keygen --receivers). Can be repeated, the newest " +
+      "first. Without it, a key is derived from the witness's own",
+  },
+  ...settingOptions,
+} as const satisfies Options
+
+const serveOptions = {
+  listen: {
+    value: "HOST:PORT",
+    default: "*:8787",
+    about: "IP address to listen on, or * for all, and the port",
+  },
+  url: {
+    value: "URL",
+    about:
+      "URL under which nodes and browsers reach the witness, for invitations and for links in alerts " +
+      "(default: from the address of the interface with the default route)",
+  },
+  "state-dir": { value: "DIR", default: defaultPaths.ownWitness, about: "directory for its keys and data" },
+  "tls-cert": {
+    value: "FILE",
+    about: "your own certificate with its chain, as PEM, instead of the self-signed one. Needs --url",
+  },
+  "tls-key": { value: "FILE", about: "key of that certificate, as PEM" },
+  ...settingOptions,
+} as const satisfies Options
+
+export const serveAction = action({
+  summary: "run a witness on this machine, with HTTPS and its own keys",
+  about: `Runs a witness on this machine, which should share neither power nor network with the sites. The first start creates its
+keys, the operator credential and a certificate that nodes trust without a CA. The package quorumbeat-witness runs this
+command as a service, with the options in /etc/default/quorumbeat-witness.`,
+  options: serveOptions,
+  exitStatus: "0 it was stopped; 1 it failed, and may be started again; 2 an option or a key is wrong.",
+  run: ({ values }) => serve(values),
+})
+
+export async function servePlain(values: Values<typeof plainOptions>): Promise<number> {
+  const keys = readWitnessKeys(values.key, values["next-key"])
+  const bindings = {
+    ...secretBindings(keys, values["credential-file"], values["receiver-key"]),
+    ...settingBindings(values),
+  }
+  const stateDirectory = values["state-dir"]
+  const lock = orFail(lockStateDirectory(stateDirectory))
+  return orFail(await runEmbeddedWitness({ listen: values.listen, stateDirectory, bindings }, { lock, warn }))
+}
+
+async function serve(values: Values<typeof serveOptions>): Promise<number> {
+  const listener = orRefuse(parseListener(values.listen), `--listen ${values.listen}: `)
+  const givenUrl = values.url && orRefuse(parsePublicUrl(values.url), `--url ${values.url}: `)
+  const url = givenUrl || likelyUrl(listener)
+  const operatorCertificate = readOperatorCertificate(values, url)
+  const settings = { ...settingBindings(values), PUBLIC_URL: url, SELF_HOSTED: "1" }
+
+  const stateDirectory = values["state-dir"]
+  const lock = orFail(lockStateDirectory(stateDirectory))
+  for (const warning of orRefuse(createSecrets(stateDirectory))) warn(warning)
+  const files = filesIn(stateDirectory)
+  const keys = readWitnessKeys(files.key, existsSync(files.nextKey) ? files.nextKey : undefined)
+  const secrets = secretBindings(keys, files.credential, [files.receiverKey].filter(existsSync))
+
+  const listen = formatListener(listener)
+  const fault = await listenFault(listener)
+  if (fault !== undefined)
+    throw new CommandFailure(exitStatus.failed, `cannot listen on ${listen}: ${fault}; see --listen`)
+  const ownName = /^[a-z\d][a-z\d.-]*$/i.test(hostname()) ? [hostname()] : []
+  const hosts = [hostOf(url), hostOf(localUrl(listener)), ...ownName, "localhost"]
+  const tls = operatorCertificate ?? orFail(ensurePinnedCertificate(files, keys, hosts))
+  storeAddress(stateDirectory, {
+    url,
+    is_guessed: !givenUrl,
+    // A CA vouches only for the public name.
+    local_url: operatorCertificate === undefined ? localUrl(listener) : url,
+    public_key: (keys[1] ?? keys[0]).publicKey,
+  })
+
+  const native = await loadNative()
+  const manager = new ServiceManager(native.kind === "ok" ? native.value : undefined, instant(0))
+  const onReady = (): void => {
+    print(`serving ${url} on ${listen}; SHA-256 of the certificate: ${tls.leaf.fingerprint256}`)
+    manager.tell(true, `serving ${url}`)
+  }
+  const witness = { listen, stateDirectory, bindings: { ...secrets, ...settings }, tls }
+  return orFail(await runEmbeddedWitness(witness, { lock, warn, onReady }))
+}
+
+function readOperatorCertificate(values: Values<typeof serveOptions>, url: string): Certificate | undefined {
+  const { "tls-cert": certificate, "tls-key": certificateKey } = values
+  if (certificate === undefined && certificateKey === undefined) return undefined
+  if (certificate === undefined || certificateKey === undefined || !values.url)
+    throw usageFailure("your own certificate needs all of --tls-cert, --tls-key and --url")
+  const read = orRefuse(readCertificate({ certificate, certificateKey }))
+  const fault = faultOf(read.leaf, hostOf(url))
+  if (fault !== undefined) warn(`${certificate}: the certificate ${fault}, so nodes will refuse it`)
+  return read
+}
+
+/** The current key, and during a rotation the next one. */
+type WitnessKeys = readonly [NodeKey] | readonly [NodeKey, NodeKey]
+
+function readWitnessKeys(file: string, nextFile: string | undefined): WitnessKeys {
+  const key = orRefuse(readNodeKey(file))
+  return nextFile === undefined ? [key] : [key, orRefuse(readNodeKey(nextFile))]
+}
+
+function secretBindings(
+  [key, nextKey]: WitnessKeys,
+  credentialFile: string,
+  receiverKeyFiles: readonly string[],
+): Readonly<Record<string, string>> {
+  const jwkOf = ({ privateKey }: NodeKey): string => JSON.stringify(privateKey.export({ format: "jwk" }))
+  const receiverKeys = receiverKeyFiles.flatMap(readReceiverKeys).join(" ")
+  return {
+    WITNESS_KEY: jwkOf(key),
+    ...(nextKey === undefined ? {} : { WITNESS_KEY_NEXT: jwkOf(nextKey) }),
+    OPERATOR_CREDENTIAL_SHA256: readCredentialDigest(credentialFile),
+    ...(receiverKeys === "" ? {} : { RECEIVER_KEY: receiverKeys }),
+  }
+}
+
+function settingBindings(values: Values<typeof settingOptions>): Readonly<Record<string, string>> {
+  const origins = values["allow-origin"].map(originOf).join(" ")
+  return {
+    ...(origins === "" ? {} : { ALLOWED_ORIGINS: origins }),
+    ...(values["allow-private-receivers"] ? { ALLOW_PRIVATE_RECEIVERS: "1" } : {}),
+    ...(values["posts-per-second"] === undefined ? {} : { POSTS_PER_SECOND: values["posts-per-second"] }),
+  }
+}
+
+function originOf(text: string): string {
+  const origin = URL.canParse(text) ? new URL(text).origin : undefined
+  if (origin === undefined || ![origin, `${origin}/`].includes(text))
+    throw usageFailure(`--allow-origin ${text}: expected an origin, for example https://status.example.com`)
+  return origin
+}
+
+/** For problems that need an operator. systemd does not start the witness again after them. */
+function orRefuse<Value>(result: Result<Value, string>, prefix = ""): Value {
+  if (result.kind === "error") throw usageFailure(prefix + result.error)
+  return result.value
+}
+
+function orFail<Value>(result: Result<Value, string>): Value {
+  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
+  return result.value
+}

@@ -1,0 +1,138 @@
+/**
+ * The TLS certificate of `quorumbeat witness serve`: a self-signed one that the witness's keys vouch for (see
+ * `certificate-pin.ts`), or the operator's. Node cannot issue certificates, so this runs openssl.
+ */
+import { spawnSync } from "node:child_process"
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  X509Certificate,
+} from "node:crypto"
+import { readFileSync } from "node:fs"
+import { isIP } from "node:net"
+import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
+import { type NodeKey, readSecret } from "../../files/key.ts"
+import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
+import { isPinned, pinOf } from "../certificate-pin.ts"
+import type { KeyPair } from "../embedded.ts"
+
+export interface CertificateFiles {
+  readonly certificate: string
+  readonly certificateKey: string
+}
+
+export interface Certificate extends KeyPair {
+  readonly leaf: X509Certificate
+}
+
+/** Nodes ignore the dates. Browsers and Prometheus do not, and must be told of each new certificate. */
+const validDays = 3_650
+
+export function readCertificate(files: CertificateFiles): Result<Certificate, string> {
+  const key = readSecret(files.certificateKey)
+  if (key.kind === "error") return key
+  let privateKey: KeyObject
+  try {
+    privateKey = createPrivateKey(key.value)
+  } catch {
+    return err(`${files.certificateKey}: expected a private key as PEM, without a passphrase`)
+  }
+  let chain: string
+  try {
+    chain = readFileSync(files.certificate, "latin1")
+  } catch (cause) {
+    return err(`${files.certificate}: cannot be read: ${reasonOf(cause)}`)
+  }
+  let leaf: X509Certificate
+  try {
+    leaf = new X509Certificate(chain)
+  } catch {
+    return err(`${files.certificate}: expected a certificate as PEM (-----BEGIN CERTIFICATE-----)`)
+  }
+  if (!leaf.checkPrivateKey(privateKey))
+    return err(`${files.certificateKey} is not the key of the first certificate in ${files.certificate}`)
+  return ok({ leaf, chain, privateKey: pemOf(privateKey) })
+}
+
+/** Why a client that knows the certificate's CA would refuse it for `host`. */
+export function faultOf(leaf: X509Certificate, host: string): string | undefined {
+  if (leaf.validToDate.getTime() < Date.now()) return `expired on ${leaf.validToDate.toISOString()}`
+  const match = isIP(host) === 0 ? leaf.checkHost(host) : leaf.checkIP(host)
+  return match === undefined ? `is not valid for ${host}` : undefined
+}
+
+/**
+ * Returns the stored certificate if it is valid for the hosts, and exactly these keys vouch for it. Otherwise
+ * replaces it, with a new private key, because the old one may have leaked together with a retired key.
+ */
+export function ensurePinnedCertificate(
+  files: CertificateFiles,
+  witnessKeys: readonly NodeKey[],
+  hosts: readonly string[],
+): Result<Certificate, string> {
+  const stored = readCertificate(files)
+  if (stored.kind === "ok" && isCurrent(stored.value.leaf, witnessKeys, hosts)) return stored
+  const issued = issue(files, witnessKeys, hosts)
+  return issued.kind === "error" ? issued : readCertificate(files)
+}
+
+function isCurrent(leaf: X509Certificate, keys: readonly NodeKey[], hosts: readonly string[]): boolean {
+  return (
+    leaf.subjectAltName?.match(/\bURI:/g)?.length === keys.length &&
+    keys.every(({ publicKey }) => isPinned(leaf, [publicKey])) &&
+    hosts.every((host) => faultOf(leaf, host) === undefined)
+  )
+}
+
+function issue(
+  files: CertificateFiles,
+  witnessKeys: readonly NodeKey[],
+  hosts: readonly string[],
+): Result<undefined, string> {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" })
+  const names = [
+    ...new Set(hosts.map((host) => `${isIP(host) === 0 ? "DNS" : "IP"}:${host}`)),
+    ...witnessKeys.map((key) => `URI:${pinOf(createPublicKey(privateKey), key.privateKey)}`),
+  ]
+  const request = `${files.certificate}.cnf`
+  try {
+    replaceFileNow(files.certificateKey, pemOf(privateKey), { mode: 0o600, survives: "content" })
+    replaceFileNow(request, requestText(names), { mode: 0o600, survives: "nothing" })
+    const options = ["-config", request, "-key", files.certificateKey, "-days", String(validDays)]
+    const { status, error, stdout, stderr } = spawnSync(
+      "openssl",
+      ["req", "-new", "-x509", "-sha256", ...options],
+      { encoding: "utf8" },
+    )
+    if (error !== undefined)
+      return err(`cannot run openssl to create the certificate: ${error.message}; install openssl`)
+    if (status !== 0) return err(`openssl did not create the certificate: ${stderr.trim()}`)
+    replaceFileNow(files.certificate, stdout, { mode: 0o644, survives: "content" })
+    return ok(undefined)
+  } catch (cause) {
+    return err(`cannot store the certificate: ${reasonOf(cause)}`)
+  } finally {
+    removeQuietly(request)
+  }
+}
+
+function requestText(names: readonly string[]): string {
+  return `[req]
+prompt = no
+distinguished_name = subject
+x509_extensions = extensions
+[subject]
+CN = Quorumbeat witness
+[extensions]
+basicConstraints = critical, CA:FALSE
+extendedKeyUsage = serverAuth
+subjectKeyIdentifier = hash
+subjectAltName = ${names.join(", ")}
+`
+}
+
+function pemOf(key: KeyObject): string {
+  return String(key.export({ type: "pkcs8", format: "pem" }))
+}

@@ -1,0 +1,44 @@
+/** The packages, independent of their format. */
+import type { Commit } from "./commit.ts"
+import { type Installation, install, installWitness } from "./installation.ts"
+
+export interface Package {
+  readonly name: "quorumbeat" | "quorumbeat-witness"
+  readonly summary: string
+  /** Paragraphs, with lines of at most 79 characters. */
+  readonly description: string
+  readonly install: (installation: Installation) => Promise<void>
+}
+
+export interface PackageOptions extends Omit<Installation, "root" | "prefix"> {
+  readonly package: Package
+  /** An empty staging directory. */
+  readonly workplace: string
+  readonly outdir: string
+  readonly commit: Commit
+}
+
+const product = `Quorumbeat keeps a service running on exactly one of a few machines. When a
+machine dies, the service starts on another one. When the link between two
+sites is cut, exactly one site continues.`
+
+export const agentPackage: Package = {
+  name: "quorumbeat",
+  summary: "high-availability cluster agent",
+  description: `${product}
+
+This package contains the agent that runs on every cluster node, with its own
+Node.js runtime. The witness is installed separately.`,
+  install,
+}
+
+/** Needs the same version of `agentPackage`, which has the program. */
+export const witnessPackage: Package = {
+  name: "quorumbeat-witness",
+  summary: "witness for Quorumbeat and Corosync clusters",
+  description: `${product}
+
+This package runs the witness, which has the deciding vote and sends alerts,
+on a machine outside the cluster. It contains the workerd runtime.`,
+  install: installWitness,
+}
