@@ -375,7 +375,9 @@ function ok(body: object): AlertAnswer {
 }
 
 function pageOf(publicUrl: string | undefined, cluster: string): string | undefined {
-  return publicUrl === undefined ? undefined : `${publicUrl.replace(/\/+$/, "")}/clusters/${cluster}`
+  return publicUrl === undefined
+    ? undefined
+    : `${publicUrl.replace(/\/+$/, "")}/dashboard/${cluster}/incidents`
 }
 
 function testNotifications(cluster: string, receiver: string, now: WallTime): [Notification, Notification] {

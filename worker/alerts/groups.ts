@@ -48,7 +48,7 @@ export interface Circumstances {
   readonly cluster: string
   readonly rules: AlertRules
   readonly silences: readonly Silence[]
-  /** Address of the cluster's page, for links; `undefined` if the deployment has no public address. */
+  /** The cluster's page of incidents, for links; `undefined` if the deployment has no public address. */
   readonly publicUrl: string | undefined
   /** Missing where only events are known, for example in a dry run. */
   readonly evidence?: Evidence
@@ -214,7 +214,7 @@ function notify(
     repeat,
     escalation: group.escalation,
     at: now,
-    link: circumstances.publicUrl === undefined ? undefined : `${circumstances.publicUrl}#${first.id}`,
+    link: circumstances.publicUrl === undefined ? undefined : `${circumstances.publicUrl}?id=${first.id}`,
     test: false,
   }
   const sent = remarksOf(view, sorted, `sent: ${action}${repeat > 0 ? `, repeat ${repeat}` : ""}`)

@@ -34,8 +34,6 @@ export interface Environment<Cluster extends Rpc.DurableObjectBranded | undefine
    * this binding.
    */
   readonly ASSETS?: Fetcher
-  /** "1" on a machine of one's own (`quorumbeat witness serve`), where Cloudflare's quota does not apply. */
-  readonly SELF_HOSTED?: string
   /** "1" allows private addresses and plain HTTP, for a witness inside the operator's network. */
   readonly ALLOW_PRIVATE_RECEIVERS?: string
 }

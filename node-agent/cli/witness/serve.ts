@@ -117,7 +117,7 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
   const givenUrl = values.url && orRefuse(parsePublicUrl(values.url), `--url ${values.url}: `)
   const url = givenUrl || likelyUrl(listener)
   const operatorCertificate = readOperatorCertificate(values, url)
-  const settings = { ...settingBindings(values), PUBLIC_URL: url, SELF_HOSTED: "1" }
+  const settings = { ...settingBindings(values), PUBLIC_URL: url, WORKERS_PLAN: "none" }
 
   const stateDirectory = values["state-dir"]
   const lock = orFail(lockStateDirectory(stateDirectory))

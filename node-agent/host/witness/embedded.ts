@@ -148,7 +148,7 @@ export * from "witness.js";
 export default witness;
 export const cron = {
   async fetch(_request, environment, context) {
-    await witness.scheduled({ scheduledTime: Date.now() }, environment, context);
+    await witness.scheduled({}, environment, context);
     return new Response(null, { status: 204 });
   },
 };`

@@ -15,6 +15,7 @@ import { isIP } from "node:net"
 import { err, ok, type Result, reasonOf } from "../../../../protocol/result.ts"
 import { type NodeKey, readSecret } from "../../files/key.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
+import { wallNow } from "../../kernel/clock.ts"
 import { isPinned, pinOf } from "../certificate-pin.ts"
 import type { KeyPair } from "../embedded.ts"
 
@@ -58,7 +59,7 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
 
 /** Why a client that knows the certificate's CA would refuse it for `host`. */
 export function faultOf(leaf: X509Certificate, host: string): string | undefined {
-  if (leaf.validToDate.getTime() < Date.now()) return `expired on ${leaf.validToDate.toISOString()}`
+  if (leaf.validToDate.getTime() < wallNow()) return `expired on ${leaf.validToDate.toISOString()}`
   const match = isIP(host) === 0 ? leaf.checkHost(host) : leaf.checkIP(host)
   return match === undefined ? `is not valid for ${host}` : undefined
 }

@@ -1,0 +1,137 @@
+import { X509Certificate } from "node:crypto"
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import type { NetworkInterfaceInfo } from "node:os"
+import { join } from "node:path"
+import { describe, expect, it } from "vitest"
+import { createNodeKey, type NodeKey, readNodeKey } from "../../../../node-agent/host/files/key.ts"
+import { isPinned } from "../../../../node-agent/host/witness/certificate-pin.ts"
+import {
+  defaultRouteDevices,
+  likelyUrl,
+  parseListener,
+  parsePublicUrl,
+} from "../../../../node-agent/host/witness/own/address.ts"
+import { ensurePinnedCertificate } from "../../../../node-agent/host/witness/own/certificate.ts"
+import { createSecrets, filesIn } from "../../../../node-agent/host/witness/own/directory.ts"
+import type { Result } from "../../../../protocol/result.ts"
+import { temporaryDirectory } from "../fixtures.ts"
+
+function must<Value>(result: Result<Value, string>): Value {
+  if (result.kind === "error") throw new Error(result.error)
+  return result.value
+}
+
+function newKey(): NodeKey {
+  const path = join(temporaryDirectory(), "key")
+  must(createNodeKey(path))
+  return must(readNodeKey(path))
+}
+
+describe("the certificate", () => {
+  const hosts = ["witness.example", "2001:db8::7", "192.0.2.7"]
+
+  it("is trusted by those who know one of the witness's keys, and by no others", () => {
+    const keys = [newKey(), newKey()]
+    const { leaf } = must(ensurePinnedCertificate(filesIn(temporaryDirectory()), keys, hosts))
+    expect(keys.map(({ publicKey }) => isPinned(leaf, ["malformed", publicKey]))).toEqual([true, true])
+    expect(isPinned(leaf, [newKey().publicKey])).toBe(false)
+    expect(isPinned(leaf, [])).toBe(false)
+  })
+
+  it("does not pass its pin on to a certificate with another key", () => {
+    const key = newKey()
+    const [real, other] = [key, newKey()].map(
+      (each) => must(ensurePinnedCertificate(filesIn(temporaryDirectory()), [each], hosts)).leaf,
+    )
+    const pinOf = (leaf?: X509Certificate) => /urn:\S+/.exec(leaf?.subjectAltName ?? "")?.[0] ?? ""
+    const bytes = other?.raw.toString("latin1").replace(pinOf(other), pinOf(real)) ?? ""
+    const copy = new X509Certificate(Buffer.from(bytes, "latin1"))
+    expect(pinOf(copy)).toBe(pinOf(real))
+    expect(isPinned(copy, [key.publicKey])).toBe(false)
+  })
+
+  it("is kept until the keys or the names change, or it is damaged", () => {
+    const files = filesIn(temporaryDirectory())
+    const [old, next] = [newKey(), newKey()]
+    let last = ""
+    const isReplaced = (keys: readonly NodeKey[], names = hosts): boolean => {
+      const before = last
+      last = must(ensurePinnedCertificate(files, keys, names)).privateKey
+      return last !== before
+    }
+    expect([isReplaced([old]), isReplaced([old])]).toEqual([true, false])
+    expect([isReplaced([old, next]), isReplaced([next]), isReplaced([next])]).toEqual([true, true, false])
+    expect(isReplaced([next], [...hosts, "other.example"])).toBe(true)
+    writeFileSync(files.certificate, "")
+    expect(isReplaced([next])).toBe(true)
+  })
+})
+
+describe("the secrets of a witness that has data", () => {
+  function without(name: "key" | "credential" | "receiverKey") {
+    const directory = temporaryDirectory()
+    expect(must(createSecrets(directory))).toEqual([])
+    mkdirSync(join(directory, "objects"))
+    const path = filesIn(directory)[name]
+    rmSync(path)
+    return { result: createSecrets(directory), read: () => readFileSync(path, "utf8") }
+  }
+
+  it("a lost key is an error, and is not replaced", () => {
+    const { result, read } = without("key")
+    expect(result).toEqual({ kind: "error", error: expect.stringContaining("witness.key is missing") })
+    expect(read).toThrow("ENOENT")
+  })
+
+  it("a lost receiver key is a warning, and is not replaced", () => {
+    const { result, read } = without("receiverKey")
+    expect(must(result)).toEqual([expect.stringContaining("receivers.key is missing")])
+    expect(read).toThrow("ENOENT")
+  })
+
+  it("a lost credential is replaced, with a warning", () => {
+    const { result, read } = without("credential")
+    expect(must(result)).toEqual([expect.stringContaining("has been replaced")])
+    expect(read()).toMatch(/^\S{43}\n$/)
+  })
+})
+
+describe("the address", () => {
+  const info = (address: string, internal = false) =>
+    ({ address, internal, family: address.includes(":") ? "IPv6" : "IPv4" }) as NetworkInterfaceInfo
+  const interfaces = {
+    lo: [info("127.0.0.1", true)],
+    docker0: [info("172.17.0.1")],
+    eth0: [info("2001:db8::7"), info("192.0.2.7")],
+    eth1: [info("fe80::1"), info("2001:db8:1::7")],
+  }
+
+  it.each([
+    ["*:8787", ["eth0"], "https://192.0.2.7:8787"],
+    ["*:443", ["lo", "eth1"], "https://[2001:db8:1::7]"],
+    ["0.0.0.0:8787", ["eth1", "eth0"], "https://192.0.2.7:8787"],
+    ["*:8787", [], "https://172.17.0.1:8787"],
+    ["[2001:db8::7]:8787", ["eth1"], "https://[2001:db8::7]:8787"],
+  ])("for %s with default routes on %j is %s", (listen, routed, url) => {
+    expect(likelyUrl(must(parseListener(listen)), interfaces, routed)).toBe(url)
+  })
+
+  it("default routes are read from the kernel's tables", () => {
+    const ipv4 = `Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
+eth0\t00000000\t010200C0\t0003\t0\t0\t0\t00000000\t0\t0\t0
+docker0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n`
+    const none = "0".repeat(32)
+    const ipv6 = `fe80${"0".repeat(28)} 40 ${none} 00 ${none} 00000100 00000001 00000000 00000001     eth2
+${none} 00 ${none} 00 fe80${"0".repeat(27)}1 00000400 00000001 00000000 00000003     eth1\n`
+    expect(defaultRouteDevices(ipv4, ipv6)).toEqual(["eth0", "eth1"])
+  })
+
+  it.each(["8787", "*:0", "*:65536", "witness.example:8787", "::1:8787"])("cannot listen on %s", (text) => {
+    expect(parseListener(text).kind).toBe("error")
+  })
+
+  it.each(["http://a.example", "https://a.example/x", "https://u@a.example", "https://a,b", "a.example"])(
+    "%s is no URL for the witness",
+    (text) => expect(parsePublicUrl(text).kind).toBe("error"),
+  )
+})
