@@ -8,6 +8,7 @@ import type { RefusalReason } from "../../../protocol/witness/lease.ts"
 import type { QuarantineReason } from "../../core/quorum/pin.ts"
 import type { Cause } from "../../core/replicated/cause.ts"
 import type { WitnessFault } from "../../host/control/witness/witness-client.ts"
+import { pathAdvice } from "../../host/witness/path-advice.ts"
 import { defaultPaths } from "../paths.ts"
 
 export interface Explanation {
@@ -229,6 +230,7 @@ export const witness: Readonly<
     means: "The certificate of the witness is for a different host name.",
     advice: "Use a host name in `url` that the certificate covers.",
   },
+  ...pathAdvice,
   oversized: {
     means: "The answer was too long to come from a witness.",
     advice: "Check that `url` in cluster.toml points to the witness and not to another server.",

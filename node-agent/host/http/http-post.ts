@@ -1,235 +1,210 @@
 /**
- * Sends HTTP requests with a deadline, a response size limit and a code for each kind of failure. Keeps
- * connections alive and honours HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+ * The HTTP client of the agent, qnetd and all commands. A request has a deadline, a limit for the size of the
+ * response and a word for each kind of failure.
  *
- * Uses Node's own client. The package undici would add 24 MB of memory to this process (measured: 88 instead
- * of 64 MB).
+ * Uses Node's own client on the connections of a `Pool`. The package undici would add 24 MB of memory to this
+ * process (measured: 88 instead of 64 MB).
  */
-import type { IncomingMessage } from "node:http"
+import type { ClientRequest, IncomingMessage } from "node:http"
 import type { LookupFunction, Socket } from "node:net"
-import type { TLSSocket } from "node:tls"
-import { codeOf, err, ok, type Result } from "../../../protocol/result.ts"
-import { type AdjustedInstant, elapsed, type Millis } from "../../../protocol/units.ts"
+import { err, ok, type Result } from "../../../protocol/result.ts"
+import { type AdjustedInstant, after, type Millis } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
-import { type CertificateFault, certificateFault } from "../witness/certificate-fault.ts"
-import { http, https, tls } from "./node-http.ts"
+import { type Connection, Dialer, type DialerOptions, type Trust, userAgent } from "./dialer.ts"
+import { faultOf, type PostFault } from "./faults.ts"
+import { http } from "./node-http.ts"
+import { Pool, timeLeft } from "./pool.ts"
 
 /**
  * A reply is a few KB, plus a checkpoint ("memo") for each quorum lease. A larger response is not from a
  * witness.
  */
 export const answerBytesMax = 256 * 1024
-const socketsMax = 8
+/** In ms after the timeout of a request. */
+const lateAnswerTimeout = 10_000
 
 export interface HttpAnswer {
   readonly status: number
-  /** The response's headers, limited to `answerHeaders`. */
+  /** The names are in lower case. */
   readonly headers: Readonly<Record<string, string>>
   readonly body: string
 }
 
-const answerHeaders = ["content-type", "retry-after", "location", "witness-location", "cf-ray"]
-
 export interface HttpQuestion {
   readonly method: string
   readonly url: string
+  /** The names are in lower case. */
   readonly headers: Readonly<Record<string, string>>
-  readonly body: string
+  readonly body: string | Uint8Array
   readonly signal?: AbortSignal | undefined
+  /** Replaces `answerBytesMax`. */
+  readonly bytesMax?: number
+  /** Receives a response that arrives after the request was reported as timed out. */
+  readonly onLateAnswer?: (answer: HttpAnswer) => void
 }
 
 /** Replaces the system resolver, and may reject addresses. */
 export type Lookup = LookupFunction
 
-export type PostFault =
-  | "timeout"
-  | "connection-refused"
-  | "connection-lost"
-  | "unreachable"
-  | "name-not-resolved"
-  | "tls"
-  | CertificateFault
-  | "oversized"
-  | `network-${string}`
-
-export interface HttpClientOptions {
-  readonly lookup?: Lookup
-  readonly authorities?: readonly string[]
-}
+type Outcome = Result<HttpAnswer, PostFault>
 
 export class HttpClient {
-  readonly #agents
-  /** For one-off connections that are closed immediately. */
-  readonly #newAgents
-  readonly #lookup: Lookup | undefined
+  readonly #dialer: Dialer
+  readonly #pools = new Map<string, Pool>()
   /** The address that was last reached: the server, or a proxy. */
   remoteAddress: string | undefined
   /** The local address of the latest connection that succeeded. */
   source: string | undefined
 
-  /** `authorities` are PEM certificates to trust in addition to the public ones of Node. */
-  constructor({ lookup, authorities = [] }: HttpClientOptions = {}) {
-    const options = { keepAlive: true, maxSockets: socketsMax, proxyEnv: process.env }
-    const trusted =
-      authorities.length === 0
-        ? {}
-        : {
-            secureContext: tls.createSecureContext({
-              ca: [...tls.getCACertificates("default"), ...authorities],
-            }),
-          }
-    this.#agents = { http: new http.Agent(options), https: new https.Agent({ ...options, ...trusted }) }
-    const once = { ...options, ...trusted, keepAlive: false }
-    this.#newAgents = { http: new http.Agent(once), https: new https.Agent(once) }
-    this.#lookup = lookup
+  constructor(options: DialerOptions = {}) {
+    this.#dialer = new Dialer(options)
   }
 
-  /** Returns the response regardless of its status. Retries once if a kept-alive connection was closed. */
-  post(url: URL, body: string, timeout: AdjustedInstant): Promise<Result<HttpAnswer, PostFault>> {
-    const headers = { "content-type": "application/json" }
-    return this.ask({ method: "POST", url: url.href, headers, body }, timeout)
+  /** The subjectAltName of the last certificate that was refused. */
+  get refusedNames(): string | undefined {
+    return this.#dialer.refusedNames
+  }
+
+  /** Replaces the given parts, for new connections. */
+  trust(trust: Trust): void {
+    this.#dialer.trust(trust)
+  }
+
+  /** Keeps a connection to this server open, and to no other. That costs no request. */
+  keepReady(url: URL | undefined): void {
+    const wanted = url && this.#poolFor(url)
+    for (const pool of this.#pools.values()) pool.keepSpare(pool === wanted)
   }
 
   /**
-   * Checks that a server is reachable by the same path as requests: opens a new connection and closes it
-   * without sending a request. Returns the fault, if any.
+   * Checks that a server is reachable by the same path as requests: opens a new connection, and keeps it for
+   * the next request. Returns the fault, if any.
    */
-  connect(url: URL, timeout: Millis): Promise<PostFault | undefined> {
-    const isSecure = url.protocol === "https:"
-    const start = isSecure ? https.request : http.request
-    return new Promise((resolve) => {
-      // Nothing is sent before the request is written to or ended.
-      const request = start(url, { agent: isSecure ? this.#newAgents.https : this.#newAgents.http })
-      const finish = (problem: PostFault | undefined): void => {
-        clearTimeout(timer)
-        if (problem === undefined) this.remoteAddress = request.socket?.remoteAddress
-        if (problem === undefined) this.source = request.socket?.localAddress
-        resolve(problem)
-        request.destroy()
-      }
-      const timer = setTimeout(() => finish("timeout"), timeout)
-      request.on("error", (cause) => finish(faultOf(cause)))
-      request.on("socket", (socket) => {
-        if (isOpen(socket, isSecure)) finish(undefined)
-        else socket.once(isSecure ? "secureConnect" : "connect", () => finish(undefined))
-      })
-    })
+  async connect(url: URL, timeout: Millis): Promise<PostFault | undefined> {
+    const opened = await this.#poolFor(url).renew(after(monotonicNow(), timeout))
+    if (opened.kind === "error") return opened.error
+    this.#noteAddresses(opened.value.socket)
+    return undefined
   }
 
-  /** Redirects are returned like any other response and never followed. */
-  async ask(question: HttpQuestion, timeout: AdjustedInstant): Promise<Result<HttpAnswer, PostFault>> {
-    const first = await this.#attempt(question, timeout)
-    return first.kind === "stale" ? asResult(await this.#attempt(question, timeout)) : asResult(first)
+  /**
+   * Returns the response regardless of its status, and never follows a redirect. Retries once if an idle
+   * connection had been closed.
+   */
+  async ask(question: HttpQuestion, timeout: AdjustedInstant, mayRetry = true): Promise<Outcome> {
+    const pool = this.#poolFor(new URL(question.url))
+    const taken = await pool.take(timeout, question.signal)
+    if (taken.kind === "error") return taken
+    const sentAt = monotonicNow()
+    const { outcome, isAnswered } = await this.#exchange(pool, taken.value, question, timeout)
+    if (outcome.kind === "ok") return outcome
+    pool.discardIdle(sentAt)
+    const isStale = taken.value.wasIdle && !isAnswered && outcome.error === "connection-lost"
+    return isStale && mayRetry ? await this.ask(question, timeout, false) : outcome
   }
 
+  /** Ends all requests and connections. */
   close(): void {
-    this.#agents.http.destroy()
-    this.#agents.https.destroy()
+    for (const pool of this.#pools.values()) pool.close()
   }
 
-  #attempt(question: HttpQuestion, timeout: AdjustedInstant): Promise<Attempt> {
-    const { method, url, headers, body, signal } = question
+  #poolFor(url: URL): Pool {
+    if (url.protocol !== "https:" && url.protocol !== "http:")
+      throw new Error(`expected an https:// or http:// URL, found ${url.protocol}`)
+    const pool = this.#pools.get(url.origin) ?? new Pool(new URL(url.origin), this.#dialer)
+    this.#pools.set(url.origin, pool)
+    return pool
+  }
+
+  #noteAddresses({ remoteAddress, localAddress }: Socket): void {
+    this.remoteAddress = remoteAddress
+    this.source = localAddress
+  }
+
+  #exchange(
+    pool: Pool,
+    connection: Connection,
+    question: HttpQuestion,
+    timeout: AdjustedInstant,
+  ): Promise<{ readonly outcome: Outcome; readonly isAnswered: boolean }> {
+    const { socket, forwarder } = connection
+    const { onLateAnswer, bytesMax = answerBytesMax } = question
     return new Promise((resolve) => {
-      const [start, agent] =
-        new URL(url).protocol === "https:"
-          ? [https.request, this.#agents.https]
-          : [http.request, this.#agents.http]
-      const request = start(url, {
-        method,
-        agent,
-        signal,
-        headers: { ...headers, "content-length": Buffer.byteLength(body) },
-        ...(this.#lookup === undefined ? {} : { lookup: this.#lookup }),
-      })
-      const finish = (attempt: Attempt): void => {
+      const request = requestOn(connection, question)
+      let isAnswered = false
+      let isLate = false
+      const finish = (outcome: Outcome): void => {
         clearTimeout(timer)
-        resolve(attempt)
-        if (attempt.kind !== "ok") request.destroy()
+        resolve({ outcome, isAnswered })
+        if (outcome.kind === "error") request.destroy()
+        else if (isLate) onLateAnswer?.(outcome.value)
       }
-      const timer = setTimeout(
-        () => finish(fault("timeout")),
-        Math.max(Math.ceil(elapsed(monotonicNow(), timeout)), 0),
-      )
-      request.on("error", (cause) => {
-        const word = faultOf(cause)
-        const isStale = request.reusedSocket && word === "connection-lost"
-        finish(isStale ? { kind: "stale", error: word } : fault(word))
-      })
+      let timer = setTimeout(() => {
+        if (onLateAnswer === undefined) return finish(err("timeout"))
+        isLate = true
+        resolve({ outcome: err("timeout"), isAnswered })
+        timer = setTimeout(() => finish(err("timeout")), lateAnswerTimeout)
+      }, timeLeft(timeout))
+      request.on("error", (cause) => finish(err(faultOf(cause))))
+      request.on("upgrade", () => finish(err("connection-lost")))
       request.on("response", (response) => {
-        this.remoteAddress = response.socket.remoteAddress
-        this.source = response.socket.localAddress
-        collect(response, finish)
+        const { statusCode = 0 } = response
+        isAnswered = true
+        this.#noteAddresses(socket)
+        if (forwarder !== undefined && statusCode === 407) return finish(err("proxy-password"))
+        // After a server has moved, its old address may continue to answer with errors.
+        socket.once("free", () =>
+          statusCode < 300 || connection.isCurrent() ? pool.release(connection) : socket.destroy(),
+        )
+        collect(response, bytesMax, finish)
       })
-      request.end(body)
+      request.end(question.body)
     })
   }
 }
 
-/** Behind a proxy the connection is already established when the request gets it. */
-function isOpen(socket: Socket, isSecure: boolean): boolean {
-  return isSecure ? (socket as TLSSocket).authorized : !socket.connecting
+/** Destroys the connection and throws if the method or a header is invalid. */
+function requestOn({ socket, forwarder }: Connection, question: HttpQuestion): ClientRequest {
+  const { method, headers, body, signal } = question
+  const { origin, host, pathname, search, username, password } = new URL(question.url)
+  try {
+    const auth = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`
+    return http.request({
+      method,
+      signal,
+      path: `${forwarder === undefined ? "" : origin}${pathname}${search}`,
+      auth: auth === ":" ? undefined : auth,
+      createConnection: () => socket,
+      headers: {
+        host,
+        connection: "keep-alive",
+        ...userAgent,
+        ...forwarder?.headers,
+        ...headers,
+        ...((method !== "GET" || body.length > 0) && { "content-length": Buffer.byteLength(body) }),
+      },
+    })
+  } catch (cause) {
+    socket.destroy()
+    throw cause
+  }
 }
 
-type Attempt = Result<HttpAnswer, PostFault> | { readonly kind: "stale"; readonly error: PostFault }
-
-function asResult(attempt: Attempt): Result<HttpAnswer, PostFault> {
-  return attempt.kind === "stale" ? err(attempt.error) : attempt
-}
-
-function fault(word: PostFault): Attempt {
-  return err(word)
-}
-
-function collect(response: IncomingMessage, finish: (attempt: Attempt) => void): void {
+function collect(response: IncomingMessage, bytesMax: number, finish: (outcome: Outcome) => void): void {
   const status = response.statusCode ?? 0
+  const headers = Object.fromEntries(
+    Object.entries(response.headers).map(([name, each]) => [name, `${each}`]),
+  )
   const chunks: Buffer[] = []
   let length = 0
   response.on("data", (chunk: Buffer) => {
     length += chunk.length
-    if (length > answerBytesMax) finish(fault("oversized"))
+    if (length > bytesMax) finish(err("oversized"))
     else chunks.push(chunk)
   })
-  response.on("error", () => finish(fault("connection-lost")))
+  response.on("error", () => finish(err("connection-lost")))
   response.on("end", () => {
-    if (!response.complete) finish(fault("connection-lost"))
-    else finish(ok({ status, headers: headersOf(response), body: Buffer.concat(chunks).toString("utf8") }))
+    if (!response.complete) finish(err("connection-lost"))
+    else if (length <= bytesMax) finish(ok({ status, headers, body: Buffer.concat(chunks).toString("utf8") }))
   })
-}
-
-function headersOf({ headers }: IncomingMessage): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    answerHeaders.flatMap((name) => {
-      const value = headers[name]
-      return value === undefined ? [] : [[name, String(value)]]
-    }),
-  )
-}
-
-function faultOf(cause: Error): PostFault {
-  const fault = certificateFault(cause)
-  if (fault !== undefined) return fault
-  const code = codeOf(cause) ?? "unknown"
-  switch (code) {
-    case "ECONNREFUSED":
-      return "connection-refused"
-    case "ECONNRESET":
-    case "EPIPE":
-    case "HPE_INVALID_CONSTANT":
-      return "connection-lost"
-    case "ENETUNREACH":
-    case "EHOSTUNREACH":
-    case "ENETDOWN":
-      return "unreachable"
-    case "ETIMEDOUT":
-      return "timeout"
-    case "ENOTFOUND":
-    case "EAI_AGAIN":
-      return "name-not-resolved"
-    default:
-      return isTls(code) ? "tls" : `network-${code.toLowerCase()}`
-  }
-}
-
-function isTls(code: string): boolean {
-  return /^ERR_(TLS|SSL)|CERT|SELF_SIGNED|UNABLE_TO_|^EPROTO$/.test(code)
 }

@@ -1,6 +1,12 @@
 /** The command line's client for the witness's operator API. Each error is one line that says what to do. */
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
-import { certificateAdvice, certificateFault } from "./certificate-fault.ts"
+import { after, millis } from "../../../protocol/units.ts"
+import { certificateAdvice } from "../http/certificate-fault.ts"
+import type { PostFault } from "../http/faults.ts"
+import { type HttpAnswer, HttpClient } from "../http/http-post.ts"
+import { monotonicNow } from "../kernel/clock.ts"
+import { isPinned } from "./certificate-pin.ts"
+import { edgeFault, pathAdvice } from "./path-advice.ts"
 
 export interface WitnessApi {
   /** URL of the deployment. */
@@ -24,7 +30,8 @@ export interface ApiCall {
 }
 
 /** In ms. Testing a receiver may take two attempts of 20 seconds each. */
-const timeout = 50_000
+const defaultTimeout = 50_000
+const bytesMax = 64 * 1024 * 1024
 
 /** Returns the parsed JSON response. */
 export async function callWitness(api: WitnessAccess, call: ApiCall): Promise<Result<unknown, string>> {
@@ -44,11 +51,13 @@ export interface WitnessAnswer {
   readonly status: number
   readonly isOk: boolean
   readonly text: string
+  /** The names are in lower case. */
+  readonly headers: Readonly<Record<string, string>>
 }
 
 /** Returns the response regardless of its status. An error means that there was no response. */
 export async function askWitness(
-  { url: base, cluster = "", credential }: WitnessAccess,
+  { url: base, cluster = "", credential, publicKey }: WitnessAccess,
   { method, path, body }: ApiCall,
   redirect: "error" | "follow" = "error",
 ): Promise<Result<WitnessAnswer, string>> {
@@ -57,27 +66,79 @@ export async function askWitness(
   const type = body === undefined ? {} : { "content-type": `application/${body.type}` }
   const content = body === undefined ? null : body.type === "json" ? JSON.stringify(body.value) : body.text
   const headers = { authorization: bearer(credential), ...type }
-  return fetchWitness(url, { method, headers, body: content, redirect })
+  return fetchWitness(url, { method, headers, body: content, redirect, publicKey })
 }
 
-/** `fetch` sends each character of a header as one byte, and the witness reads them as UTF-8. */
+/** Each character of a header is sent as one byte, and the witness reads them as UTF-8. */
 export function bearer(credential: string): string {
   return `Bearer ${Buffer.from(credential).toString("latin1")}`
 }
 
+export interface CommandRequest {
+  readonly method: string
+  /** The names are in lower case. */
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: string | Uint8Array | null
+  /** The witness's key, which also vouches for a self-signed certificate. */
+  readonly publicKey?: string | undefined
+  /** `follow`: only within the same server, so that no credential goes elsewhere. */
+  readonly redirect?: "error" | "follow"
+  /** In ms. */
+  readonly timeout?: number
+}
+
+/** One request of a command. A refusal by a proxy or by Cloudflare's edge is an error, with advice. */
 export async function fetchWitness(
   url: string,
-  request: RequestInit,
+  request: CommandRequest,
 ): Promise<Result<WitnessAnswer, string>> {
+  const keys = request.publicKey === undefined ? [] : [request.publicKey]
+  const client = new HttpClient({ isPinned: (certificate) => isPinned(certificate, keys) })
   try {
-    const response = await fetch(url, { ...request, signal: AbortSignal.timeout(timeout) })
-    return ok({ url, status: response.status, isOk: response.ok, text: await response.text() })
+    const answer = await askFollowing(client, url, request)
+    if (answer.kind === "error") return err(`${url}: cannot be reached: ${faultText(answer.error, client)}`)
+    const { status, headers, body: text } = answer.value
+    const edge = edgeFault(answer.value)
+    if (edge !== undefined) return err(`${url}: ${adviceText(edge)}`)
+    if (status >= 300 && status < 400 && headers.location !== undefined)
+      return err(`${url}: redirects to ${headers.location.slice(0, 200)}; use the server's own URL`)
+    return ok({ url, status, isOk: status >= 200 && status < 300, text, headers })
   } catch (cause) {
-    const detail = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause
-    const fault = certificateFault(detail)
-    const advice = fault === undefined ? "" : `; ${certificateAdvice[fault]}`
-    return err(`${url}: cannot be reached: ${reasonOf(detail)}${advice}`)
+    return err(`${url}: cannot be requested: ${reasonOf(cause)}`)
+  } finally {
+    client.close()
   }
+}
+
+async function askFollowing(
+  client: HttpClient,
+  url: string,
+  { method, headers = {}, body, redirect, timeout = defaultTimeout }: CommandRequest,
+): Promise<Result<HttpAnswer, PostFault>> {
+  const question = { method, url, headers, body: body ?? "", bytesMax }
+  const deadline = after(monotonicNow(), millis(timeout))
+  const answer = await client.ask(question, deadline)
+  if (answer.kind === "error" || redirect !== "follow") return answer
+  const next = URL.parse(answer.value.headers.location ?? "", url)
+  const isMoved = [301, 302, 307, 308].includes(answer.value.status) && edgeFault(answer.value) === undefined
+  return isMoved && next?.origin === new URL(url).origin
+    ? await client.ask({ ...question, url: next.href }, deadline)
+    : answer
+}
+
+function faultText(fault: PostFault, { refusedNames = "none" }: HttpClient): string {
+  if (fault === "certificate-wrong-name") return `altnames: ${refusedNames}; ${certificateAdvice[fault]}`
+  if (isKeyOf(certificateAdvice, fault)) return certificateAdvice[fault]
+  if (isKeyOf(pathAdvice, fault)) return adviceText(fault)
+  return fault === "tls" ? "the TLS handshake failed" : fault.replaceAll("-", " ")
+}
+
+function adviceText(fault: keyof typeof pathAdvice): string {
+  return `${pathAdvice[fault].means} ${pathAdvice[fault].advice}`
+}
+
+function isKeyOf<Table extends object>(table: Table, key: PropertyKey): key is keyof Table {
+  return key in table
 }
 
 /** The witness's error message, as one line. */

@@ -24,7 +24,10 @@ export interface KeysOfWitness {
  * key that the witness lists is trusted.
  */
 export async function fetchWitnessKeys(url: string, known?: string): Promise<Result<KeysOfWitness, string>> {
-  const answer = await fetchWitness(`${url.replace(/\/+$/, "")}/v1/witness`, { method: "GET" })
+  const answer = await fetchWitness(`${url.replace(/\/+$/, "")}/v1/witness`, {
+    method: "GET",
+    publicKey: known,
+  })
   if (answer.kind === "error") return answer
   const { isOk, status, text } = answer.value
   const read = isOk ? parsed(answerSchema, text) : undefined

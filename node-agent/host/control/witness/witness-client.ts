@@ -15,8 +15,11 @@ import {
 } from "../../../../protocol/witness/summaries.ts"
 import { readAuthorities } from "../../files/authorities.ts"
 import type { NodeKey } from "../../files/key.ts"
-import { type HttpAnswer, HttpClient, type PostFault } from "../../http/http-post.ts"
+import type { PostFault } from "../../http/faults.ts"
+import { type HttpAnswer, HttpClient } from "../../http/http-post.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
+import { isPinned } from "../../witness/certificate-pin.ts"
+import { type EdgeFault, edgeFault } from "../../witness/path-advice.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEffect, ControlEvent } from "../messages.ts"
 import { Documents, type ReplyFault } from "./documents.ts"
@@ -43,6 +46,7 @@ const locationCharactersMax = 80
 /** Why a post failed. `refused:<word>` contains the witness's own reason. */
 export type WitnessFault =
   | PostFault
+  | EdgeFault
   | ReplyFault
   | `http-${number}`
   | "garbage"
@@ -65,7 +69,7 @@ export class WitnessClient {
   readonly #self: WitnessClientOptions["self"]
   #url: URL | undefined
   readonly #authorityFile: string | undefined
-  #http: HttpClient
+  readonly #http: HttpClient
   #watch: UplinkWatch | undefined
   readonly #log: Log
   #posts = 0
@@ -81,7 +85,7 @@ export class WitnessClient {
     this.#log = log
     this.#self = self
     this.#authorityFile = authorityFile
-    this.#http = this.#createHttp()
+    this.#http = new HttpClient({ authorities: this.#readAuthorities() })
     this.#key = key
     this.#readKey = readKey
     this.#config = config
@@ -108,6 +112,8 @@ export class WitnessClient {
     const isAble = witness !== undefined && key !== undefined
     this.#url = isAble ? summariesUrl(config, this.#self) : undefined
     this.#documents = isAble ? new Documents(config, witness.publicKey, key) : undefined
+    const keys = witness === undefined ? [] : [witness.publicKey]
+    this.#http.trust({ isPinned: (certificate) => isPinned(certificate, keys) })
   }
 
   /** Reports from now on whether the witness can be reached, also while there is nothing to post. */
@@ -190,19 +196,19 @@ export class WitnessClient {
     return answer.kind === "ok" ? documents.verify(answer.value, summary) : answer
   }
 
-  #createHttp(): HttpClient {
-    if (this.#authorityFile === undefined || !existsSync(this.#authorityFile)) return new HttpClient()
+  #readAuthorities(): readonly string[] {
+    if (this.#authorityFile === undefined || !existsSync(this.#authorityFile)) return []
     const read = readAuthorities(this.#authorityFile)
-    if (read.kind === "ok") return new HttpClient({ authorities: read.value })
+    if (read.kind === "ok") return read.value
     this.#log("error", "witness-authority-unusable", { reason: read.error })
-    return new HttpClient()
+    return []
   }
 
   /** An operator may have created or replaced the CA file. Returns whether it was read again. */
   #reloadsAuthority(fault: WitnessFault | undefined): boolean {
     const file = this.#authorityFile
     if (fault !== "certificate-unknown-issuer" || file === undefined || !existsSync(file)) return false
-    this.#http = this.#createHttp()
+    this.#http.trust({ authorities: this.#readAuthorities() })
     return true
   }
 
@@ -211,7 +217,10 @@ export class WitnessClient {
     if (this.#url === undefined) return err(this.#unable)
     if (this.#posts >= postsMax) return err("busy")
     this.#posts += 1
-    const answer = await this.#http.post(this.#url, body, timeout)
+    const answer = await this.#http.ask(
+      { method: "POST", url: this.#url.href, headers: { "content-type": "application/json" }, body },
+      timeout,
+    )
     this.#posts -= 1
     if (answer.kind === "error") {
       this.#reloadsAuthority(answer.error)
@@ -222,7 +231,9 @@ export class WitnessClient {
     this.location = headers["witness-location"]?.slice(0, locationCharactersMax) ?? this.location
     if (status !== 200) {
       const refusal = refusalIn(text)
-      return err<WitnessFault>(refusal === undefined ? `http-${status}` : this.#refused(refusal))
+      return err<WitnessFault>(
+        refusal === undefined ? (edgeFault(answer.value) ?? `http-${status}`) : this.#refused(refusal),
+      )
     }
     const replies = parsePostReplies(text)
     if (replies.kind === "error") return err("garbage")

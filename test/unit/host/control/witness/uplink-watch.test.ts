@@ -74,6 +74,7 @@ describe("a connection without a request", () => {
   const client = new HttpClient()
   const servers: Server[] = []
   afterEach(() => {
+    client.close()
     for (const server of servers.splice(0)) server.close()
   })
 
@@ -101,6 +102,7 @@ describe("a connection without a request", () => {
     const { url } = await listening()
     const secure = new URL(url.href.replace("http:", "https:"))
     expect(await client.connect(secure, millis(200))).toBe("timeout")
+    client.close()
     for (const server of servers.splice(0)) server.close()
     await new Promise((resolve) => setTimeout(resolve, 50))
     expect(await client.connect(url, millis(20_000))).toBe("connection-refused")

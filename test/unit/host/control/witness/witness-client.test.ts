@@ -2,10 +2,10 @@ import { generateKeyPairSync, type KeyObject } from "node:crypto"
 import { copyFileSync, rmSync } from "node:fs"
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http"
 import { createServer as createHttpsServer } from "node:https"
-import { connect, createServer as createTcpServer, type Server, type Socket } from "node:net"
+import { createServer as createTcpServer, type Server, type Socket } from "node:net"
 import { join } from "node:path"
 import { CompactSign, compactVerify } from "jose"
-import { afterEach, describe, expect, it, onTestFinished } from "vitest"
+import { describe, expect, it, onTestFinished } from "vitest"
 import type { ControlEvent } from "../../../../../node-agent/host/control/messages.ts"
 import { postsMax, WitnessClient } from "../../../../../node-agent/host/control/witness/witness-client.ts"
 import { createNodeKey, readNodeKey } from "../../../../../node-agent/host/files/key.ts"
@@ -184,30 +184,6 @@ describe("a summary posted to the witness", () => {
       await expect(compactVerify(document, present)).resolves.toBeDefined()
     },
   )
-
-  it("goes through a proxy that the environment names", async () => {
-    const seen: string[] = []
-    const { client, outcome, port } = await witness(
-      (_, send) => send(200, replies(signed({}))),
-      async () => {
-        const proxy = await listenTcp((socket) => {
-          socket.once("data", (head) => {
-            seen.push(String(head).split("\r\n")[0] ?? "")
-            const upstream = connect(Number(/:(\d+)/.exec(String(head))?.[1]), "127.0.0.1")
-            upstream.on("error", () => socket.destroy())
-            socket.on("error", () => upstream.destroy())
-            upstream.write(head)
-            upstream.pipe(socket)
-            socket.pipe(upstream)
-          })
-        })
-        process.env.HTTP_PROXY = `http://127.0.0.1:${proxy}`
-      },
-    )
-    await client.post(postSummary(1))
-    await outcome(1)
-    expect(seen).toEqual([`POST http://127.0.0.1:${port}/w/v1/clusters/lab/summaries HTTP/1.1`])
-  })
 })
 
 it("without a witness in the configuration every post fails", async () => {
@@ -221,10 +197,6 @@ it("without a witness in the configuration every post fails", async () => {
   })
   await client.post(postSummary(1))
   expect(events).toEqual([{ kind: "witness-failed", post: 1, reason: "no-witness" }])
-})
-
-afterEach(() => {
-  delete process.env.HTTP_PROXY
 })
 
 const log = (): void => undefined
@@ -270,7 +242,7 @@ describe("[W17] the check of the path", () => {
   })
 })
 
-async function witness(answering: Answering, before?: () => Promise<void>) {
+async function witness(answering: Answering) {
   const posts: { readonly url: string | undefined; readonly body: string }[] = []
   const server = createServer((request: IncomingMessage, response) => {
     let body = ""
@@ -288,7 +260,6 @@ async function witness(answering: Answering, before?: () => Promise<void>) {
     })
   })
   const port = await listenOn(server)
-  await before?.()
   return { ...clientFor(`http://127.0.0.1:${port}/w`), posts, port }
 }
 

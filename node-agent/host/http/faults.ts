@@ -1,0 +1,48 @@
+/** Why a request got no response, as one word for the status. */
+import { codeOf } from "../../../protocol/result.ts"
+import { type CertificateFault, certificateFault } from "./certificate-fault.ts"
+
+export type ProxyFault = "proxy-invalid" | "proxy-unreachable" | "proxy-password" | "proxy-refused"
+
+export type PostFault =
+  | "timeout"
+  | "connection-refused"
+  | "connection-lost"
+  | "unreachable"
+  | "name-not-resolved"
+  | "tls"
+  | CertificateFault
+  | ProxyFault
+  | "oversized"
+  | `network-${string}`
+
+export function faultOf(cause: unknown): PostFault {
+  const fault = certificateFault(cause)
+  if (fault !== undefined) return fault
+  const code = codeOf(cause) ?? "unknown"
+  switch (code) {
+    case "ECONNREFUSED":
+      return "connection-refused"
+    case "ECONNRESET":
+    case "EPIPE":
+    case "HPE_INVALID_CONSTANT":
+      return "connection-lost"
+    case "ENETUNREACH":
+    case "EHOSTUNREACH":
+    case "ENETDOWN":
+    case "EADDRNOTAVAIL":
+    case "EAFNOSUPPORT":
+      return "unreachable"
+    case "ETIMEDOUT":
+      return "timeout"
+    case "ENOTFOUND":
+    case "EAI_AGAIN":
+      return "name-not-resolved"
+    default:
+      return isTls(code) ? "tls" : `network-${code.toLowerCase()}`
+  }
+}
+
+function isTls(code: string): boolean {
+  return /^ERR_(TLS|SSL)|CERT|SELF_SIGNED|UNABLE_TO_|^EPROTO$/.test(code)
+}
