@@ -18,6 +18,8 @@ export const catalogue = catalogueOf({
   "node-down": opens("critical", "node", "is down", {
     advice: "Check the machine and its agent (`systemctl status quorumbeat`).",
     lane: ["Node", "down", "bad"],
+    // Long enough for a server to reboot.
+    plannedMs: millis(600_000),
   }),
   "node-up": ends(["node-down"], "node", "is up", { lane: ["Node", "up", "good"] }),
   "node-flapping": happens("warning", "node", "is flapping: it keeps breaking the ring", {

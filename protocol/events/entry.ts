@@ -47,6 +47,8 @@ interface Alert<Kind> extends Display {
   readonly explainedBy?: readonly Kind[]
   /** A silent site inhibits its other incidents, except these, because they may mean split brain. */
   readonly despiteSilentSite?: true
+  /** A node reports a planned start of the condition with severity `info`. It is sent only if it lasts this long. */
+  readonly plannedMs?: Millis
 }
 
 interface Delays {

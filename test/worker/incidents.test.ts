@@ -195,6 +195,61 @@ describe("[A6] an incident lasts as long as its cause", () => {
     expect(await live(cluster)).not.toContain("service-stalled service db: open")
   })
 
+  const web = (state: string) =>
+    report(
+      { 1: 1, 2: 1 },
+      { services: [{ name: serviceName("web"), state, owner: nodeId(1), epoch: epoch(1) }] },
+    )
+
+  it("a node that leaves twice under the same ring sequence is down twice", async () => {
+    const cluster = await clusterWith()
+    for (let round = 0; round < 2; round += 1) {
+      advance(1)
+      await cluster.node(1).post([], report({ 1: 1, 2: 1 }))
+      expect(await live(cluster)).toEqual([])
+      await cluster.node(1).post([], report({ 1: 1 }))
+      expect(await live(cluster)).toEqual(["node-down node 2: open"])
+    }
+  })
+
+  it("a service that was down only between two posts is not down", async () => {
+    const cluster = await clusterWith()
+    await cluster.node(1).post([], web("running"))
+    await cluster.node(1).post([], { ...web("running"), events: [event(1, 4, "service-down", "web")] })
+    expect(await live(cluster)).toEqual([])
+  })
+
+  it("incidents about a service end when it is removed, but not those about a clone", async () => {
+    const cluster = await clusterWith()
+    const events = ["pointer-unable", "service-failed", "service-waits"].map((kind, at) =>
+      event(1, at, kind, "web"),
+    )
+    await cluster
+      .node(1)
+      .post([], { ...web("stopped"), events: [...events, event(1, 9, "service-unable", "dns")] })
+    expect(await live(cluster)).toHaveLength(4)
+    advance(5)
+    await evictDurableObject(cluster.stub)
+    await cluster.node(1).post([], report({ 1: 1, 2: 1 }))
+    expect(await live(cluster)).toEqual(["service-unable service dns: open"])
+  })
+
+  it("incidents about a link or a ticket end when its other end or the ticket is removed", async () => {
+    const cluster = await clusterWith()
+    expect((await cluster.configure({ version: 2, tickets: ["main", "db"] })).status).toBe(200)
+    const events = [
+      event(1, 1, "link-down", "1-2/0"),
+      event(1, 2, "mandate-lost", "db/a"),
+      event(1, 3, "node-late", "2"),
+    ]
+    await cluster.node(1).post([], { events })
+    expect(await live(cluster)).toHaveLength(3)
+    const { nodes } = cluster.configuration() as { nodes: { node: number }[] }
+    await cluster.configure({ version: 3, nodes: nodes.filter(({ node }) => node !== 2) })
+    await cluster.node(1).post()
+    expect(await live(cluster)).toEqual([])
+  })
+
   it("incidents about a node end when it is removed from the configuration", async () => {
     const cluster = await clusterWith()
     await cluster.node(1).post([], report({ 1: 1, 2: 1 }))

@@ -81,7 +81,8 @@ function explainGroup(
   const held = suppression(incident, incidents, { rules, silences }, now)
   const route = rules.route[group.route]
   const muted = route === undefined ? undefined : mutedByTime(route, rules.time, now)
-  const wait = escalation === 0 ? "waiting for `group_wait`" : "waiting for its escalation step"
+  const wait =
+    escalation === 0 ? "waiting for `group_wait` or `group_interval`" : "waiting for its escalation step"
   const text =
     held?.reason ??
     muted?.reason ??
@@ -91,9 +92,7 @@ function explainGroup(
         ? "not sent: inhibited by another incident when it began"
         : sent === "firing"
           ? "sent; the next repeat is not due yet"
-          : toldAt === undefined
-            ? wait
-            : `in group ${lead.slice(0, 8)}: will be sent with the group's next update`)
+          : wait)
   return { receiver, escalation, group: lead, text, look_again_at_ms: next, told_at_ms: toldAt }
 }
 

@@ -11,9 +11,10 @@ import type { Labels } from "./rules/matchers.ts"
 
 /**
  * `lasts`, `ended`: according to the latest reports. `restarted`: the reporting node has restarted since, and
- * will report the condition again if it persists. `unknown`: only events are available.
+ * will report the condition again if it persists. `removed`: its subject is no longer in the configuration.
+ * `unknown`: only events are available.
  */
-export type Standing = "lasts" | "ended" | "restarted" | "unknown"
+export type Standing = "lasts" | "ended" | "restarted" | "removed" | "unknown"
 
 /** The part of an incident that the evidence is about. */
 export interface Condition {

@@ -5,6 +5,10 @@
  * `repeat_interval` while an incident is not acknowledged. An acknowledgement and the resolution of all
  * incidents are sent immediately.
  *
+ * Unlike in Alertmanager, an incident never joins a group that was already notified. A pager would add it to
+ * an alert that a person may have acknowledged there, and a chat would silently edit an old message. It starts
+ * the next group instead, which has a dedup key of its own (`succession.ts`).
+ *
  * Each escalation step is a separate group that waits for the step's delay. If the incident is acknowledged
  * before then, the step sends nothing. A group exists until all its incidents have ended. If any of them was
  * sent, the resolution is sent too.
@@ -31,7 +35,7 @@ export interface Group {
   readonly route: number
   /** Number of the escalation step; 0 for the route's own receivers. */
   readonly escalation: number
-  /** Id of the first incident. It is part of the dedup key as long as the group exists. */
+  /** Id of the first incident, unless another group has it. Part of the dedup key while the group exists. */
   readonly lead: string
   /** By incident id. */
   readonly members: Readonly<Record<string, Reported>>
@@ -92,7 +96,10 @@ export function groupKey(target: Target, incident: Incident, rules: AlertRules):
   return JSON.stringify([target.route, target.escalation, target.receiver, ...values])
 }
 
-/** Checks one group at `now`: what has to be sent, why the rest is not sent, and when to check again. */
+/**
+ * Checks one group at `now`: what has to be sent, why the rest is not sent, and when to check again. The group
+ * must have been through `separated`.
+ */
 export function checkGroup(
   group: Group,
   incidents: ReadonlyMap<string, Incident>,
@@ -144,48 +151,32 @@ function firstNotification(view: View): CheckedGroup {
   return notify({ ...view, group: checked }, "trigger", { about: candidates, repeat: 0, remarks })
 }
 
-function laterNotification(before: View, notifiedAt: WallTime): CheckedGroup {
-  const { members, firing, now } = before
-  const { members: reported } = before.group
-  const known = firing.filter(({ id }) => wasSent(reported[id]))
-  const waiting = firing.filter(({ id }) => reported[id] === "nothing")
-  const { group, candidates: fresh, held, remarks } = withoutSuppressed(before, waiting)
-  const view: View = { ...before, group }
-  if (known.length === 0 && fresh.length === 0) {
-    const ended = members.filter(({ id }) => wasSent(reported[id]))
-    return notify(view, "resolve", { about: ended, repeat: group.repeat, remarks })
-  }
-  const isNews = known.some(({ id, acknowledged }) => acknowledged !== undefined && reported[id] === "firing")
-  if (isNews && fresh.length === 0 && known.every(({ acknowledged }) => acknowledged !== undefined)) {
-    return notify(view, "acknowledge", { about: known, repeat: group.repeat, remarks })
-  }
+/** All members have been sent, because the others have moved to the next group. */
+function laterNotification(view: View, notifiedAt: WallTime): CheckedGroup {
+  const { group, members, firing, now } = view
+  const send = (action: NotificationAction, about: readonly Incident[], repeat = group.repeat) =>
+    notify(view, action, { about, repeat, remarks: [] })
+  if (firing.length === 0) return send("resolve", members)
+  const isAcknowledged = ({ acknowledged }: Incident): boolean => acknowledged !== undefined
+  if (firing.every(isAcknowledged) && firing.some(({ id }) => group.members[id] === "firing"))
+    return send("acknowledge", firing)
+  // While every condition is gone, there is nothing to say until one returns or all are resolved.
+  const present = firing.filter(({ phase }) => phase === "open")
+  const { candidates, held } = withoutSuppressed(view, present)
   const timings = timingsOf(group.route, view.circumstances.rules)
-  const hasEnded = members.some((each) => !isFiring(each) && wasSent(reported[each.id]))
-  const changed = fresh.length > 0 || hasEnded
-  const changeAt = wallTime(notifiedAt + timings.group_interval)
-  const repeatAt = wallTime(notifiedAt + timings.repeat_interval)
-  const awaited = withoutSuppressed(view, known).candidates.filter(
-    ({ acknowledged }) => acknowledged === undefined,
-  )
-  const due = (changed && changeAt <= now) || (awaited.length > 0 && repeatAt <= now)
-  const muted = due ? mutedNow(view) : undefined
-  const again = [
-    ...held.map(({ until }) => until),
-    changed ? changeAt : undefined,
-    awaited.length > 0 ? repeatAt : undefined,
-  ]
-  if (!due || muted !== undefined) {
-    const text =
-      muted?.reason ?? `in group ${group.lead.slice(0, 8)}: will be sent with the group's next update`
-    const waits = remarksOf(view, fresh, text)
-    const next = muted === undefined ? earliest(again) : muted.until
-    return { group: { ...group, lookAt: next }, notification: undefined, remarks: [...remarks, ...waits] }
-  }
-  if (changed && changeAt <= now) {
-    const about = [...known, ...fresh, ...members]
-    return notify(view, "update", { about, repeat: group.repeat, remarks })
-  }
-  return notify(view, "trigger", { about: known, repeat: group.repeat + 1, remarks })
+  const hasChanged = present.length > 0 && firing.length < members.length
+  const changeAt = hasChanged ? wallTime(notifiedAt + timings.group_interval) : undefined
+  const repeatAt = candidates.every(isAcknowledged)
+    ? undefined
+    : wallTime(notifiedAt + timings.repeat_interval)
+  const dueAt = earliest([changeAt, repeatAt])
+  if (dueAt === undefined || dueAt > now)
+    return unchanged({ ...group, lookAt: earliest([dueAt, ...held.map(({ until }) => until)]) })
+  const muted = mutedNow(view)
+  if (muted !== undefined) return unchanged({ ...group, lookAt: muted.until })
+  return changeAt !== undefined && changeAt <= now
+    ? send("update", members)
+    : send("trigger", firing, group.repeat + 1)
 }
 
 function notify(
@@ -228,31 +219,9 @@ function notify(
       return [[id, incident.acknowledged === undefined ? ("firing" as const) : ("acknowledged" as const)]]
     }),
   )
-  const left = action === "resolve" ? remainder(group, members) : { ...group, members, toldAt: now, repeat }
-  const again =
-    left === undefined || left.toldAt === undefined ? left : { ...left, lookAt: nextCheck(left, view) }
-  return { group: again, notification, remarks: [...remarks, ...sent] }
-}
-
-/** After a `resolve`, firing incidents that were never reported form a new group. */
-function remainder(group: Group, members: Group["members"]): Group | undefined {
-  const [lead] = Object.keys(members)
-  return lead === undefined
-    ? undefined
-    : { ...group, lead, members, lookAt: group.lookAt, toldAt: undefined, repeat: 0 }
-}
-
-/** The next check: after `group_interval` if incidents wait, otherwise when the repeat is due. */
-function nextCheck(group: Group, { circumstances, now }: View): WallTime {
-  const timings = timingsOf(group.route, circumstances.rules)
-  const waiting = Object.values(group.members).includes("nothing")
-  return wallTime(
-    now + (waiting ? Math.min(timings.group_interval, timings.repeat_interval) : timings.repeat_interval),
-  )
-}
-
-function wasSent(reported: Reported | undefined): boolean {
-  return reported === "firing" || reported === "acknowledged"
+  const lookAt = wallTime(now + timingsOf(group.route, circumstances.rules).repeat_interval)
+  const left = action === "resolve" ? undefined : { ...group, members, toldAt: now, lookAt, repeat }
+  return { group: left, notification, remarks: [...remarks, ...sent] }
 }
 
 interface Selection {
@@ -314,14 +283,16 @@ function notifiedIncident(incident: Incident): NotifiedIncident {
     openedAt: incident.openedAt ?? incident.since,
     resolvedAt: hasEnded ? incident.resolvedAt : undefined,
     acknowledgedBy: acknowledged?.by,
+    ...(incident.phase === "clearing" ? { isClearing: true } : {}),
   }
 }
 
 const severityOrder = ["critical", "warning", "info"]
 
-/** Firing incidents come before ended ones, then severe ones, then old ones. */
+/** Open incidents come before clearing and ended ones, then severe ones, then old ones. */
 function byUrgency(a: Incident, b: Incident): number {
   return (
+    Number(b.phase === "open") - Number(a.phase === "open") ||
     Number(isFiring(b)) - Number(isFiring(a)) ||
     severityOrder.indexOf(a.severity) - severityOrder.indexOf(b.severity) ||
     a.since - b.since

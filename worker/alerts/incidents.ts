@@ -59,6 +59,8 @@ export interface Incident {
   readonly notes: readonly Note[]
   /** Origin of the latest event that reported its start. Missing in incidents stored by older versions. */
   readonly reported?: Origin | undefined
+  /** Set if an operator caused the condition, for example by a reboot. Nothing is sent before this time. */
+  readonly plannedUntil?: WallTime | undefined
 }
 
 /** By symptom. There is one incident at a time for each kind and subject. */
@@ -84,6 +86,7 @@ export interface KindRule {
   readonly severity?: Severity | undefined
   readonly forMs?: number | undefined
   readonly clearMs?: number | undefined
+  readonly plannedMs?: number | undefined
 }
 
 const notesKept = 40
@@ -146,10 +149,11 @@ export function contradicted(
 ): readonly (readonly [string, Incident, Standing])[] {
   return [...incidents].flatMap(([symptom, incident]) => {
     const { phase } = incident
-    if (phase === "resolved" || isMomentary(incident)) return []
+    if (phase === "resolved") return []
     const found = standing(incident)
+    if (isMomentary(incident) && found !== "removed") return []
     const isWrong = phase === "clearing" ? found === "lasts" : found === "ended" || found === "restarted"
-    return isWrong ? [[symptom, incident, found] as const] : []
+    return isWrong || found === "removed" ? [[symptom, incident, found] as const] : []
   })
 }
 
@@ -160,6 +164,7 @@ export function corrected(
   { rules }: Judgement,
   now: WallTime,
 ): Incident {
+  if (standing === "removed") return resolved(incident, "its subject was removed from the configuration", now)
   if (standing !== "lasts") {
     const atLeast = standing === "restarted" ? reportedAgainMs : 0
     return ended(incident, rules[incident.kind] ?? {}, { atLeast, now })
@@ -227,25 +232,44 @@ function begin(
   const known = incidents.get(symptom)
   const forMs = entry.effect === "opens" ? (rule.forMs ?? entry.forMs) : 0
   const lasts = entry.effect === "happens" ? wallTime(now + entry.lastsMs) : undefined
+  const reported = originOf(event.id)
+  const plannedMs = event.severity === "info" ? entry.plannedMs : undefined
+  const plannedUntil = plannedMs === undefined ? undefined : wallTime(now + (rule.plannedMs ?? plannedMs))
   if (known === undefined) {
     if (incidents.size >= incidentsMax) return overflow(incidents, signal, now)
-    const fresh = newIncident(entry, signal, rule, now)
+    const fresh = { ...newIncident(entry, signal, rule, now), plannedUntil }
     const incident =
       forMs > 0 ? { ...fresh, dueAt: wallTime(now + forMs) } : opened({ ...fresh, dueAt: lasts }, now)
     return new Map(incidents).set(symptom, incident)
   }
   const { detail } = event
-  const reported = originOf(event.id)
   if (known.phase === "pending" || known.phase === "open") {
+    // The witness sees only that a node is missing. The node's neighbours know why.
+    if (known.plannedUntil !== undefined && reported === undefined) return incidents
     const isNews = known.detail !== detail || lasts !== undefined || isBefore(known.reported, reported)
+    const planned = plannedUntil && (known.plannedUntil ?? plannedUntil)
     return isNews
-      ? new Map(incidents).set(symptom, { ...known, detail, reported, dueAt: lasts ?? known.dueAt })
+      ? new Map(incidents).set(symptom, {
+          ...known,
+          detail,
+          reported,
+          plannedUntil: planned,
+          dueAt: lasts ?? known.dueAt,
+        })
       : incidents
   }
   const beginnings = withBeginning(known.beginnings, now)
   const again = {
     ...known,
-    ...{ detail, reported, beginnings, count: known.count + 1, resolvedAt: undefined, dueAt: lasts },
+    ...{
+      detail,
+      reported,
+      plannedUntil,
+      beginnings,
+      count: known.count + 1,
+      resolvedAt: undefined,
+      dueAt: lasts,
+    },
   }
   const text = `happened again (${again.count} times)`
   const wasResolved = known.phase === "resolved"

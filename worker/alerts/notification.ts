@@ -11,7 +11,7 @@ import type { WallTime } from "../../protocol/units.ts"
 import type { Severity } from "../../protocol/witness/summaries.ts"
 
 /**
- * `trigger`: the first notification or a repeat. `update`: incidents joined or left the group. `acknowledge`:
+ * `trigger`: the first notification or a repeat. `update`: incidents of the group have ended. `acknowledge`:
  * an operator is working on it. `resolve`: all incidents have ended. Actions that a service does not support
  * are not sent to it.
  */
@@ -39,6 +39,8 @@ export interface NotifiedIncident {
   /** Only for phase `resolved`. */
   readonly resolvedAt: WallTime | undefined
   readonly acknowledgedBy: string | undefined
+  /** The condition is gone, but not for long enough to resolve the incident. Texts do not name it. */
+  readonly isClearing?: true
 }
 
 export interface Notification {

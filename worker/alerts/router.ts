@@ -6,7 +6,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
-import { type Circumstances, checkGroup, type Group, groupKey, newGroup, type Remark } from "./groups.ts"
+import { type Circumstances, checkGroup, type Group, groupKey, type Remark } from "./groups.ts"
 import {
   contradicted,
   corrected,
@@ -25,6 +25,7 @@ import { newEvent } from "./new-event.ts"
 import type { Notification } from "./notification.ts"
 import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
+import { joined, separated, withFreeLead } from "./succession.ts"
 
 export interface AlertState {
   readonly incidents: Incidents
@@ -78,13 +79,25 @@ export function withIncident(
   return settle({ incidents: new Map(changed), groups: state.groups }, state.incidents, circumstances, now)
 }
 
-/** Applies new rules. Incidents that were not reported yet are routed again. */
-export function reroute(state: AlertState, circumstances: Circumstances, now: WallTime): Advanced {
-  const receivers = circumstances.rules.receiver.map(({ name }) => name)
-  const kept = [...state.groups].filter(([, group]) => {
-    return group.toldAt !== undefined && receivers.includes(group.receiver)
-  })
-  return settle({ incidents: state.incidents, groups: new Map(kept) }, new Map(), circumstances, now)
+/**
+ * Applies new rules. Incidents that were not reported yet are routed again, as are those of the receivers in
+ * `moved`, which now lead somewhere else. These get new dedup keys, because the old ones are being resolved,
+ * possibly at the same service.
+ */
+export function reroute(
+  state: AlertState,
+  circumstances: Circumstances,
+  now: WallTime,
+  moved: readonly string[] = [],
+): Advanced {
+  const receivers = circumstances.rules.receiver
+    .map(({ name }) => name)
+    .filter((name) => !moved.includes(name))
+  const notified = [...state.groups.values()].filter(({ toldAt }) => toldAt !== undefined)
+  const kept = notified.filter(({ receiver }) => receivers.includes(receiver))
+  const closing = notified.filter((group) => !kept.includes(group)).map(({ lead }) => lead)
+  const groups = new Map(kept.map((group) => [group.key, group]))
+  return settle({ incidents: state.incidents, groups }, new Map(), circumstances, now, closing)
 }
 
 /** Checks all groups again, after a silence was created or ended. */
@@ -115,13 +128,25 @@ export function nextAdvance(state: AlertState): WallTime | undefined {
 function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
   return Object.fromEntries(
     Object.entries(kind).map(([name, each]) => {
-      return [name, { severity: each.severity, forMs: each.for, clearMs: each.clear }]
+      return [
+        name,
+        { severity: each.severity, forMs: each.for, clearMs: each.clear, plannedMs: each.planned },
+      ]
     }),
   )
 }
 
-/** Adds firing incidents to their groups, then checks all groups that are due or have changed. */
-function settle(state: AlertState, before: Incidents, circumstances: Circumstances, now: WallTime): Advanced {
+/**
+ * Adds firing incidents to their groups, then checks all groups that are due or have changed. No new group gets
+ * a lead in `closing`.
+ */
+function settle(
+  state: AlertState,
+  before: Incidents,
+  circumstances: Circumstances,
+  now: WallTime,
+  closing: readonly string[] = [],
+): Advanced {
   const changed = [...state.incidents].filter(([symptom, incident]) => before.get(symptom) !== incident)
   const changedIds = new Set(changed.map(([, { id }]) => id))
   // An incident that began or ended can change which others are suppressed, in any group.
@@ -129,17 +154,23 @@ function settle(state: AlertState, before: Incidents, circumstances: Circumstanc
     const previous = before.get(symptom)
     return (previous !== undefined && isFiring(previous)) !== isFiring(incident)
   })
-  const { groups: enrolled, remarks: unrouted } = enrol(state, changed, circumstances, now)
   const byId = new Map([...state.incidents.values()].map((incident) => [incident.id, incident]))
+  const { groups: enrolled, remarks: unrouted } = enrol(state, changed, byId, circumstances, now)
   const groups = new Map(enrolled)
   const notifications: Notification[] = []
   const remarks: Remark[] = [...unrouted]
   for (const [key, group] of enrolled) {
     const due = group.lookAt !== undefined && group.lookAt <= now
     if (!due && !shifted && !Object.keys(group.members).some((id) => changedIds.has(id))) continue
-    const checked = checkGroup(group, byId, circumstances, now)
+    const isTaken = (lead: string): boolean =>
+      closing.includes(lead) ||
+      [...groups.values()].some(
+        (other) => other.lead === lead && other.key !== key && isSameStep(other, group),
+      )
+    const checked = checkGroup(withFreeLead(group, isTaken), byId, circumstances, now)
     if (checked.group === undefined) groups.delete(key)
-    else if (!sameGroup(checked.group, group)) groups.set(key, checked.group)
+    else if (!sameGroup(checked.group, group))
+      for (const each of separated(checked.group)) groups.set(each.key, each)
     if (checked.notification !== undefined) notifications.push(checked.notification)
     remarks.push(...checked.remarks)
   }
@@ -149,34 +180,35 @@ function settle(state: AlertState, before: Incidents, circumstances: Circumstanc
 function enrol(
   { groups, incidents }: AlertState,
   changed: readonly (readonly [string, Incident])[],
-  circumstances: Circumstances,
+  byId: ReadonlyMap<string, Incident>,
+  { rules }: Circumstances,
   now: WallTime,
 ): { readonly groups: ReadonlyMap<string, Group>; readonly remarks: readonly Remark[] } {
-  const next = new Map(groups)
+  // A group that an older version has stored may have members that it has not sent.
+  const next = new Map([...groups.values()].flatMap(separated).map((group) => [group.key, group]))
   const remarks: Remark[] = []
   const failing = failingReceivers(incidents.values())
   for (const incident of toEnrol(incidents, changed, now)) {
     if (incident.phase !== "open" || !incidents.has(`${incident.kind} ${incident.subject}`)) continue
-    const routed = targetsOf(incident, circumstances.rules, failing, now)
+    const routed = targetsOf(incident, rules, failing, now)
     if (routed.kind === "no-receiver") {
       remarks.push({ incident: incident.id, receiver: "", text: `not sent: ${routed.reason}` })
       continue
     }
     for (const target of routed.targets) {
-      const isEnrolled = [...next.values()].some(
-        ({ receiver, escalation, members }) =>
-          receiver === target.receiver &&
-          escalation === target.escalation &&
-          members[incident.id] !== undefined,
+      const own = [...next.values()].find(
+        (group) => isSameStep(group, target) && group.members[incident.id] !== undefined,
       )
-      if (isEnrolled) continue
-      const key = groupKey(target, incident, circumstances.rules)
-      const group = next.get(key)
-      if (group === undefined) {
-        next.set(key, newGroup(key, target, incident))
-        continue
+      if (own !== undefined) {
+        const { [incident.id]: _, ...others } = own.members
+        // It was resolved and has recurred, but the others have kept its group open.
+        const isBack = own.toldAt !== undefined && (incident.openedAt ?? 0) > own.toldAt
+        if (!isBack || Object.keys(others).length === 0) continue
+        next.set(own.key, { ...own, members: others, lookAt: now })
       }
-      next.set(key, { ...group, members: { ...group.members, [incident.id]: "nothing" } })
+      const key = groupKey(target, incident, rules)
+      const joining = { key, target, incident, incidents: byId, rules, now }
+      for (const group of joined(next.get(key), joining)) next.set(group.key, group)
     }
   }
   return { groups: next, remarks }
@@ -215,6 +247,10 @@ function withRemarks(incidents: Incidents, remarks: readonly Remark[], now: Wall
       return [symptom, annotated]
     }),
   )
+}
+
+function isSameStep(a: Group, b: Pick<Group, "receiver" | "escalation">): boolean {
+  return a.receiver === b.receiver && a.escalation === b.escalation
 }
 
 function sameGroup(a: Group, b: Group): boolean {

@@ -1,6 +1,7 @@
 /**
  * Decides whether a firing incident is held back: by a silence or maintenance window, by another incident
- * that explains it, or by the time of the week. Pure. The reasons are texts for `quorumbeat alerts explain`.
+ * that explains it, because it is planned, or by the time of the week. Pure. The reasons are texts for
+ * `quorumbeat alerts explain`.
  *
  * Some incidents inhibit others without a rule, because they are the cause: those that the catalogue names in
  * `explainedBy`, and a silent site for the other incidents of that site.
@@ -12,6 +13,7 @@ import { wallTime } from "../../protocol/units.ts"
 import { type Incident, isFiring } from "./incidents.ts"
 import { type Labels, type Matcher, matchesAll } from "./rules/matchers.ts"
 import type { AlertRules, NamedTime, Route } from "./rules/rules.ts"
+import { isoTime } from "./text.ts"
 
 /** Set by an operator for a limited time. A maintenance window is a planned silence. */
 export interface Silence {
@@ -36,7 +38,14 @@ export function suppression(
   { rules, silences }: { readonly rules: AlertRules; readonly silences: readonly Silence[] },
   now: WallTime,
 ): Suppression | undefined {
-  return bySilence(incident.labels, silences, now) ?? byIncident(incident, others, rules)
+  return (
+    bySilence(incident.labels, silences, now) ?? byIncident(incident, others, rules) ?? byPlan(incident, now)
+  )
+}
+
+function byPlan({ plannedUntil }: Incident, now: WallTime): Suppression | undefined {
+  if (plannedUntil === undefined || plannedUntil <= now) return undefined
+  return { reason: `planned: sent only if it lasts until ${isoTime(plannedUntil)}`, until: plannedUntil }
 }
 
 /** Why a route sends nothing at `now`; `undefined` if it may send. */

@@ -99,15 +99,18 @@ export function factsOf(notification: Notification, now: WallTime): readonly Fac
   return facts.filter((fact) => fact !== undefined).filter(({ value }) => value !== "")
 }
 
-/** The first incident's detail, then one line for each of the next `listed` incidents. */
+/** The first incident's detail, then one line for each of the next `listed` incidents that still apply. */
 export function detailOf(notification: Notification, listed: number): string {
-  const [lead, ...others] = notification.incidents
+  const [lead] = notification.incidents
+  const others = othersNamed(notification)
+  const ended = notification.incidents.length - 1 - others.length
   const lines = others
     .slice(0, listed)
     .map((each) => `- ${each.severity} ${oneLine(each.title)} (${each.phase})`)
   const hidden = groupedWith(notification) - lines.length
   const rest = hidden > 0 ? [`and ${hidden} more`] : []
-  return [printable(lead.detail).trim(), ...lines, ...rest].filter((line) => line !== "").join("\n")
+  const over = ended > 0 ? [`${ended} other ${ended === 1 ? "problem has" : "problems have"} ended`] : []
+  return [printable(lead.detail).trim(), ...lines, ...rest, ...over].filter((line) => line !== "").join("\n")
 }
 
 export function isoTime(at: WallTime): string {
@@ -115,9 +118,15 @@ export function isoTime(at: WallTime): string {
   return new Date(at).toISOString()
 }
 
-/** Number of incidents besides the first one. */
-function groupedWith({ incidents, omitted }: Notification): number {
-  return incidents.length - 1 + omitted
+/** The incidents besides the first one. Only a resolution names what is no longer wrong. */
+function othersNamed({ action, incidents: [, ...others] }: Notification): readonly NotifiedIncident[] {
+  return action === "resolve"
+    ? others
+    : others.filter((each) => each.phase !== "resolved" && !each.isClearing)
+}
+
+function groupedWith(notification: Notification): number {
+  return othersNamed(notification).length + notification.omitted
 }
 
 function actionWord(action: NotificationAction): string {

@@ -260,7 +260,7 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
   getRules: v.strictObject({
     rules: v.looseObject({}),
     receivers: v.array(v.looseObject({ name: text, kind: text, failing: v.optional(v.any()) })),
-    heartbeat: v.optional(v.strictObject({ origin: text, every_ms: v.number() })),
+    heartbeat: v.optional(v.strictObject({ origin: text, every_ms: v.number(), method: v.optional(text) })),
   }),
   replaceRules: TakenRules,
   checkRules: TakenRules,

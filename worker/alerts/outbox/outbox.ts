@@ -297,6 +297,11 @@ function deliveryFailed({ id, notification, reason }: QueuedNotification, now: W
     0,
     512,
   )
-  const event = newEvent("delivery-failed", id, { subject: receiver, at: now, detail })
+  // Includes the time, because a notification that is replayed can fail again.
+  const event = newEvent("delivery-failed", `${now.toString(36)}:${id}`, {
+    subject: receiver,
+    at: now,
+    detail,
+  })
   return { ...event, id: event.id.slice(0, 96) }
 }

@@ -95,6 +95,7 @@ function incidentOf(incident: NotifiedIncident): object {
   return {
     id,
     phase,
+    clearing: incident.isClearing,
     kind,
     severity,
     subject: truncated(subject, textMax),

@@ -63,6 +63,16 @@ export function adviceOn(
     ...Object.keys(rules.kind).flatMap((kind) =>
       isIncident(knownEntry(kind)) ? [] : [finding(["kind", kind], withoutIncident(kind))],
     ),
+    ...Object.entries(rules.kind).flatMap(([kind, { planned }]) =>
+      planned === undefined || knownEntry(kind)?.plannedMs !== undefined
+        ? []
+        : [
+            finding(
+              ["kind", kind, "planned"],
+              `has no effect, because ${kind} is never planned; use \`for\``,
+            ),
+          ],
+    ),
   ])
 }
 

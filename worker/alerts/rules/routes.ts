@@ -110,7 +110,7 @@ function targetsOfRoute(
   return [
     ...receivers.map((receiver) => ({ receiver, route: index, escalation: 0, from })),
     ...steps.flatMap(({ after, receivers: named }, step) => {
-      const at = wallTime((incident.openedAt ?? now) + after)
+      const at = wallTime(Math.max(incident.openedAt ?? now, incident.plannedUntil ?? 0) + after)
       return named.map((receiver) => ({ receiver, route: index, escalation: step + 1, from: at }))
     }),
   ]

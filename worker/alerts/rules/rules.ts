@@ -112,6 +112,7 @@ const kindSchema = tableOf({
   severity: v.optional(severitySchema),
   for: v.optional(durationSchema),
   clear: v.optional(durationSchema),
+  planned: v.optional(durationSchema),
 })
 const urlSchema = v.pipe(v.string(), v.maxLength(2_048))
 

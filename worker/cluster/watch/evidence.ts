@@ -8,7 +8,7 @@
  * the site that was lost.
  */
 
-import { knownKind } from "../../../protocol/events/catalogue.ts"
+import { knownEntry, knownKind } from "../../../protocol/events/catalogue.ts"
 import type { NodeId, SiteId, WallTime } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { Summary } from "../../../protocol/witness/summaries.ts"
@@ -58,17 +58,15 @@ export function siteReport({ node, state, verdict }: Summary, now: WallTime): Si
 }
 
 export function standingOf(
-  { kind, subject, labels, reported, beginnings }: Condition,
+  condition: Condition,
   watch: Watch,
   configuration: WitnessConfiguration,
 ): Standing {
+  const { kind, subject, labels, reported, beginnings } = condition
   const reports = watch.reports ?? {}
   const later = Object.values(reports).filter(({ at }) => at >= (beginnings.at(-1) ?? 0))
-  const isKnownSite = (name: string): boolean => configuration.sites.some((site) => site === name)
   const node = configuration.nodes.find((each) => nameOfNode(configuration, each.node) === labels.node)
-  // A site or node that was removed has no incidents.
-  if (labels.node !== "" && node === undefined) return "ended"
-  if (labels.site !== "" && !isKnownSite(labels.site)) return "ended"
+  if (isRemoved(condition, watch, configuration)) return "removed"
   const state = node && watch.nodes[node.node]?.state
   const name = subject.slice(subject.indexOf(" ") + 1)
   switch (knownKind(kind)) {
@@ -80,7 +78,6 @@ export function standingOf(
     case "site-silent":
       return watch.sites[labels.site]?.kind === "silent" ? "lasts" : "ended"
     case "site-unreachable": {
-      if (!isKnownSite(labels.peer)) return "ended"
       const hears = reports[labels.site]?.hears
       return hears === undefined ? "unknown" : hears.some((site) => site === labels.peer) ? "ended" : "lasts"
     }
@@ -92,6 +89,7 @@ export function standingOf(
       const [ticket = ""] = name.split("/")
       return later.some(({ tickets }) => tickets.includes(ticket)) ? "ended" : "unknown"
     }
+    case "service-down":
     case "service-failed":
     case "service-stop-failed":
     case "service-lapsed":
@@ -115,4 +113,30 @@ export function standingOf(
   const isAboutItself = reported?.node === node?.node || kind === "witness-quarantined"
   if (reported === undefined || !isAboutItself) return "unknown"
   return (watch.nodes[reported.node]?.incarnation ?? 0) > reported.incarnation ? "restarted" : "unknown"
+}
+
+/** Whether the incident is about a site, node, ticket or service that has left the configuration. */
+function isRemoved(
+  { kind, subject, labels, beginnings }: Condition,
+  { services }: Watch,
+  configuration: WitnessConfiguration,
+): boolean {
+  const isGone = (name: string, known: readonly string[]): boolean => name !== "" && !known.includes(name)
+  const nodes = configuration.nodes.map(({ node }) => nameOfNode(configuration, node))
+  if (isGone(labels.node, nodes) || isGone(labels.site, configuration.sites)) return true
+  const name = subject.slice(subject.indexOf(" ") + 1)
+  switch (knownEntry(kind)?.noun) {
+    case "link":
+      return isGone(labels.peer, nodes)
+    case "site":
+    case "cluster":
+      return isGone(labels.peer, configuration.sites)
+    case "ticket":
+      return isGone(name.split("/")[0] ?? "", configuration.tickets)
+    case "service":
+      // A later incident is about something that the service left behind, or about a clone with its name.
+      return (beginnings.at(-1) ?? 0) <= (services?.[name]?.removedAt ?? -1)
+    default:
+      return false
+  }
 }

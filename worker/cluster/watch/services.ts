@@ -17,6 +17,8 @@ export interface ServiceWatch {
   readonly epoch?: Epoch | undefined
   /** Another site that reports the service as running, at a lower epoch, and the number of those reports. */
   readonly rival?: { readonly site: string; readonly reports: number } | undefined
+  /** Since when no site has the service in its configuration. */
+  readonly removedAt?: WallTime | undefined
 }
 
 /** One report is not enough, because the previous site may have sent it while the service was moving. */
@@ -64,6 +66,19 @@ export function noteServices(
     events.push(...startEvents(report, before, context))
   }
   return { services, events }
+}
+
+/** `configured` has the services of each site; `undefined` where they are not known. */
+export function noteRemovals(
+  services: ServiceWatches,
+  configured: readonly (readonly string[] | undefined)[],
+  now: WallTime,
+): ServiceWatches {
+  const noted = Object.entries(services).map(([name, { removedAt, ...watch }]) => {
+    const isRemoved = configured.length > 0 && configured.every((names) => names?.includes(name) === false)
+    return [name, isRemoved ? { ...watch, removedAt: removedAt ?? now } : watch] as const
+  })
+  return Object.fromEntries(noted)
 }
 
 /** Whether this site reports a service as running that another site runs at a higher epoch. */

@@ -28,7 +28,7 @@ import { nameOfNode } from "../../alerts/places.ts"
 import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"
 import { type SiteReport, siteReport } from "./evidence.ts"
 import { memberEvents } from "./members.ts"
-import { noteServices, type ServiceWatches } from "./services.ts"
+import { noteRemovals, noteServices, type ServiceWatches } from "./services.ts"
 
 export interface SiteWatch {
   readonly kind: "heard" | "recalled" | "assumed" | "silent"
@@ -134,8 +134,12 @@ export function noteSummary(
   )
   events.push(...noted.events)
   const reports = isReporting ? { ...watch.reports, [summary.site]: siteReport(summary, now) } : watch.reports
+  const configured = configuration.sites
+    .flatMap((each) => reports?.[each] ?? [])
+    .map((each) => each.configured)
+  const services = noteRemovals(noted.services, configured, now)
   return {
-    watch: { sites: { ...others, [summary.site]: site }, nodes, services: noted.services, reports },
+    watch: { sites: { ...others, [summary.site]: site }, nodes, services, reports },
     events,
   }
 }
@@ -247,7 +251,8 @@ function nodeEvents(
   const kind = wentDown ? "node-down" : "node-up"
   const sequence = summary.view?.ring.sequence ?? 0
   return [
-    newEvent(kind, `${node}:${sequence}-${summary.incarnation}`, {
+    // Includes the time, because two rings can have the same sequence, for example after Corosync restarts.
+    newEvent(kind, `${node}:${sequence}-${now}`, {
       subject: name,
       at: now,
       detail: `reported by site ${summary.site}, ring sequence ${sequence}`,

@@ -89,20 +89,6 @@ describe("[A9] groups", () => {
     ])
   })
 
-  it("later incidents are sent after the next interval with the same key, the end is sent immediately", () => {
-    const router = new Router().take(down("a1"))
-    router.wait(20)
-    router.take(down("a2"))
-    expect(notes(router, "node-down")).not.toContain("in group")
-    expect(router.wait(280)).toEqual([])
-    expect(router.wait(30)).toEqual(["pager update: node a1 is down, node a2 is down"])
-    router.take(up("a1"), up("a2"))
-    expect(router.wait(31)).toEqual(["pager resolve: node a1 is down, node a2 is down"])
-    expect(new Set(router.sent.map(({ dedupKey }) => dedupKey)).size).toBe(1)
-    expect(new Set(router.sent.map(({ id }) => id)).size).toBe(3)
-    expect(router.state.groups.size).toBe(0)
-  })
-
   it("repeats until an acknowledgement, which is sent too", () => {
     const router = new Router().take(down("a1"))
     router.wait(20)
