@@ -317,11 +317,16 @@ export const catalogue = catalogueOf({
 
   // The witness and its notifications.
   "witness-unreachable": opens("warning", "node", "cannot reach the witness", {
-    advice: seeStatus,
+    advice: "On that node, run `quorumbeat status`, which gives the reason and the next step.",
     forMs: millis(10_000),
     explainedBy: ["node-down"],
   }),
   "witness-reachable": ends(["witness-unreachable"], "node", "reaches the witness again"),
+  "qdevice-lost": opens("warning", "node", "has no third vote: its corosync-qdevice is not connected", {
+    advice: "On that node, run `systemctl restart corosync-qdevice`, then `quorumbeat status`.",
+    explainedBy: ["node-down"],
+  }),
+  "qdevice-back": ends(["qdevice-lost"], "node", "has its corosync-qdevice again"),
   "witness-quarantined": opens(
     "critical",
     "witness",

@@ -27,7 +27,7 @@ import { newEvent } from "../../alerts/new-event.ts"
 import { nameOfNode } from "../../alerts/places.ts"
 import { siteOf, type WitnessConfiguration } from "../../arbiter/configuration.ts"
 import { type SiteReport, siteReport } from "./evidence.ts"
-import { memberEvents } from "./members.ts"
+import { type MemberWatches, noteMembers } from "./members.ts"
 import { noteRemovals, noteServices, type ServiceWatches } from "./services.ts"
 
 export interface SiteWatch {
@@ -52,6 +52,8 @@ export interface SiteWatch {
         readonly kind: "held" | "lost"
         readonly heldAt: WallTime
         readonly missedAt?: WallTime | undefined
+        /** The ring that last reported `held` together with a verdict of no rights. */
+        readonly refusedRing?: string | undefined
       }
     | undefined
 }
@@ -72,6 +74,8 @@ export interface Watch {
   readonly services?: ServiceWatches | undefined
   /** By site. Missing in records from older versions. */
   readonly reports?: Readonly<Record<string, SiteReport>> | undefined
+  /** By node. Only for Corosync clusters. */
+  readonly members?: MemberWatches | undefined
 }
 
 export interface Watched {
@@ -100,8 +104,9 @@ export function noteSummary(
   const { sites: others, events } = noteHeard(watch, summary, now)
   if (known?.kind === "silent") events.push(siteBack(summary.site, known.at, now))
   const isReporting = isReporter(watch, configuration, summary, now)
-  const { voice, events: quorumEvents } = noteQuorum(known?.voice, summary, now)
-  events.push(...quorumEvents, ...memberEvents(watch.nodes, configuration, summary, now))
+  const { voice, events: quorumEvents } = noteQuorum(known?.voice, configuration, summary, now)
+  const { members, events: memberEvents } = noteMembers(watch, configuration, summary, now)
+  events.push(...quorumEvents, ...memberEvents)
   const site: SiteWatch = {
     kind: "heard",
     at: now,
@@ -139,7 +144,7 @@ export function noteSummary(
     .map((each) => each.configured)
   const services = noteRemovals(noted.services, configured, now)
   return {
-    watch: { sites: { ...others, [summary.site]: site }, nodes, services, reports },
+    watch: { sites: { ...others, [summary.site]: site }, nodes, services, reports, members },
     events,
   }
 }
@@ -182,7 +187,7 @@ export function checkSilence(watch: Watch, configuration: WitnessConfiguration, 
  * and is not stored. Where nodes take turns posting, the reporting node changes with each post, so the object
  * does store when it last heard from each node.
  */
-export function fingerprintOf({ sites, nodes, services, reports }: Watch): string {
+export function fingerprintOf({ sites, nodes, services, reports, members }: Watch): string {
   return JSON.stringify([
     Object.entries(sites).map(([site, { kind, speaker, voice }]) => {
       return [site, kind === "recalled" ? "heard" : kind, speaker, voice?.kind]
@@ -191,6 +196,7 @@ export function fingerprintOf({ sites, nodes, services, reports }: Watch): strin
       state === undefined && incarnation === undefined ? [] : [[node, state, incarnation]],
     ),
     services,
+    members,
     Object.values(reports ?? {}).map(({ at: _, verdict, ...report }) => [report, withoutFigures(verdict)]),
   ])
 }
@@ -269,9 +275,16 @@ const quorumGraceMs = 10_000
 
 function noteQuorum(
   known: SiteWatch["voice"],
-  { site, view, state }: Summary,
+  configuration: WitnessConfiguration,
+  summary: Summary,
   now: WallTime,
 ): { readonly voice: SiteWatch["voice"]; readonly events: readonly PlacedEvent[] } {
+  const { site, view, state, verdict } = summary
+  const ring = view && ringKey(view.ring)
+  // Without corosync-qdevice a node knows nothing about quorum. Nor does a refused half without a verdict.
+  const isBlind = state.posting === "each" && view === undefined
+  const isRefused = known?.refusedRing !== undefined && (ring ?? known.refusedRing) === known.refusedRing
+  if (isBlind || (isRefused && verdict === undefined)) return { voice: known, events: [] }
   const sequence = view?.ring.sequence ?? 0
   const event = (kind: "voice-lost" | "voice-gained"): PlacedEvent =>
     newEvent(kind, `${site}:${sequence}-${now}`, {
@@ -281,15 +294,18 @@ function noteQuorum(
       cause: `r${sequence}`,
       site,
     })
-  if (state.voice === "held") {
+  if (reportsQuorum(summary)) {
     const events = known?.kind === "lost" ? [event("voice-gained")] : []
     return { voice: { kind: "held", heldAt: now }, events }
   }
-  if (known?.kind !== "held") return { voice: known, events: [] }
+  const refusedRing = state.voice === "held" ? ring : known?.refusedRing
+  if (known?.kind !== "held") return { voice: known && { ...known, refusedRing }, events: [] }
+  // The half that has the quorum lease renews it more often than this.
+  const grace = Math.max(quorumGraceMs, configuration.voice_ttl_ms / 2)
   // A healthy site posts rarely, so its last report with quorum may be older than the grace period.
-  const { missedAt = now - known.heldAt < quorumGraceMs ? known.heldAt : now } = known
-  if (now - missedAt < quorumGraceMs) return { voice: { ...known, missedAt }, events: [] }
-  return { voice: { kind: "lost", heldAt: known.heldAt }, events: [event("voice-lost")] }
+  const { missedAt = now - known.heldAt < grace ? known.heldAt : now } = known
+  if (now - missedAt < grace) return { voice: { ...known, missedAt, refusedRing }, events: [] }
+  return { voice: { kind: "lost", heldAt: known.heldAt, refusedRing }, events: [event("voice-lost")] }
 }
 
 function siteSilent(site: SiteId, heardAt: WallTime, now: WallTime): PlacedEvent {
