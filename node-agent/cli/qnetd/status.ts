@@ -2,7 +2,7 @@
 import { connect } from "node:net"
 import { text } from "node:stream/consumers"
 import { reasonOf } from "../../../protocol/result.ts"
-import { type ClusterReport, type NodeReport, voteTexts } from "../../qnetd/host/report.ts"
+import { type ClusterReport, type NodeReport, voteTextOf, voteTexts } from "../../qnetd/host/report.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import type { Show } from "../command-line/description.ts"
 
@@ -45,11 +45,11 @@ function linesOf({ cluster, url, witness, nodes, problems }: ClusterReport): rea
 }
 
 function nodeLines(report: NodeReport): readonly string[] {
-  const { node, vote, algorithm, members, nodelist, witness_nodelist: registered } = report
+  const { node, algorithm, members, nodelist, witness_nodelist: registered } = report
   const { witness_answered_ms_ago: ago, witness_failure: failure } = report
   const answered = ago === undefined ? "has not answered yet" : `answered ${Math.round(ago / 1_000)} s ago`
   return [
-    `  node ${node}: ${voteTexts[vote]}`,
+    `  node ${node}: ${voteTextOf(report)}`,
     ...(members === undefined
       ? []
       : [`    corosync: members ${members.join(",")}; ${nodelist}; ${algorithm}`]),

@@ -24,6 +24,13 @@ export interface CorosyncConfiguration {
   readonly version: bigint | undefined
   readonly waitsForAll: boolean
   readonly device: ConfiguredDevice | undefined
+  /** Undefined where the file leaves the default. */
+  readonly numbers: {
+    readonly nodeVotes: readonly number[]
+    readonly deviceVotes: number | undefined
+    readonly expectedVotes: number | undefined
+    readonly syncTimeout: number | undefined
+  }
 }
 
 export interface ConfiguredDevice {
@@ -58,12 +65,19 @@ export function readCorosyncConf(text: string): Result<CorosyncConfiguration, st
   const wrong = described.find(({ id }) => !Number.isInteger(id) || id < 1 || id > 65_535)
   if (wrong !== undefined) return err(`node ${wrong.name} needs a nodeid from 1 to 65535`)
   const version = values.get("totem.config_version") ?? ""
+  const numberAt = (key: string) => (values.has(key) ? Number(values.get(key)) : undefined)
   return ok({
     cluster,
     nodes: described,
     version: /^\d+$/.test(version) ? BigInt(version) : undefined,
     waitsForAll: Number(values.get("quorum.wait_for_all") ?? 0) !== 0,
     device: configuredDevice(values),
+    numbers: {
+      nodeVotes: nodes.map((node) => Number(node.get("quorum_votes") ?? 1)),
+      deviceVotes: numberAt("quorum.device.votes"),
+      expectedVotes: numberAt("quorum.expected_votes"),
+      syncTimeout: numberAt("quorum.device.sync_timeout"),
+    },
   })
 }
 

@@ -3,10 +3,13 @@
  * the problems that it logs. Pure.
  */
 import { elapsed, type Instant } from "../../../protocol/units.ts"
+import { isWithdrawn } from "../vote/decision.ts"
 import { ageOf, checksumOf, nodelistIn, nodelistOf } from "../vote/nodelist.ts"
 import { keepsVote } from "../vote/partition.ts"
+import { hasQuorum } from "../vote/posts.ts"
 import type { Decision, VoteState } from "../vote/state.ts"
 import { type CorosyncConfiguration, stockPort } from "./corosync-conf.ts"
+import { timeoutProblems, timeoutTexts } from "./device-settings.ts"
 import type { Enrolment } from "./enrolment.ts"
 
 export interface LocalNodeView {
@@ -39,6 +42,11 @@ export interface ClusterReport {
 export interface NodeReport {
   readonly node: number
   readonly vote: Decision | "not-connected"
+  /** The vote is `nack` only because the witness does not answer. All nodes are members. */
+  readonly withdrawn: boolean
+  /** Undefined while corosync-qdevice is not connected, or waits for the vote. */
+  readonly quorate: boolean | undefined
+  readonly configured: readonly number[] | undefined
   readonly algorithm: string | undefined
   readonly members: readonly number[] | undefined
   readonly nodelist: string | undefined
@@ -57,6 +65,7 @@ const update =
   "when all nodes are online and have 0.3.0 or later, run `quorumbeat qnetd device update` on one node"
 
 const problems = {
+  ...timeoutTexts,
   "stock-port-taken": `UNSAFE: another program has port ${stockPort} and may give the vote; stop corosync-qnetd`,
   "stock-port": `unsafe: the device has port ${stockPort}, where a corosync-qnetd could answer; ${update}`,
   "device-not-restarted": `corosync-qdevice still uses port ${stockPort}; run \`systemctl restart corosync-qdevice\``,
@@ -82,7 +91,7 @@ export function reportOf(view: ClusterView, now: Instant): ClusterReport {
   const { corosync_cluster: cluster, url, witness } = view.enrolment
   const kinds = new Set([
     ...setupProblems(view),
-    ...view.localNodes.flatMap((localNode) => [...localNodeProblems(localNode)]),
+    ...view.localNodes.flatMap((localNode) => [...localNodeProblems(localNode, view)]),
   ])
   const nodes = view.localNodes.map((localNode) => nodeReportOf(localNode, now))
   return {
@@ -109,10 +118,11 @@ function* setupProblems(view: ClusterView): Generator<Problem["kind"]> {
   else if (device.witness !== enrolment.witness) yield "other-witness"
 }
 
-function* localNodeProblems({ state }: LocalNodeView): Generator<Problem["kind"]> {
+function* localNodeProblems({ state }: LocalNodeView, { corosync }: ClusterView): Generator<Problem["kind"]> {
   if (state?.isUnregistered) yield "node-not-registered"
   if (state?.partition === undefined) return
   if (keepsVote(state.partition)) yield "no-takeover"
+  yield* timeoutProblems(state.partition, state.options.unheard / 2, corosync?.numbers.syncTimeout)
   const age = ageOf(state, state.partition)
   if (age !== "same") yield age === "older" ? "nodelist-older" : "nodelist-not-registered"
 }
@@ -122,6 +132,9 @@ function nodeReportOf({ node, port, state }: LocalNodeView, now: Instant): NodeR
   return {
     node,
     vote: port === undefined ? "not-connected" : decision,
+    withdrawn: state !== undefined && isWithdrawn(state),
+    quorate: state === undefined || decision === "undecided" ? undefined : hasQuorum(state),
+    configured: partition?.configured,
     algorithm: partition?.algorithm,
     members: partition?.members,
     nodelist: partition && checksumOf(nodelistOf(partition.configured, partition.version)),
@@ -138,12 +151,22 @@ export const voteTexts = {
   "not-connected": "corosync-qdevice is not connected",
 } as const
 
+export function voteTextOf({ vote, withdrawn }: NodeReport): string {
+  return withdrawn ? "has no third vote" : voteTexts[vote]
+}
+
+/** Undefined if the witness answered the last post. */
+export function witnessTrouble(node: NodeReport): string | undefined {
+  if (node.witness_failure !== undefined) return `the witness does not answer: ${node.witness_failure}`
+  return node.witness_answered_ms_ago === undefined ? "the witness has not answered yet" : undefined
+}
+
 /** The line that `systemctl status` shows. */
 export function summaryOf(reports: readonly ClusterReport[]): string {
   const votes = reports.flatMap(({ cluster, nodes }) =>
-    nodes.map(({ vote, witness_failure: failure }) => {
-      const trouble = failure === undefined ? "" : `; the witness does not answer: ${failure}`
-      return `${cluster}: ${voteTexts[vote]}${trouble}`
+    nodes.map((node) => {
+      const trouble = witnessTrouble(node)
+      return `${cluster}: ${voteTextOf(node)}${trouble === undefined ? "" : `; ${trouble}`}`
     }),
   )
   const texts = new Set(reports.flatMap((report) => report.problems.map(({ text }) => text)))

@@ -3,7 +3,7 @@
  * announces the vote. `vote/` decides, and this class only executes its effects.
  */
 import { reasonOf } from "../../../protocol/result.ts"
-import { elapsed, incarnation, type Millis, millis, nodeId } from "../../../protocol/units.ts"
+import { elapsed, incarnation, nodeId } from "../../../protocol/units.ts"
 import type { Log } from "../../host/control/log-writer.ts"
 import type { ControlEvent } from "../../host/control/messages.ts"
 import { WitnessClient } from "../../host/control/witness/witness-client.ts"
@@ -11,9 +11,11 @@ import type { RightsClock } from "../../host/kernel/clock.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
 import type { Device } from "../session/session.ts"
 import type { Post } from "../vote/posts.ts"
+import { unheardOf } from "../vote/timing.ts"
 import { nextDeadline, startVote, step, type VoteEvent, type VoteState } from "../vote/vote.ts"
 import { readAgreement, storeAgreement } from "./agreement.ts"
 import type { CorosyncConfiguration } from "./corosync-conf.ts"
+import { isWholeQuorate } from "./device-settings.ts"
 import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 import { raiseIncarnation } from "./incarnation.ts"
 import { registrationFor, rho, site } from "./registration.ts"
@@ -54,6 +56,7 @@ export class Voter {
   #isClosed = false
   /** How many of `leaps` this start has taken. */
   #leaps = 0
+  #isPathBroken = false
 
   /** Throws if the new incarnation cannot be stored. */
   constructor(options: VoterOptions) {
@@ -86,6 +89,7 @@ export class Voter {
       clock.now(),
     )
     this.#handle({ kind: "deadline-reached" })
+    this.#client.watch()
   }
 
   get state(): VoteState {
@@ -101,10 +105,8 @@ export class Voter {
     const isOtherWitness = (corosync?.device?.witness ?? witness) !== witness
     // Without the file, `wait_for_all` cannot be ruled out.
     const waitsForAll = corosync?.waitsForAll ?? true
-    this.#handle({
-      kind: "partition-reported",
-      partition: { ...device, members, isOtherWitness, waitsForAll },
-    })
+    const file = { isOtherWitness, waitsForAll, isWholeQuorate: corosync && isWholeQuorate(corosync) }
+    this.#handle({ kind: "partition-reported", partition: { ...device, members, ...file } })
   }
 
   quorate(quorate: boolean): void {
@@ -122,11 +124,20 @@ export class Voter {
   }
 
   #hear(event: ControlEvent): void {
+    if (event.kind === "uplink-checked") return this.#notePath(event.problem !== undefined)
     if (event.kind !== "witness-replied" && event.kind !== "witness-failed") return
     const isNewest = event.post === this.#state.outstanding?.post
     this.#handle(event)
     if (isNewest && event.kind === "witness-failed" && event.reason === "refused:counter-not-rising")
       this.#leap()
+  }
+
+  /** Only a change leads to a post, because a path can work while every post is refused. */
+  #notePath(isBroken: boolean): void {
+    const isChanged = isBroken !== this.#isPathBroken
+    this.#isPathBroken = isBroken
+    const isKnown = isBroken === (this.#state.trouble !== undefined)
+    if (isChanged && !isKnown) this.#handle({ kind: "path-changed" })
   }
 
   /**
@@ -178,7 +189,7 @@ export class Voter {
     }
     if (state.agreed !== before.agreed || state.configuration.version !== before.configuration.version)
       this.#storing(() => storeAgreement(this.#options, state))
-    if (event.kind !== "deadline-reached") this.#options.changed()
+    if (event.kind !== "deadline-reached" || state.decision !== before.decision) this.#options.changed()
     this.#arm()
   }
 
@@ -194,12 +205,4 @@ export class Voter {
       this.#handle({ kind: "deadline-reached" })
     }, timer)
   }
-}
-
-/**
- * How long corosync may count a vote after this program has died: corosync-qdevice notices a silent server
- * after two heartbeats, and corosync a silent corosync-qdevice after its `timeout`, 1.25 heartbeats.
- */
-function unheardOf(heartbeat: number): Millis {
-  return millis(2 * heartbeat)
 }

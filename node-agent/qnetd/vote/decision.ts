@@ -1,8 +1,14 @@
-/** Whether corosync gets the vote now (SPEC QD2, QD4, QD5). Pure. */
+/** Whether corosync gets the vote now (SPEC QD2, QD4, QD5, QD17). Pure. */
 
-import { after, earliest, type Instant, stretched } from "../../../protocol/units.ts"
+import { after, earliest, type Instant, millis, stretched } from "../../../protocol/units.ts"
 import { standingIn } from "./nodelist.ts"
+import { isWhole, type Partition } from "./partition.ts"
 import { answerTimeout, type Decision, type VoteState } from "./state.ts"
+
+/** One lost post does not withdraw the vote. */
+const withdrawalAfter = millis(20_000)
+/** A service that the witness has never answered has no reason to expect an answer. */
+const firstWithdrawalAfter = millis(3_000)
 
 export function decide(state: VoteState, now: Instant): VoteState {
   const decision = decisionAt(state, now)
@@ -13,7 +19,8 @@ function decisionAt(state: VoteState, now: Instant): Decision {
   const { partition, ringSince, isRefused } = state
   if (partition === undefined) return "undecided"
   const standing = standingIn(state, partition)
-  if (standing !== "rival") return standing === "majority" ? "ack" : "nack"
+  if (standing === "minority") return "nack"
+  if (standing === "majority") return now >= (withdrawalAt(state, partition) ?? Infinity) ? "nack" : "ack"
   if (isHolding(state, now)) return now >= mayActFrom(state) ? "ack" : "undecided"
   return isRefused || now >= after(ringSince, answerTimeout) ? "nack" : "undecided"
 }
@@ -27,10 +34,26 @@ function mayActFrom({ ringSince, options }: VoteState): Instant {
   return after(ringSince, stretched(answerTimeout, options.rho))
 }
 
+/** When a ring that does not need the vote stops showing it, unless the witness answers first. */
+function withdrawalAt(state: VoteState, partition: Partition): Instant | undefined {
+  const { unansweredSince, answeredAt, quorate, isVoteNeeded } = state
+  const isSpare = isWhole(partition) && partition.isWholeQuorate && quorate && !isVoteNeeded
+  if (!isSpare || unansweredSince === undefined) return undefined
+  return after(unansweredSince, answeredAt === undefined ? firstWithdrawalAfter : withdrawalAfter)
+}
+
+/** Whether the vote is withheld only to show that the witness does not answer. */
+export function isWithdrawn(state: VoteState): boolean {
+  const { partition, decision } = state
+  return decision === "nack" && partition !== undefined && standingIn(state, partition) === "majority"
+}
+
 /** When the decision changes without a new event. */
 export function decisionFrom(state: VoteState): Instant | undefined {
   const { partition, decision, ringSince, leaseUntil } = state
-  if (partition === undefined || standingIn(state, partition) !== "rival") return undefined
+  if (partition === undefined) return undefined
+  if (standingIn(state, partition) !== "rival")
+    return decision === "ack" ? withdrawalAt(state, partition) : undefined
   if (decision === "ack") return leaseUntil
   if (leaseUntil !== undefined)
     return decision === "nack" ? undefined : earliest(mayActFrom(state), leaseUntil)

@@ -20,6 +20,8 @@ export interface Partition {
   readonly isOtherWitness?: boolean
   /** corosync.conf has `wait_for_all`. */
   readonly waitsForAll?: boolean
+  /** By corosync.conf, a ring of all nodes loses nothing if it does not have the vote (SPEC QD17). */
+  readonly isWholeQuorate?: boolean | undefined
   readonly algorithm: "ffsplit" | "lms" | "2nodelms"
   readonly tieBreaker:
     | { readonly kind: "lowest" | "highest" }

@@ -4,7 +4,6 @@
 
 import {
   after,
-  earlier,
   elapsed,
   type Instant,
   latest,
@@ -34,12 +33,17 @@ import {
   type SentDocument,
   sameCorosyncRing,
   type VoteState,
-  voteTtl,
 } from "./state.ts"
+import { isLeaseUsable, sharedTtl, ttlOf } from "./timing.ts"
 
-/** While corosync waits for an answer, a lost post has to be retried quickly. */
-const urgentTimeout = millis(1_000)
-const usualTimeout = millis(5_000)
+/** An answer is used for this long, even if the post has been repeated meanwhile. */
+const postTimeout = millis(10_000)
+/** An unanswered post is repeated: while corosync waits, while the vote depends on it, and otherwise. */
+const repeatAfter = { waiting: millis(1_000), urgent: millis(2_000), usual: millis(5_000) }
+/** Proxmox resets a node that has had no quorum for this long. Until then, a takeover is urgent. */
+const watchdog = millis(60_000)
+const pollEvery = { urgent: millis(2_000), usual: millis(10_000) }
+const renewalGapMin = millis(1_000)
 const retryFirst = millis(500)
 /** Documents that may still be answered. */
 const sentMax = 8
@@ -48,7 +52,7 @@ const speakingAfter = millis(10_000)
 
 /** When the next post is due. */
 export function postAt({ outstanding, nextPost }: VoteState): Instant {
-  return outstanding?.timeout ?? nextPost
+  return outstanding?.repeatAt ?? nextPost
 }
 
 export interface Post {
@@ -64,7 +68,9 @@ export function post(state: VoteState, now: Instant): { readonly state: VoteStat
   const claim = claimOf(state, now)
   const proposal = proposalOf(state)
   const claimed = claim?.kind === "voice" ? state.partition?.ring : undefined
-  const timeout = after(now, state.decision === "undecided" ? urgentTimeout : usualTimeout)
+  const timeout = after(now, postTimeout)
+  const first = state.outstanding?.first ?? number
+  const outstanding = { first, post: number, repeatAt: after(now, repeatAfterOf(state, now)) }
   const sent = new Map([...state.sent].slice(1 - sentMax))
   sent.set(number, {
     at: now,
@@ -73,13 +79,32 @@ export function post(state: VoteState, now: Instant): { readonly state: VoteStat
     isProposal: proposal !== undefined,
   })
   return {
-    state: { ...state, counter: number, sent, outstanding: { post: number, timeout } },
+    state: { ...state, counter: number, sent, outstanding, unansweredSince: state.unansweredSince ?? now },
     effect: { post: number, summary: summaryOf(state, number, { claim, proposal }, now), proposal, timeout },
   }
 }
 
+function repeatAfterOf(state: VoteState, now: Instant): Millis {
+  const { partition, decision } = state
+  // The host reports the timeout first, and the next post follows after a backoff.
+  if (partition === undefined || !needsLease(state, partition)) return millis(2 * postTimeout)
+  if (decision === "undecided") return repeatAfter.waiting
+  return isHolding(state, now) || isRingYoung(state, now) ? repeatAfter.urgent : repeatAfter.usual
+}
+
+function isRingYoung({ ringSince }: VoteState, now: Instant): boolean {
+  return elapsed(ringSince, now) < watchdog
+}
+
+function isAwaited({ outstanding }: VoteState, post: number): boolean {
+  return outstanding !== undefined && post >= outstanding.first
+}
+
 export function noteFailure(state: VoteState, failed: number, reason: string, now: Instant): VoteState {
-  if (state.outstanding?.post !== failed) return state
+  if (!isAwaited(state, failed)) return state
+  // A repetition is on its way. If it has overtaken this post, nothing is wrong.
+  const isOvertaken = reason === "counter-not-rising" || reason === "refused:counter-not-rising"
+  if (state.outstanding?.post !== failed) return isOvertaken ? state : { ...state, trouble: reason }
   const wait = Math.min(retryFirst * 2 ** state.failures, intervalOf(state, now))
   const nextPost = after(now, millis(wait))
   const isUnregistered = state.isUnregistered || reason === "refused:unknown-key"
@@ -95,8 +120,8 @@ export function noteReply(state: VoteState, reply: Reply, now: Instant): VoteSta
   const [answer] = reply.answers
   const noted = noteAnswer(noteLease(state, document, reply, now), document, answer)
   const { configuration = state.configuration, quiet = quietDefault } = reply
-  const heard = { ...noted, quiet, answeredAt: now }
-  if (state.outstanding?.post !== reply.counter) return heard
+  const heard = { ...noted, quiet, answeredAt: now, unansweredSince: undefined }
+  if (!isAwaited(state, reply.counter)) return heard
   const answered = noteAgreement({ ...heard, configuration, isUnregistered: false })
   const isOtherVersion = configuration.version !== state.configuration.version
   const isFailure = answer?.kind === "refused" && !isFinal(answer.reason)
@@ -133,7 +158,16 @@ function noteLease(state: VoteState, document: SentDocument, reply: Reply, now: 
   if (seen === undefined || isOlderTag(seen, lease)) return { ...state, seen: { ...lease, since: now } }
   // An answer that arrives out of order says nothing about the witness.
   if (document.at < seen.since) return state
-  return { ...state, seen: { ...lease, since: now }, claimFrom: after(now, outlasting(state, seen)) }
+  return {
+    ...state,
+    seen: { ...lease, since: now },
+    claimFrom: after(now, outlasting(state, longestTtl(state, seen))),
+  }
+}
+
+/** A lease that the witness has forgotten may be longer than the last one that this node saw. */
+function longestTtl({ options }: VoteState, { ttl }: LeaseSummary): Millis {
+  return millis(Math.max(ttl, sharedTtl, ttlOf(1, options.unheard)))
 }
 
 function noteAnswer(state: VoteState, document: SentDocument, answer: LeaseAnswer | undefined): VoteState {
@@ -155,19 +189,19 @@ function noteAnswer(state: VoteState, document: SentDocument, answer: LeaseAnswe
 
 /** Time from an answered post to the next one. */
 function intervalOf(state: VoteState, now: Instant): Millis {
-  const { partition, options, seen, quiet } = state
+  const { partition, options, seen, quiet, leaseUntil } = state
   if (partition === undefined || !needsLease(state, partition)) return quiet
-  if (isHolding(state, now)) return millis((voteTtl - options.unheard) / 3)
-  // Keep polling the witness, so that the tag is known when its holder disappears.
-  const watching = after(now, millis(voteTtl / 3))
-  const waited = seen && after(seen.since, outlasting(state, seen))
-  return elapsed(
-    now,
-    earlier(watching, waited !== undefined && waited > now ? waited : undefined) ?? watching,
-  )
+  if (leaseUntil !== undefined && isHolding(state, now)) {
+    const term = ttlOf(partition.members.length, options.unheard) - options.unheard
+    return millis(Math.max(elapsed(now, leaseUntil) - (2 * term) / 3, renewalGapMin))
+  }
+  // The wait for a lease starts when its last tag is seen, so each poll that comes late delays a takeover.
+  const poll = isRingYoung(state, now) ? pollEvery.urgent : pollEvery.usual
+  const waited = seen && after(seen.since, outlasting(state, seen.ttl))
+  return waited !== undefined && waited > now ? millis(Math.min(poll, elapsed(now, waited))) : poll
 }
 
-function outlasting({ options }: VoteState, { ttl }: LeaseSummary): Millis {
+function outlasting({ options }: VoteState, ttl: Millis): Millis {
   return stretched(ttl, options.rho)
 }
 
@@ -176,6 +210,8 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
   if (partition === undefined) return undefined
   if (ageOf(state, partition) === "older") return undefined
   if (!needsLease(state, partition)) return releaseOf(state)
+  // A lease that gives no vote would only keep it from other partitions.
+  if (!isLeaseUsable(partition.members.length, options.unheard)) return undefined
   if (claimFrom !== undefined && now < claimFrom && !isHolding(state, now)) return undefined
   return {
     kind: "voice",
@@ -184,7 +220,7 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
     members: partition.members.map(nodeId),
     votes: partition.members.length,
     ownsService: false,
-    ttl: voteTtl,
+    ttl: ttlOf(partition.members.length, options.unheard),
     seen: seen && { epoch: seen.epoch, seq: seen.seq },
     waited: seen && { epoch: seen.epoch, seq: seen.seq, waited: waitedFor(partition, seen.since, now) },
     memo: undefined,
@@ -224,7 +260,7 @@ interface Content {
 }
 
 function summaryOf(state: VoteState, counter: number, { claim, proposal }: Content, now: Instant): Summary {
-  const { options, partition, seen, quorate, configuration, decision } = state
+  const { options, partition, seen, configuration } = state
   const { cluster, node, incarnation, witness, site } = options
   const { version, checksum } = proposal ?? configuration
   return {
@@ -237,8 +273,7 @@ function summaryOf(state: VoteState, counter: number, { claim, proposal }: Conte
     configuration: { version, checksum, active: configuration.version },
     view: partition && { ring: ringIdOf(partition.ring), members: partition.members.map(nodeId) },
     state: {
-      // Corosync keeps reporting the old quorum state until the node has an answer for its new ring.
-      voice: quorate && decision !== "undecided" ? "held" : "not-held",
+      voice: hasQuorum(state) ? "held" : "not-held",
       tickets: [],
       nodes: partition !== undefined && maySpeak(state, now) ? nodesOf(partition) : [],
       services: [],
@@ -248,6 +283,11 @@ function summaryOf(state: VoteState, counter: number, { claim, proposal }: Conte
     highest: seen === undefined ? [] : [{ name: seen.name, epoch: seen.epoch, seq: seen.seq }],
     claims: claim === undefined ? [] : [claim],
   }
+}
+
+/** Corosync keeps the previous ring's quorum state until it has processed the answer for the new ring. */
+export function hasQuorum({ quorate, decision, isQuorumCurrent }: VoteState): boolean {
+  return quorate && (decision === "ack" || (decision === "nack" && isQuorumCurrent))
 }
 
 /** When a ring splits, the partition that gets the vote is the first to report which nodes are down. */

@@ -5,6 +5,7 @@ import { incarnation, type Millis, millis, nodeId } from "../../../protocol/unit
 import type { LeaseSummary } from "../../../protocol/witness/lease.ts"
 import type { RegisteredConfiguration } from "../../../protocol/witness/summaries.ts"
 import type { Partition } from "./partition.ts"
+import { sharedTtl } from "./timing.ts"
 
 export type Decision = "ack" | "nack" | "undecided"
 
@@ -33,17 +34,13 @@ export interface VoteOptions {
 /** A node without an answer sends nack this long after its ring changed (SPEC QD5). */
 export const answerTimeout = millis(2_000)
 /**
- * Duration of the witness's lease. A longer lease needs fewer posts and survives longer witness outages.
- */
-export const voteTtl = millis(45_000)
-/**
  * The settings that a cluster registers at the witness besides its nodes. Two partitions may detect the split
  * up to 600 ms apart, so claims wait that long for a rival, plus the time for its claim to reach the witness.
  * A cluster that has not posted for five minutes is considered silent.
  */
 export const registeredSettings = {
-  voice_ttl_ms: voteTtl,
-  mandate_ttl_ms: voteTtl,
+  voice_ttl_ms: sharedTtl,
+  mandate_ttl_ms: sharedTtl,
   arbitration_window_ms: 800,
   dead_man_ms: 300_000,
 } as const
@@ -58,6 +55,13 @@ export interface SentDocument {
   readonly isProposal: boolean
 }
 
+/** A post and its repetitions, from `first` to `post`. An answer to any of them will do. */
+export interface Outstanding {
+  readonly first: number
+  readonly post: number
+  readonly repeatAt: Instant
+}
+
 export interface VoteState {
   readonly options: VoteOptions
   /** As last reported; `undefined` while corosync-qdevice is not connected. */
@@ -66,6 +70,10 @@ export interface VoteState {
   readonly ring: Partition["ring"] | undefined
   readonly ringSince: Instant
   readonly quorate: boolean
+  /** Corosync has reported `quorate` since `ring` formed. Until then it describes the previous ring. */
+  readonly isQuorumCurrent: boolean
+  /** `ring` lost quorum when the vote was withdrawn, so it keeps the vote from now on (SPEC QD17). */
+  readonly isVoteNeeded: boolean
   readonly decision: Decision
   /** End of the witness's lease for `ring`, less `unheard`. */
   readonly leaseUntil: Instant | undefined
@@ -83,10 +91,12 @@ export interface VoteState {
   readonly isUnregistered: boolean
   /** When the witness last answered this incarnation. */
   readonly answeredAt: Instant | undefined
+  /** When the first post since then was sent. */
+  readonly unansweredSince: Instant | undefined
   readonly counter: number
   /** First transmission of each document that may still be answered. */
   readonly sent: ReadonlyMap<number, SentDocument>
-  readonly outstanding: { readonly post: number; readonly timeout: Instant } | undefined
+  readonly outstanding: Outstanding | undefined
   readonly nextPost: Instant
   /** Consecutive unanswered posts. */
   readonly failures: number
@@ -102,6 +112,8 @@ export function initialVote(options: VoteOptions, now: Instant): VoteState {
     ring: undefined,
     ringSince: now,
     quorate: false,
+    isQuorumCurrent: false,
+    isVoteNeeded: false,
     decision: "undecided",
     leaseUntil: undefined,
     isRefused: false,
@@ -111,6 +123,7 @@ export function initialVote(options: VoteOptions, now: Instant): VoteState {
     agreed: options.agreed,
     isUnregistered: false,
     answeredAt: undefined,
+    unansweredSince: undefined,
     counter: 0,
     sent: new Map(),
     outstanding: undefined,

@@ -9,15 +9,16 @@
  *   nack      -- the witness's lease -----------------------> ack
  *   any       -- a new ring that needs the witness ---------> undecided
  *   any       -- any other new ring ------------------------> ack or nack, immediately
+ *   ack       -- all nodes are members, the witness is away -> nack, until it answers
  */
 import { assert, never } from "../../../protocol/assert.ts"
 import type { Incarnation, Instant } from "../../../protocol/units.ts"
 import { earliest } from "../../../protocol/units.ts"
 import type { Reply } from "../../../protocol/witness/summaries.ts"
-import { decide, decisionFrom } from "./decision.ts"
+import { decide, decisionFrom, isWithdrawn } from "./decision.ts"
 import { checksumOf, needsLease, nodelistOf } from "./nodelist.ts"
 import type { Partition } from "./partition.ts"
-import { noteFailure, noteReply, type Post, post, postAt } from "./posts.ts"
+import { hasQuorum, noteFailure, noteReply, type Post, post, postAt } from "./posts.ts"
 import { initialVote, postingNow, sameCorosyncRing, type VoteOptions, type VoteState } from "./state.ts"
 
 export type { Decision, VoteOptions, VoteState } from "./state.ts"
@@ -28,12 +29,14 @@ export type VoteEvent =
    * heuristics. The first event needs both lists.
    */
   | { readonly kind: "partition-reported"; readonly partition: Partition }
-  /** Corosync reported whether this node is quorate. Used only for status. */
+  /** Corosync reported whether this node is quorate. */
   | { readonly kind: "quorum-reported"; readonly quorate: boolean }
   /** The connection of corosync-qdevice ended. Corosync stops counting the vote automatically. */
   | { readonly kind: "device-lost" }
   | { readonly kind: "witness-replied"; readonly post: number; readonly reply: Reply }
   | { readonly kind: "witness-failed"; readonly post: number; readonly reason: string }
+  /** A check that costs no quota found that the way to the witness broke, or works again. */
+  | { readonly kind: "path-changed" }
   /** The host has stored a higher incarnation (SPEC QD15). */
   | { readonly kind: "incarnation-raised"; readonly incarnation: Incarnation }
   | { readonly kind: "deadline-reached" }
@@ -56,7 +59,7 @@ export function startVote(options: VoteOptions, now: Instant): VoteState {
 export function step(before: VoteState, event: VoteEvent, now: Instant): VoteStep {
   const decided = decide(withoutSpareLease(noted(before, event, now)), now)
   // Operators are notified immediately which partition continues.
-  const isWinner = decided.decision === "ack" && before.decision !== "ack"
+  const isWinner = decided.decision === "ack" && before.decision !== "ack" && !isWithdrawn(before)
   const state = isWinner ? postingNow(decided, now) : decided
   const effects: VoteEffect[] = []
   if (state.partition !== undefined && state.decision !== "undecided" && isNews(before, state))
@@ -76,13 +79,15 @@ function noted(state: VoteState, event: VoteEvent, now: Instant): VoteState {
     case "partition-reported":
       return notePartition(state, event.partition, now)
     case "quorum-reported":
-      return event.quorate === state.quorate ? state : postingNow({ ...state, quorate: event.quorate }, now)
+      return noteQuorum(state, event.quorate, now)
     case "device-lost":
       return postingNow({ ...state, partition: undefined, quorate: false }, now)
     case "witness-replied":
       return noteReply(state, event.reply, now)
     case "witness-failed":
       return noteFailure(state, event.post, event.reason, now)
+    case "path-changed":
+      return postingNow(state, now)
     case "incarnation-raised": {
       const options = { ...state.options, incarnation: event.incarnation }
       return postingNow({ ...state, options, failures: 0 }, now)
@@ -92,6 +97,12 @@ function noted(state: VoteState, event: VoteEvent, now: Instant): VoteState {
     default:
       return never(event)
   }
+}
+
+function noteQuorum(state: VoteState, quorate: boolean, now: Instant): VoteState {
+  const isVoteNeeded = state.isVoteNeeded || (!quorate && isWithdrawn(state))
+  const reported = { ...state, quorate, isQuorumCurrent: true, isVoteNeeded }
+  return hasQuorum(reported) === hasQuorum(state) ? reported : postingNow(reported, now)
 }
 
 /** A lease that the partition does not need is released, perhaps by another member. */
@@ -109,7 +120,7 @@ function notePartition(state: VoteState, partition: Partition, now: Instant): Vo
   // A new ring has no lease yet, and nothing known about the previous ring applies to it.
   const { ring } = partition
   const renewed = { ring, ringSince: now, leaseUntil: undefined, isRefused: false, failures: 0 }
-  return postingNow({ ...reported, ...renewed }, now)
+  return postingNow({ ...reported, ...renewed, isQuorumCurrent: false, isVoteNeeded: false }, now)
 }
 
 function isSameSetup(a: Partition, b: Partition): boolean {

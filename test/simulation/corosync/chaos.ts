@@ -35,22 +35,37 @@ export function runCorosyncChaos(options: ClusterOptions, duration = 600_000): O
 }
 
 /**
- * The witness does not hear the holder any more, whose service then stands still just before its lease would end. The
- * other node wants the vote.
+ * The witness does not hear the holders any more. One's service then stands still just before its lease would end. The
+ * other half wants the vote.
  */
 export function runFrozenHolder(options: ClusterOptions): Outcome {
   const world = new CorosyncWorld(options)
   world.run(10_000)
-  world.divide([0, 1])
+  world.divide(options.nodes === 4 ? [0, 0, 1, 1] : [0, 1])
   world.run(30_000 + 10_000 * world.chance())
   const [holder] = world.holders()
   if (holder === undefined) return { violations: [], stuck: "no partition has the vote", log: world.log }
-  holder.reachesWitness = false
+  for (const each of world.holders()) each.reachesWitness = false
   const lasts = 45_000 * world.chance()
   world.run(lasts)
   world.freezeService(holder)
   world.run(120_000 - lasts)
   return { violations: world.violations, stuck: undefined, log: world.log }
+}
+
+/** The witness is restored from a backup without the lease, whose holder it then does not hear any more. */
+export function runRestoredWitness(options: ClusterOptions): Outcome {
+  const world = new CorosyncWorld(options)
+  world.run(10_000)
+  const { state } = world.witness
+  world.divide([0, 1])
+  world.run(10_000 + 10_000 * world.chance())
+  for (const each of world.holders()) each.reachesWitness = false
+  world.witness.rollBack(state)
+  // The other node has seen the lease, so it can detect the loss without an operator.
+  world.witness.accept()
+  world.run(90_000)
+  return { violations: world.violations, stuck: findStuck(world), log: world.log }
 }
 
 /** From the time at which a backup of the witness is chosen until the operator knows. */

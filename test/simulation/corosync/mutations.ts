@@ -10,7 +10,7 @@ export interface CorosyncMutation {
   /** The first seed that shows it. If the source changes, the next ones are tried as well. */
   readonly from: number
   /** Without it, random faults show the mutation. */
-  readonly run?: "runFrozenHolder"
+  readonly run?: "runFrozenHolder" | "runRestoredWitness"
 }
 
 const pair = { nodes: 2, algorithm: "ffsplit" } as const
@@ -18,6 +18,7 @@ const four = { nodes: 4, algorithm: "ffsplit" } as const
 const decision = "node-agent/qnetd/vote/decision.ts"
 const posts = "node-agent/qnetd/vote/posts.ts"
 const partition = "node-agent/qnetd/vote/partition.ts"
+const timing = "node-agent/qnetd/vote/timing.ts"
 const leases = "worker/arbiter/lease-rules.ts"
 
 export const corosyncMutations: readonly CorosyncMutation[] = [
@@ -37,14 +38,14 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
     rule: "[QD4] corosync may count the vote of a frozen service",
     patches: [patch(posts, "millis(answer.ttl - options.unheard)", "answer.ttl")],
     cluster: pair,
-    from: 156,
+    from: 165,
     run: "runFrozenHolder",
   },
   {
     rule: "[QD5] a node that was cut off has an answer first",
     patches: [patch(decision, 'now >= mayActFrom(state) ? "ack" : "undecided"', '"ack"')],
     cluster: pair,
-    from: 11,
+    from: 36,
   },
   {
     rule: "[QD5] a node without an answer says nack",
@@ -53,7 +54,7 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
       patch(decision, 'decision === "undecided" ? after(ringSince, answerTimeout) : undefined', "undefined"),
     ],
     cluster: pair,
-    from: 11,
+    from: 25,
   },
   {
     rule: "[QD3] a rival waits until the lease has ended",
@@ -71,18 +72,26 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
     rule: "[QD3] a rival waits from the last renewal of any member",
     patches: [patch(leases, "waited !== undefined && sameTag(waited, entry) &&", "waited !== undefined &&")],
     cluster: pair,
-    from: 244,
+    from: 262,
   },
   {
     rule: "[QD8] a rival has waited for the ring that holds the lease",
     patches: [patch(leases, "if (hasWatched && waitedOut", "if (waitedOut")],
     cluster: { nodes: 3, algorithm: "lms" },
-    from: 70,
+    from: 117,
   },
   {
     rule: "[QD8] after the witness has forgotten leases, they end before anything is claimed",
     patches: [patch(posts, "now < claimFrom && !isHolding(state, now)", "now < claimFrom && now < 0")],
     cluster: pair,
-    from: 1781,
+    from: 1,
+    run: "runRestoredWitness",
+  },
+  {
+    rule: "[QD16] all members of a partition claim the same duration",
+    patches: [patch(timing, "members > 1 ? sharedTtl", "members > 9 ? sharedTtl")],
+    cluster: { ...four, older: [1] },
+    from: 12,
+    run: "runFrozenHolder",
   },
 ]

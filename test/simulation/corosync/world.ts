@@ -29,10 +29,12 @@ export interface ClusterOptions {
   readonly algorithm: Partition["algorithm"]
   /** Largest error of the clocks' rates, as a share of rho. */
   readonly clocks?: number
+  /** Nodes that always claim a lease of 45 s, as 0.2.0 does. */
+  readonly older?: readonly number[]
+  /** `quorum.device.timeout` of each node, if it is not 10 s. */
+  readonly timeouts?: readonly number[]
 }
 
-/** How long corosync counts a vote after the service has stopped answering. */
-const unheard = 16_000
 /** Corosync notices a failure after its token timeout. Two parts of a ring notice it up to `skew` apart. */
 const detection = 1_000
 const skew = 600
@@ -77,6 +79,8 @@ export class CorosyncWorld {
   readonly violations: string[] = []
   /** Shares of posts. */
   faults = { lost: 0, replyLost: 0, doubled: 0, late: 0 }
+  /** Added to each way to and from the witness. */
+  latency = 0
   posts = 0
   /** A backup of the witness was restored, and no operator knows yet. */
   isSetBack = false
@@ -193,7 +197,7 @@ export class CorosyncWorld {
       configuration: { version, checksum },
       agreed: this.machines.map(({ id }) => id),
       rho: timings.rho,
-      unheard: millis(unheard),
+      unheard: millis(this.#unheard(machine)),
     }
     machine.service = startVote(options, localTime(machine, this.now))
     this.event(machine, { kind: "deadline-reached" })
@@ -215,7 +219,7 @@ export class CorosyncWorld {
   freezeService(machine: Machine): void {
     if (machine.service === undefined || machine.isFrozen) return
     machine.isFrozen = true
-    machine.heardUntil = (machine.pausedAt ?? this.now) + unheard * (1 - this.chance() / 2)
+    machine.heardUntil = (machine.pausedAt ?? this.now) + this.#unheard(machine) * (1 - this.chance() / 2)
     this.after(machine.heardUntil - this.now, () => this.#endUnheard(machine))
   }
 
@@ -273,6 +277,7 @@ export class CorosyncWorld {
         `${this.now.toFixed(0)} node ${machine.id} [${machine.members.join(",")}]: ${effect.vote}`,
       )
       if (isNew && this.#isDecisive(machine)) this.#checkOthersAnswered(machine)
+      this.event(machine, { kind: "quorum-reported", quorate: this.isQuorate(machine) })
     })
   }
 
@@ -288,7 +293,9 @@ export class CorosyncWorld {
     this.after(trueTime(machine, timeout) - this.now, () =>
       tell({ kind: "witness-failed", post, reason: "timeout" }),
     )
-    const parsed = parseSummary(encodeSummary(summary))
+    const isOlder = this.#options.older?.includes(machine.id)
+    const claims = summary.claims.map((claim) => (isOlder ? { ...claim, ttl: millis(45_000) } : claim))
+    const parsed = parseSummary(encodeSummary({ ...summary, claims }))
     if (parsed.kind === "error") throw new Error(`a summary does not parse: ${parsed.error.detail}`)
     const arrive = (): void => {
       if (!machine.reachesWitness || !this.witness.up) return
@@ -311,7 +318,12 @@ export class CorosyncWorld {
   }
 
   #delay(): number {
-    return 10 + 90 * this.chance()
+    return this.latency + 10 + 90 * this.chance()
+  }
+
+  /** How long corosync counts a vote after the service has stopped answering. */
+  #unheard({ id }: Machine): number {
+    return 1.6 * (this.#options.timeouts?.[id - 1] ?? 10_000)
   }
 
   /** Corosync-qdevice gives up a service that stands still. */
@@ -353,6 +365,7 @@ export class CorosyncWorld {
       algorithm: this.#options.algorithm,
       tieBreaker: { kind: "lowest" },
       heuristics,
+      isWholeQuorate: true,
     }
   }
 

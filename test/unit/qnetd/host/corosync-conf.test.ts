@@ -49,7 +49,7 @@ describe("corosync.conf", () => {
       { id: 1, name: "pve1" },
       { id: 2, name: "192.0.2.12" },
     ]
-    expect(readCorosyncConf(proxmox)).toEqual({
+    expect(readCorosyncConf(proxmox)).toMatchObject({
       kind: "ok",
       value: { cluster: "office", nodes, version: 2n, waitsForAll: false },
     })

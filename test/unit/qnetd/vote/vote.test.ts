@@ -40,10 +40,10 @@ class OneNode {
   readonly votes: string[] = []
   posts: Extract<VoteEffect, { kind: "post-summary" }>[] = []
 
-  constructor() {
+  constructor(unheard = 16_000) {
     const configuration = { version: 1, checksum: "" }
     const ids = { cluster: "pve", site: siteId("main"), node: nodeId(1), incarnation: incarnation(1) }
-    const others = { witness: "object-1", configuration, rho: 0.001, unheard: millis(16_000) }
+    const others = { witness: "object-1", configuration, rho: 0.001, unheard: millis(unheard) }
     this.state = startVote({ ...ids, ...others }, this.now)
   }
 
@@ -214,7 +214,7 @@ test("[QD8] another object than the registered one is not trusted", () => {
 
 test("[QD8] after a tag has fallen, nothing is claimed until the forgotten leases have ended", () => {
   const node = new OneNode().report(partition([1], 2))
-  node.reply([], { leases: [lease({})] }).pass(15_000)
+  node.reply([], { leases: [lease({ ttl: millis(30_000) })] }).pass(15_000)
   node.reply([], { leases: [lease({ seq: 4 })] })
   node.posts = []
   node.pass(45_000)
@@ -231,4 +231,56 @@ test("[W5] the witness reads what a node posts", () => {
     kind: "ok",
     value: { claims: [{ partition: { heuristics: "undefined", tieBreaker: true } }] },
   })
+})
+
+describe("[QD17] a ring of all nodes while the witness does not answer", () => {
+  const whole = { ...partition([1, 2], 2), isWholeQuorate: true }
+  const quorum = (quorate: boolean) => ({ kind: "quorum-reported", quorate }) as const
+
+  test("withdraws the vote, and gives it back with the next answer", () => {
+    const node = new OneNode().report(whole).tell(quorum(true)).reply([])
+    expect(node.tell({ kind: "path-changed" }).pass(19_999).votes).toEqual(["ack"])
+    expect(node.pass(1).votes).toEqual(["ack", "nack"])
+    expect(node.posts.at(-1)?.summary.state.voice).toBe("held")
+    const posted = node.posts.length
+    expect(node.reply([]).votes).toEqual(["ack", "nack", "ack"])
+    expect(node.posts).toHaveLength(posted)
+  })
+
+  test("withdraws it sooner if the witness has never answered", () => {
+    expect(new OneNode().report(whole).tell(quorum(true)).pass(3_000).votes).toEqual(["ack", "nack"])
+  })
+
+  test("keeps it unless corosync.conf and corosync say that the ring is quorate", () => {
+    expect(new OneNode().report(whole).pass(600_000).votes).toEqual(["ack"])
+    const unknown = new OneNode().report(partition([1, 2], 2)).tell(quorum(true))
+    expect(unknown.pass(600_000).votes).toEqual(["ack"])
+    const twoOfThree = new OneNode().report({ ...whole, configured: [1, 2, 3] }).tell(quorum(true))
+    expect(twoOfThree.pass(600_000).votes).toEqual(["ack"])
+  })
+
+  test("gives it back for good if that cost the quorum after all", () => {
+    const node = new OneNode().report(whole).tell(quorum(true)).pass(3_000).tell(quorum(false))
+    expect(node.tell(quorum(true)).pass(600_000).votes).toEqual(["ack", "nack", "ack"])
+  })
+})
+
+test("[QD16] a partition claims no lease that its device timeout would use up", () => {
+  const claimed = (members: readonly number[], unheard: number) =>
+    new OneNode(unheard).report(partition(members, 2 * members.length)).posts.at(-1)?.summary.claims
+  expect(claimed([1], 16_000)).toMatchObject([{ ttl: 30_000 }])
+  expect(claimed([1], 48_000)).toMatchObject([{ ttl: 62_000 }])
+  expect(claimed([1], 240_000)).toEqual([])
+  expect(claimed([1, 2], 16_000)).toMatchObject([{ ttl: 45_000 }])
+  expect(claimed([1, 2], 48_000)).toEqual([])
+})
+
+test("a refused node does not report the quorum of its previous ring", () => {
+  const node = new OneNode().report(partition([1, 2], 2)).tell({ kind: "quorum-reported", quorate: true })
+  node.report(partition([1], 2, 12))
+  node.reply([{ kind: "refused", name: "voice:main", reason: "lost-arbitration", current: undefined }])
+  expect(node.pass(15_000).posts.at(-1)?.summary.state.voice).toBe("not-held")
+  // As after `pvecm expected 1`.
+  node.tell({ kind: "quorum-reported", quorate: true })
+  expect(node.posts.at(-1)?.summary.state.voice).toBe("held")
 })
