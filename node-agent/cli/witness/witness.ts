@@ -11,6 +11,7 @@ import { command } from "../command-line/parse.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { coreAction } from "../operator/action.ts"
 import { findWitness, operatorCredentialOption, readCredential, witnessOptions } from "./client.ts"
+import { deployAction } from "./deploy/deploy.ts"
 import { plainOptions, serveAction, servePlain } from "./serve.ts"
 
 const requestOptions = { ...witnessOptions, ...operatorCredentialOption } as const satisfies Options
@@ -35,12 +36,13 @@ const registerOptions = {
 } as const satisfies Options
 
 export const witness = command("witness", {
-  summary: "run a witness, register or move a cluster, or trust a new witness",
+  summary: "deploy or run a witness, register or move a cluster, or trust a new witness",
   about: `Without an action, runs a witness on this machine with the given keys and plain HTTP, for use behind a TLS proxy.
 \`quorumbeat witness serve\` needs neither.`,
   options: plainOptions,
   run: ({ values }) => servePlain(values),
   actions: {
+    deploy: deployAction,
     serve: serveAction,
     register: action({
       summary: "register a new or changed cluster with the witness",

@@ -222,7 +222,7 @@ function findWorkerd(): string | undefined {
 /**
  * The bundle is next to the installed program, or in the build's directory when the agent runs from source.
  */
-function findBundle(): string | undefined {
+export function findBundle(): string | undefined {
   const places = [join(import.meta.dirname, "witness.js"), join(import.meta.dirname, "../../dist/witness.js")]
   return places.find((path) => existsSync(path))
 }
