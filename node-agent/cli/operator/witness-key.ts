@@ -17,7 +17,7 @@ export async function rotateWitnessKey(_words: readonly string[], runtimeDirecto
     throw new CommandFailure(
       exitStatus.failed,
       `the witness has only the key ${previous}, which this cluster already uses. Generate a new one with \`quorumbeat keygen --witness FILE\`. ` +
-        "On Cloudflare, set it as the secret WITNESS_KEY_NEXT; start a self-hosted witness with --next-key FILE",
+        "On Cloudflare, run `quorumbeat witness deploy --next-key FILE`; start a self-hosted witness with --next-key FILE",
     )
   if (next !== previous) {
     const text = await fetchConfigurationText(runtimeDirectory)

@@ -128,6 +128,9 @@ export class MockAccount {
       bindings.filter(({ type }) => type === "secret_text").map(({ name, type }) => ({ name, type })),
     )
     on("GET", "/scripts/:name/deployments", () => ({ deployments: [] }))
+    on("GET", "/workers/:name", ({ isOnWorkersDev: enabled }, _, { name }) => ({
+      subdomain: { enabled, previews_enabled: false, url: `https://${name}.${this.subdomain}.workers.dev` },
+    }))
     on("GET", "/scripts/:name/subdomain", (worker) => ({
       enabled: worker.isOnWorkersDev,
       previews_enabled: false,

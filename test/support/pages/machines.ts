@@ -1,7 +1,7 @@
 /**
  * An operator's computer and some hosts, on which nothing but Quorumbeat is installed. Everything that needs
  * the internet is replaced: /opt/quorumbeat is this program instead of a clone, and the witness is the one that
- * docs/witness.md runs, behind HTTPS, instead of the one that `npm run deploy` puts on Cloudflare.
+ * docs/witness.md runs, behind HTTPS, or one that is deployed to a mock of Cloudflare.
  */
 import { execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
@@ -135,13 +135,31 @@ export class PageMachines {
 
   /** On the operator's computer, with the keys that are in its home. */
   async startWitness(): Promise<void> {
-    const [witness] = blocksOf("docs/witness.md").filter(({ text }) =>
-      /^quorumbeat witness --/.test(text),
-    )
+    const [witness] = blocksOf("docs/witness.md").filter(({ text }) => /^quorumbeat witness --/.test(text))
     const proxy = [process.execPath, join(import.meta.dirname, "https-proxy.ts")]
     const files = ["https.pem", "https.key"].map((name) => this.#file(name))
     await this.must("own", `${[...proxy, ...files].join(" ")} 8787 & ${witness?.text.trim()} &`)
     await this.must("own", "until curl -fs http://127.0.0.1:8787/v1/health; do sleep 0.1; done")
+  }
+
+  /**
+   * Runs `commands` on the operator's computer with a mock of Cloudflare, and returns what they print. The
+   * machines `users` then find the deployed Worker. Start the machines with `*.example.workers.dev`.
+   */
+  async deployWitness(commands: string, users: readonly MachineName[]): Promise<string> {
+    const mock = [process.execPath, join(import.meta.dirname, "../cloudflare/serve.ts")]
+    const files = ["https.pem", "https.key", "cloudflare"].map((name) => this.#file(name))
+    const environment = this.#file("cloudflare/environment")
+    const printed = await this.must(
+      "own",
+      `${[...mock, ...files, this.of("own").address].join(" ")} &
+      until [ -e ${environment} ]; do kill -0 $!; sleep 0.1; done
+      . ${environment}; export NODE_EXTRA_CA_CERTS=${this.#file("https.pem")}
+      ${commands}`,
+    )
+    const host = await this.must("own", "tail -n 1 /etc/hosts")
+    for (const name of users) await this.must(name, `echo '${host.trim()}' >>/etc/hosts`)
+    return printed
   }
 
   /** The command prefix for a program that uses only the machine's network. */

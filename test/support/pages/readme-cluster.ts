@@ -14,6 +14,8 @@ export class ReadmeCluster {
   readonly #machines: PageMachines
   /** Printed by `quorumbeat init`, for the page's TOKEN. */
   #token = ""
+  /** What `quorumbeat witness deploy` printed. */
+  #deployed = ""
 
   constructor(workplace: Workplace) {
     this.#workplace = workplace
@@ -24,8 +26,10 @@ export class ReadmeCluster {
   async setUp(): Promise<void> {
     const blocks = blocksOf("README.md")
     const questions = blocks.find(({ text }) => text.startsWith("Create a new cluster"))?.text ?? ""
-    const host = new URL(/https:\/\/\S+/.exec(questions)?.[0] ?? "").hostname
-    await this.#machines.start(host, { EDITOR: this.#makeEditor(), NODE_EXTRA_CA_CERTS: "" })
+    await this.#machines.start("*.example.workers.dev", {
+      EDITOR: this.#makeEditor(),
+      NODE_EXTRA_CA_CERTS: "",
+    })
     // An operator whose witness has a certificate from a private CA does the same.
     const certificate = join(this.#workplace.directory, "https.pem")
     for (const name of machineNames)
@@ -34,7 +38,8 @@ export class ReadmeCluster {
         `mkdir -p /etc/quorumbeat; cp ${certificate} /etc/quorumbeat/witness-ca.pem`,
       )
     for (const block of blocks) {
-      if (block.text === "quorumbeat init\n") await this.#initialise(questions)
+      if (block.text === "quorumbeat witness deploy\n") await this.#deploy(block)
+      else if (block.text === "quorumbeat init\n") await this.#initialise(questions)
       else await this.run({ ...block, text: block.text.replace("TOKEN", this.#token) })
       // With systemd, the command returns when the agent is ready.
       if (block.text.startsWith("systemctl start"))
@@ -93,12 +98,18 @@ sed -i "s/^version = .*/version = $((version + 1))/; s/^voice_ttl_ms = .*/voice_
     return path
   }
 
+  async #deploy({ text }: Block): Promise<void> {
+    this.#deployed = await this.#machines.deployWitness(text, ["a1", "a2"])
+    // The manual's examples have the credential in the home directory.
+    await this.#machines.must("own", "cp ~/.config/quorumbeat/cloudflare/*/*/operator.credential ~")
+  }
+
   /** Types the answers that follow the page's questions. */
   async #initialise(questions: string): Promise<void> {
-    await this.#machines.startWitness()
     const credential = await this.#machines.must("own", "cat ~/operator.credential")
     await this.#machines.must("a1", `umask 077; echo '${credential.trim()}' >~/operator.credential`)
     const answers = questions
+      .replace(/https:\S+/, /https:\S+workers.dev/.exec(this.#deployed)?.[0] ?? "")
       .trimEnd()
       .split("\n")
       .map((line) => (/:$/.test(line) ? "" : (line.split(" ").at(-1) ?? "")))

@@ -40,7 +40,7 @@ export function readGiven(values: DeployValues): Given {
     throw usageFailure(`${path}: expected a receiver key (quorumbeat keygen --receivers FILE)`)
   })
   if (new Set(receiverKeys.map((each) => each.split(":")[0])).size < receiverKeys.length)
-    throw usageFailure("two receiver keys have the same id; give the new one another with `keygen --id N`")
+    throw usageFailure("two receiver keys have the same id; generate the new one with another --id")
   return {
     key: key === undefined ? undefined : readKey(key),
     nextKey: nextKey === undefined ? undefined : readKey(nextKey),
