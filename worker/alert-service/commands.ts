@@ -24,6 +24,9 @@ export const replaySchema = v.strictObject({
   receiver: v.pipe(v.string(), v.maxLength(32)),
 })
 
+/** The settings of one `[[receiver]]`; `name` is optional. The service checks them like those of a file. */
+export const settingsSchema = v.record(v.string(), v.union([v.string(), v.number()], "expected a string or a number"), "expected an object")
+
 export type AlertCommand =
   | ({ readonly kind: "list-incidents"; readonly state: "live" | "all" } & PageQuery)
   | { readonly kind: "explain"; readonly incident: string }
@@ -33,6 +36,7 @@ export type AlertCommand =
   | { readonly kind: "end-silence"; readonly id: string }
   | { readonly kind: "show-rules" }
   | { readonly kind: "replace-rules" | "check-rules"; readonly text: string }
+  | { readonly kind: "add-receiver"; readonly settings: v.InferOutput<typeof settingsSchema> }
   | ({ readonly kind: "list-events" } & PageQuery)
   | ({ readonly kind: "list-deliveries"; readonly state: string } & PageQuery)
   | { readonly kind: "replay"; readonly id: string }

@@ -124,10 +124,11 @@ export class IncidentsStore {
     this.silence({ ...silence, startsAt: wallTime(Math.min(silence.startsAt, now)), endsAt: now }, now)
   }
 
-  replaceRules(rules: AlertRules, now: WallTime): void {
+  /** `carried` returns an open group as it continues under the new rules; `undefined` if it is closed. */
+  replaceRules(rules: AlertRules, carried: (group: Group) => Group | undefined, now: WallTime): void {
     this.#tables.storeSetting("rules", JSON.stringify(rules))
     this.#rules = rules
-    this.#apply(reroute(this.#state, this.#circumstances(), now), now)
+    this.#apply(reroute(this.#state, this.#circumstances(), now, carried), now)
   }
 
   #circumstances(): Circumstances {

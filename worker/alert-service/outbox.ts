@@ -18,6 +18,7 @@ import type { Group } from "../alerts/groups.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import type { Notification, Outcome, RequestContext } from "../alerts/notification.ts"
 import { failureOf, replaceReceivers, tested } from "../alerts/outbox/failures.ts"
+import { closing, isFormer } from "../alerts/outbox/former.ts"
 import {
   type Attempt,
   begin,
@@ -35,6 +36,7 @@ import {
   type Outbox,
   openConversations,
   type QueuedNotification,
+  withChanges,
 } from "../alerts/outbox/state.ts"
 import { restoredLimit } from "../alerts/rate-limit.ts"
 import type { Traits } from "../alerts/receivers/kind.ts"
@@ -124,6 +126,59 @@ export class StoredOutbox {
     return this.#store(replaceReceivers(this.#outbox, previous, receivers, now))
   }
 
+  /** Whether a receiver has an open group or a notification that waits. */
+  isInUse(receiver: string): boolean {
+    const isOpen = this.#dependencies
+      .groups()
+      .some((group) => group.receiver === receiver && group.toldAt !== undefined)
+    return isOpen || this.#pendingOf(receiver).length > 0
+  }
+
+  /** The former receivers that have nothing left to deliver. */
+  get finished(): readonly string[] {
+    return [...this.#receivers.keys()].filter((name) => isFormer(name) && !this.isInUse(name))
+  }
+
+  /** Removes former receivers, within the transaction that removes their secrets. */
+  forget(names: readonly string[]): void {
+    this.#receivers = new Map([...this.#receivers].filter(([name]) => !names.includes(name)))
+    this.#tables.storeSetting("traits", JSON.stringify(Object.fromEntries(this.#receivers)))
+  }
+
+  /**
+   * Resolves at `former` what was delivered to `receiver`, within the transaction that replaces its settings.
+   * Returns the groups that must be routed again. What is waiting for its first delivery uses the new settings.
+   */
+  close(receiver: string, former: string, now: WallTime): readonly Group[] {
+    const keyOf = ({ lead }: Group): string => `${this.#dependencies.cluster()}:${lead}`
+    const groups = this.#dependencies
+      .groups()
+      .filter((group) => group.receiver === receiver && group.toldAt !== undefined)
+    const pending = this.#pendingOf(receiver)
+    const waiting = new Set(pending.map(({ notification }) => notification.dedupKey))
+    for (const key of new Set([...groups.map(keyOf), ...waiting])) {
+      const last = this.#tables.lastDelivered(receiver, key)?.notification
+      if (last === undefined || last.action === "resolve") continue
+      waiting.delete(key)
+      const dropped = pending
+        .filter(({ notification }) => notification.dedupKey === key)
+        .map((queued) => ({
+          ...queued,
+          state: "dropped" as const,
+          reason: "the receiver was replaced or removed",
+        }))
+      const reference = this.#tables.reference(receiver, key)
+      const posted = post(this.#outbox, closing(last, former, now), now).changed
+      this.#store(withChanges(this.#outbox, [...dropped, ...posted.map((each) => ({ ...each, reference }))]))
+    }
+    this.#wake()
+    return groups.filter((group) => !waiting.has(keyOf(group)))
+  }
+
+  #pendingOf(receiver: string): readonly QueuedNotification[] {
+    return [...this.#outbox.pending.values()].filter(({ notification }) => notification.receiver === receiver)
+  }
+
   /** Why a receiver is failing; `undefined` if it works. */
   failing(receiver: string, now: WallTime): string | undefined {
     return failureOf(this.#outbox, receiver, now)
@@ -131,7 +186,7 @@ export class StoredOutbox {
 
   /** Whether any receiver works. Without receivers there is nothing to deliver. */
   hasWorkingReceiver(now: WallTime): boolean {
-    const names = [...this.#receivers.keys()]
+    const names = [...this.#receivers.keys()].filter((name) => !isFormer(name))
     return names.length === 0 || names.some((name) => this.failing(name, now) === undefined)
   }
 

@@ -13,7 +13,6 @@ import type { QueuedNotification } from "../alerts/outbox/state.ts"
 import { describeReceiver } from "../alerts/receivers/receiver.ts"
 import { adviceOnMatchers, type KnownNames } from "../alerts/rules/advice.ts"
 import { formatMatcher } from "../alerts/rules/matchers.ts"
-import { formatRulesError, noSecrets, parseRules } from "../alerts/rules/rules.ts"
 import type { TargetPolicy } from "../alerts/target.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
@@ -33,6 +32,7 @@ import { isPingNews, notePing } from "./heartbeat-failures.ts"
 import { IncidentsStore, silencesMax } from "./incidents-store.ts"
 import { StoredOutbox } from "./outbox.ts"
 import { describeDelivery, describeIncident, describeSilence, explain } from "./overview.ts"
+import { forgetFormer, type RuleParts, takeReceiver, takeRules } from "./rule-changes.ts"
 import { StoredSecrets } from "./secrets.ts"
 import { AlertTables } from "./tables.ts"
 
@@ -66,6 +66,7 @@ export class AlertService {
   readonly #outbox: StoredOutbox
   readonly #heartbeat: Heartbeat
   readonly #secrets: StoredSecrets
+  readonly #ruleParts: RuleParts
 
   constructor(sql: CountedSql, dependencies: ServiceDependencies) {
     this.#dependencies = dependencies
@@ -80,7 +81,10 @@ export class AlertService {
     })
     this.#outbox = new StoredOutbox(this.tables, {
       cluster,
-      receivers: async () => (await this.#secrets.read()).receivers,
+      receivers: async () => {
+        const { receivers, former = [] } = await this.#secrets.read()
+        return [...receivers, ...former]
+      },
       groups: () => this.incidents.groups,
       policy,
       commit,
@@ -97,6 +101,13 @@ export class AlertService {
       isHeard: () => this.#outbox.hasWorkingReceiver(readClock()),
       changed,
     })
+    this.#ruleParts = {
+      ...{ tables: this.tables, secrets: this.#secrets, incidents: this.incidents, outbox: this.#outbox },
+      ...{ policy, names: dependencies.names, commit },
+      stored: (every) => {
+        this.#heartbeat.every = every
+      },
+    }
   }
 
   load(now: WallTime): void {
@@ -133,7 +144,8 @@ export class AlertService {
       requests += this.#outbox.start(requestsPerRun - requests)
       requests += this.#heartbeat.start()
       const isIdle = this.#outbox.isIdle && this.#heartbeat.underWay === undefined
-      if (isIdle || requests >= requestsPerRun || readClock() - from >= runMs) return
+      if (isIdle || requests >= requestsPerRun || readClock() - from >= runMs)
+        return forgetFormer(this.#ruleParts)
       await this.#nextChange()
     }
   }
@@ -177,7 +189,9 @@ export class AlertService {
         return ok(await this.#showRules())
       case "check-rules":
       case "replace-rules":
-        return this.#takeRules(command.kind, command.text)
+        return takeRules(this.#ruleParts, command.kind, command.text)
+      case "add-receiver":
+        return takeReceiver(this.#ruleParts, command.settings)
       case "list-events":
         return this.#listEvents(command, now)
       case "list-deliveries":
@@ -277,35 +291,6 @@ export class AlertService {
       method: heartbeat.method,
     }
     return { rules: { ...this.incidents.rules, receiver: undefined }, receivers: shown, heartbeat: beat }
-  }
-
-  async #takeRules(kind: "replace-rules" | "check-rules", text: string): Promise<AlertAnswer> {
-    const parsed = parseRules(text, this.#policy(), this.#dependencies.names())
-    if (parsed.kind === "error")
-      return refused("rules-malformed", parsed.error.map(formatRulesError).join("\n"))
-    const { rules, secrets, warnings } = parsed.value
-    if (kind === "replace-rules") {
-      // Without their key, the old receivers cannot be compared, so all are treated as changed.
-      const { receivers: previous, heartbeat } = await this.#secrets.read().catch(() => noSecrets)
-      const sealed = await this.#secrets.seal(secrets)
-      const now = readClock()
-      this.#dependencies.commit(now, () => {
-        this.#secrets.store(sealed)
-        this.tables.storeSetting("heartbeat_every_ms", String(secrets.heartbeat?.every ?? ""))
-        const events = this.#outbox.replaceReceivers(secrets.receivers, previous, now)
-        this.incidents.replaceRules(rules, now)
-        const isSameMonitor = JSON.stringify(heartbeat) === JSON.stringify(secrets.heartbeat)
-        return isSameMonitor ? events : [...events, ...notePing(this.tables, undefined, now)]
-      })
-      this.#heartbeat.every = secrets.heartbeat?.every
-    }
-    const receivers = secrets.receivers.map(({ name, kind: of }) => ({ name, kind: of }))
-    return ok({
-      receivers,
-      routes: rules.route.length,
-      stored: kind === "replace-rules",
-      warnings: warnings.map(formatRulesError),
-    })
   }
 
   #listEvents({ after, limit }: AlertCommand & { readonly kind: "list-events" }, now: WallTime): AlertAnswer {

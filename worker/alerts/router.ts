@@ -80,23 +80,25 @@ export function withIncident(
 }
 
 /**
- * Applies new rules. Incidents that were not reported yet are routed again, as are those of the receivers in
- * `moved`, which now lead somewhere else. These get new dedup keys, because the old ones are being resolved,
- * possibly at the same service.
+ * Applies new rules. Incidents that were not reported yet are routed again, as are those of a group for which
+ * `carried` returns `undefined`. These get new dedup keys, because the old ones are being resolved, possibly
+ * at the same service.
  */
 export function reroute(
   state: AlertState,
   circumstances: Circumstances,
   now: WallTime,
-  moved: readonly string[] = [],
+  carried: (group: Group) => Group | undefined = (group) => group,
 ): Advanced {
-  const receivers = circumstances.rules.receiver
-    .map(({ name }) => name)
-    .filter((name) => !moved.includes(name))
-  const notified = [...state.groups.values()].filter(({ toldAt }) => toldAt !== undefined)
-  const kept = notified.filter(({ receiver }) => receivers.includes(receiver))
-  const closing = notified.filter((group) => !kept.includes(group)).map(({ lead }) => lead)
-  const groups = new Map(kept.map((group) => [group.key, group]))
+  const receivers = circumstances.rules.receiver.map(({ name }) => name)
+  const groups = new Map<string, Group>()
+  const closing: string[] = []
+  for (const group of state.groups.values()) {
+    if (group.toldAt === undefined) continue
+    const kept = receivers.includes(group.receiver) ? carried(group) : undefined
+    if (kept === undefined) closing.push(group.lead)
+    else groups.set(kept.key, kept)
+  }
   return settle({ incidents: state.incidents, groups }, new Map(), circumstances, now, closing)
 }
 

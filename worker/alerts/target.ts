@@ -28,20 +28,27 @@ const metadataHosts = [
 
 /** The URL, or a message for operators that explains why it is refused. */
 export function webhookTarget(text: string, policy: TargetPolicy): Result<URL, string> {
-  if (!URL.canParse(text)) return err("not a URL")
+  if (!URL.canParse(text)) return err("not a URL; expected for example https://alerts.example.com/hook")
   const url = new URL(text)
-  if (url.protocol !== "https:" && (policy === "public" || url.protocol !== "http:"))
-    return err(`blocked: only https${policy === "public" ? "" : " and http"} is allowed`)
+  if (url.protocol !== "https:" && url.protocol !== "http:")
+    return err(`blocked: only https${policy === "public" ? " is" : " and http are"} allowed`)
   if (url.username !== "" || url.password !== "")
-    return err("blocked: the URL contains credentials, which would appear in logs")
+    return err(
+      "blocked: the URL contains credentials, which would appear in logs; set username and password instead",
+    )
   // The parser writes every form of IPv4 address as four decimal numbers, and puts IPv6 addresses in
   // brackets.
   const host = url.hostname.replace(/(?<!\.)\.+$/, "").toLowerCase()
-  const reason = policy === "public" ? notPublic(host, url.port) : neverAllowed(host)
-  return reason === undefined ? ok(url) : err(`blocked: ${reason}`)
+  const forbidden = neverAllowed(host)
+  const reason = policy === "public" ? notPublic(host, url) : forbidden
+  if (reason === undefined) return ok(url)
+  return err(`blocked: ${reason}${forbidden === undefined ? allowedByOption : ""}`)
 }
 
-function notPublic(host: string, port: string): string | undefined {
+const allowedByOption = "; a witness of your own accepts this with --allow-private-receivers"
+
+function notPublic(host: string, { protocol, port }: URL): string | undefined {
+  if (protocol !== "https:") return "only https is allowed"
   if (!portsAllowed.includes(port)) return `port ${port} is not 443 or 8443`
   if (host.startsWith("[") || /^[0-9.]+$/.test(host))
     return `${host} is an IP address, but a host name is required`

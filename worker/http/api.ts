@@ -4,7 +4,13 @@
  * from them.
  */
 import * as v from "valibot"
-import { type AlertCommand, actionSchema, replaySchema, silenceSchema } from "../alert-service/commands.ts"
+import {
+  type AlertCommand,
+  actionSchema,
+  replaySchema,
+  settingsSchema,
+  silenceSchema,
+} from "../alert-service/commands.ts"
 import { type AdminCommand, credentialSchema } from "../common/admin-commands.ts"
 import type { PageQuery } from "../common/page.ts"
 import type { Scope } from "../common/scopes.ts"
@@ -163,6 +169,15 @@ export const apiRoutes: readonly ApiRoute[] = [
     summary: "Lists the events of the last seven days by id, for example to test new rules against them",
     query: pageParameters(limitMax),
     command: ({ query }) => alerts({ kind: "list-events", ...pageOf(query) }),
+  },
+  {
+    id: "addReceiver",
+    method: "post",
+    path: "/alerts/receivers",
+    scope: "admin",
+    summary: "Adds a receiver to the alert rules, or updates the one with the same name or destination",
+    body: { kind: "json", schema: settingsSchema },
+    command: ({ body }) => alerts({ kind: "add-receiver", settings: v.parse(settingsSchema, body) }),
   },
   {
     id: "testReceiver",

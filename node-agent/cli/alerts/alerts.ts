@@ -17,6 +17,7 @@ import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
 import { readDuration, readTime } from "../time.ts"
 import { findWitnessHere, witnessOptions } from "../witness/client.ts"
+import { add } from "./add.ts"
 import { rehearseFile } from "./dry-run.ts"
 import { checkRules, putRules, readRulesFile, withFileName } from "./rules-file.ts"
 import * as screen from "./screen.ts"
@@ -39,6 +40,7 @@ export const alerts = command("alerts", {
   exitStatus: "0 success; 1 refused or failed, with the reason; 2 usage error.",
   ignoresOtherOptions: true,
   actions: {
+    add,
     list: request({
       summary: "list the open incidents",
       options: { all: { about: "include incidents that have ended" } },

@@ -265,6 +265,13 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
   replaceRules: TakenRules,
   checkRules: TakenRules,
   listAlertEvents: v.strictObject({ events: v.array(Event), next }),
+  addReceiver: v.strictObject({
+    name: text,
+    kind: text,
+    change: v.picklist(["added", "updated", "unchanged"]),
+    routed: v.boolean(),
+    warnings,
+  }),
   testReceiver: v.strictObject({
     receiver: text,
     attempts: v.array(

@@ -13,6 +13,7 @@ import type { PlacedEvent } from "../incidents.ts"
 import { newEvent } from "../new-event.ts"
 import { conditionOf, freshLimit } from "../rate-limit.ts"
 import type { Receiver } from "../receivers/receiver.ts"
+import { isFormer } from "./former.ts"
 import { type Changed, limitOf, type Outbox, withChanges, withLimit } from "./state.ts"
 
 /** Longer than a restart of the service, or the pause that a busy service requests. */
@@ -43,7 +44,7 @@ export function reportFailures(before: Changed, now: WallTime): Changed {
   const events = [...before.events]
   for (const receiver of new Set([...outbox.limits.keys(), ...undelivered(outbox).keys()])) {
     const limit = limitOf(outbox, receiver)
-    const failure = limit.isReported ? undefined : failureOf(outbox, receiver, now)
+    const failure = limit.isReported || isFormer(receiver) ? undefined : failureOf(outbox, receiver, now)
     if (failure === undefined) continue
     events.push(receiverEvent("receiver-failing", receiver, failure, now))
     outbox = withLimit(outbox, receiver, { ...limit, isReported: true })
@@ -102,7 +103,7 @@ function undelivered(outbox: Outbox): ReadonlyMap<string, Undelivered> {
   const found = new Map<string, Undelivered>()
   for (const { attempts, postedAt, reason, notification } of outbox.pending.values()) {
     const { receiver } = notification
-    if (attempts === 0 || found.has(receiver)) continue
+    if (attempts === 0 || found.has(receiver) || isFormer(receiver)) continue
     found.set(receiver, { since: Math.max(postedAt, limitOf(outbox, receiver).deliveredAt), reason })
   }
   return found

@@ -11,17 +11,10 @@ import { millis, type WallTime, wallTime } from "../../../protocol/units.ts"
 import type { Notification, NotifiedIncident, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
-import {
-  joined,
-  jsonPost,
-  nameSetting,
-  type ReceiverKind,
-  secretSetting,
-  textSetting,
-  urlSetting,
-} from "./kind.ts"
+import { authorization, basicSettings, withCredentials } from "./credentials.ts"
+import { joined, jsonPost, nameSetting, type ReceiverKind, secretSetting, urlSetting } from "./kind.ts"
 
-export const alertmanagerSchema = v.pipe(
+export const alertmanagerSchema = withCredentials(
   tableOf({
     name: nameSetting,
     kind: v.literal("alertmanager"),
@@ -29,30 +22,8 @@ export const alertmanagerSchema = v.pipe(
     url: urlSetting,
     /** Bearer token, or user name and password, for a proxy in front of Alertmanager. */
     token: v.optional(secretSetting(1, 2_048)),
-    username: v.optional(
-      v.pipe(
-        textSetting,
-        v.regex(
-          /^[^:\p{Cc}]{1,255}$/u,
-          "expected 1 to 255 characters, without a colon or control characters",
-        ),
-      ),
-    ),
-    password: v.optional(
-      v.pipe(
-        textSetting,
-        v.regex(/^\P{Cc}{1,255}$/u, "expected 1 to 255 characters, without control characters"),
-      ),
-    ),
+    ...basicSettings,
   }),
-  v.check(
-    ({ token, username }) => token === undefined || username === undefined,
-    "token and username cannot be used together",
-  ),
-  v.check(
-    ({ username, password }) => (username === undefined) === (password === undefined),
-    "username and password must be set together",
-  ),
 )
 
 type Settings = v.InferOutput<typeof alertmanagerSchema>
@@ -73,6 +44,7 @@ export const alertmanager: ReceiverKind<Settings> = {
     reminderEvery,
   },
   secrets: ["token", "password"],
+  destination: ["url"],
   address: ({ url }) => url,
   request(settings, notification, context) {
     const body = (listed: number) => () => JSON.stringify(alertsOf(notification, context, listed))
@@ -115,13 +87,6 @@ function textsOf(texts: Readonly<Record<string, string | undefined>>, max: numbe
     ([name, text]) => [name, truncated(oneLine(text ?? ""), max)] as const,
   )
   return Object.fromEntries(entries.filter(([, text]) => text !== ""))
-}
-
-function authorization({ token, username, password }: Settings): Readonly<Record<string, string>> {
-  if (token !== undefined) return { authorization: `Bearer ${token}` }
-  if (username === undefined) return {}
-  const bytes = new TextEncoder().encode(`${username}:${password}`)
-  return { authorization: `Basic ${btoa(String.fromCharCode(...bytes))}` }
 }
 
 /** `site-silent` becomes `SiteSilent`, the usual form of alert names. */

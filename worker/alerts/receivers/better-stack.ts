@@ -49,6 +49,7 @@ export const betterStack: ReceiverKind<Settings> = {
     reminderEvery: undefined,
   },
   secrets: ["token"],
+  destination: ["url", "token"],
   address: ({ url }) => url,
   request({ url, token, requester_email, policy_id }, notification, { now, reference, rendering }) {
     const { action, incidents, link } = notification

@@ -47,6 +47,7 @@ const headers = { "user-agent": "DiscordBot (quorumbeat, 1)" }
 export const discord: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 25, burst: 4, mute: {}, reminderEvery: undefined },
   secrets: ["url"],
+  destination: ["url", "thread_id"],
   address: ({ url }) => url,
   request({ url, thread_id }, notification, context) {
     const { reference } = context

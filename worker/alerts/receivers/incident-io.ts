@@ -42,6 +42,7 @@ export const incidentIo: ReceiverKind<Settings> = {
     reminderEvery: undefined,
   },
   secrets: ["token"],
+  destination: ["url", "source"],
   address: ({ url }) => url,
   request({ url, source, token }, notification, { now, rendering }) {
     const { action, dedupKey, link } = notification

@@ -30,6 +30,8 @@ export interface ReceiverKind<Settings> {
   readonly traits: Traits
   /** Secret settings. At most their last characters are shown. */
   readonly secrets: readonly (keyof Settings & string)[]
+  /** The settings that say where notifications arrive. A change of the others keeps open alerts open. */
+  readonly destination: readonly (keyof Settings & string)[]
   /** The URL that requests go to, or its prefix. It is checked before the receiver is stored. */
   address(settings: Settings): string
   /** `undefined` if there is nothing to send, for example to a message without `reference`. */
@@ -66,7 +68,7 @@ export function secretSetting(min: number, max: number) {
   return v.pipe(
     textSetting,
     v.regex(/^[\x21-\x7e]*$/, "expected a key of ASCII characters, without spaces"),
-    v.minLength(min, `expected at least ${min} characters`),
+    v.minLength(min, min === 1 ? "expected a key, but the string is empty" : `expected at least ${min} characters`),
     v.maxLength(max),
   )
 }

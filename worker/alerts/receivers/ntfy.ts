@@ -7,6 +7,7 @@ import * as v from "valibot"
 import type { Notification, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { detailOf, factsOf, fitting, headline, truncatedBytes } from "../text.ts"
+import { authorization, basicSettings, withCredentials } from "./credentials.ts"
 import {
   joined,
   jsonPost,
@@ -18,17 +19,20 @@ import {
 } from "./kind.ts"
 import { bodyAs, delivered } from "./outcome.ts"
 
-export const ntfySchema = tableOf({
-  name: nameSetting,
-  kind: v.literal("ntfy"),
-  /** A secret on a public server, because anyone who knows the topic can read and post. */
-  topic: v.pipe(
-    textSetting,
-    v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected a topic name: 1 to 64 letters, digits, _ and -"),
-  ),
-  token: v.optional(secretSetting(8, 256)),
-  url: v.optional(urlSetting, "https://ntfy.sh"),
-})
+export const ntfySchema = withCredentials(
+  tableOf({
+    name: nameSetting,
+    kind: v.literal("ntfy"),
+    /** A secret on a public server, because anyone who knows the topic can read and post. */
+    topic: v.pipe(
+      textSetting,
+      v.regex(/^[A-Za-z0-9_-]{1,64}$/, "expected a topic name: 1 to 64 letters, digits, _ and -"),
+    ),
+    token: v.optional(secretSetting(8, 256)),
+    ...basicSettings,
+    url: v.optional(urlSetting, "https://ntfy.sh"),
+  }),
+)
 
 type Settings = v.InferOutput<typeof ntfySchema>
 
@@ -44,16 +48,17 @@ export const ntfy: ReceiverKind<Settings> = {
   // ntfy.sh accepts 60 messages at once and then one every 5 s. The burst is lower, to leave room for later
   // notifications.
   traits: { lane: "chat", perMinute: 12, burst: 20, mute: {}, reminderEvery: undefined },
-  secrets: ["topic", "token"],
+  secrets: ["topic", "token", "password"],
+  destination: ["url", "topic"],
   address: ({ url }) => url,
-  request({ url, topic, token }, notification, context) {
+  request({ url, topic, ...credentials }, notification, context) {
     const body = (listed: number | undefined) => () =>
       JSON.stringify({ topic, ...messageOf(notification, context, listed) })
     const text =
       context.rendering === "minimal"
         ? body(undefined)()
         : fitting([body(20), body(5), body(0), body(undefined)], bodyMax)
-    return jsonPost(joined(url, ""), text, token === undefined ? {} : { authorization: `Bearer ${token}` })
+    return jsonPost(joined(url, ""), text, authorization(credentials))
   },
   outcome(answer) {
     const sent = answer.status === 200 ? bodyAs(answer, answerSchema) : undefined

@@ -32,6 +32,7 @@ const answerSchema = v.object({ dedup_key: v.optional(v.string()), errors: v.opt
 export const pagerduty: ReceiverKind<Settings> = {
   traits: { lane: "paging", perMinute: 100, burst: 20, mute: {}, reminderEvery: undefined },
   secrets: ["routing_key"],
+  destination: ["url", "routing_key"],
   address: ({ url }) => url,
   request({ url, routing_key }, notification, context) {
     const { action, dedupKey } = notification

@@ -15,6 +15,7 @@ import type {
 } from "../notification.ts"
 import { alertmanager, alertmanagerSchema } from "./alertmanager.ts"
 import { betterStack, betterStackSchema } from "./better-stack.ts"
+import { basicCredentials } from "./credentials.ts"
 import { discord, discordSchema } from "./discord.ts"
 import { incidentIo, incidentIoSchema } from "./incident-io.ts"
 import type { ReceiverKind, Traits } from "./kind.ts"
@@ -49,6 +50,7 @@ interface Bound {
   readonly address: string
   /** Names of settings. */
   readonly secrets: readonly string[]
+  readonly destination: readonly unknown[]
   request(notification: Notification, context: RequestContext): HttpRequest | undefined | Promise<HttpRequest>
   outcome(answer: HttpAnswer): Outcome | undefined
 }
@@ -82,6 +84,11 @@ export function receiverTargets(receiver: Receiver): readonly string[] {
   return [bound(receiver).address]
 }
 
+/** Equal for receivers whose notifications arrive at the same place. Contains secrets. */
+export function destinationOf(receiver: Receiver): string {
+  return JSON.stringify([receiver.kind, ...bound(receiver).destination])
+}
+
 export function traitsOf(receiver: Receiver): Traits {
   return bound(receiver).traits
 }
@@ -96,12 +103,16 @@ export function describeReceiver(receiver: Receiver): object {
   const { secrets } = bound(receiver)
   const settings = Object.entries(receiver).filter(([, value]) => value !== undefined)
   return Object.fromEntries(
-    settings.map(([setting, value]) => [setting, secrets.includes(setting) ? masked(String(value)) : value]),
+    settings.map(([setting, value]) => [
+      setting,
+      secrets.includes(setting) ? masked(setting, String(value)) : value,
+    ]),
   )
 }
 
-/** Enough to recognise a secret. Short secrets are hidden completely. */
-function masked(secret: string): string {
+/** Enough to recognise a secret. Passwords and short secrets are hidden completely. */
+function masked(setting: string, secret: string): string {
+  if (setting === "password") return "..."
   if (URL.canParse(secret) && secret.includes("://")) return `${new URL(secret).origin}/...`
   return secret.length < 16 ? "..." : `...${secret.slice(-4)}`
 }
@@ -140,6 +151,7 @@ function bind<Settings extends Receiver>(kind: ReceiverKind<Settings>, settings:
     traits: kind.traits,
     address: kind.address(settings),
     secrets: kind.secrets,
+    destination: kind.destination.map((setting) => settings[setting]),
     request: (notification, context) => kind.request(settings, notification, context),
     outcome: (answer) => (answer.kind === "answered" ? kind.outcome?.(answer, settings) : undefined),
   }
@@ -154,7 +166,8 @@ function secretTexts(receiver: Receiver): readonly string[] {
   const values = Object.entries(receiver).flatMap(([setting, value]) =>
     secrets.includes(setting) && value !== undefined ? [String(value)] : [],
   )
-  return values
+  const basic = "username" in receiver ? basicCredentials(receiver) : undefined
+  return [...values, basic ?? ""]
     .flatMap((value) => [value, ...partsOfUrl(value)])
     .filter(({ length }) => length >= secretCharactersMin)
     .toSorted((a, b) => b.length - a.length)

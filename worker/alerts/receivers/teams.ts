@@ -29,6 +29,7 @@ const factMax = 500
 export const teams: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 60, burst: 4, mute: {}, reminderEvery: undefined },
   secrets: ["url"],
+  destination: ["url"],
   address: ({ url }) => url,
   request({ url }, notification, context) {
     const card = (listed: number | undefined) => () =>

@@ -11,6 +11,8 @@ import { detailOf, entityEscape, factsOf, headline, symbolOf, truncated } from "
 import { joined, jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 import { bodyAs, delivered, reasonOf } from "./outcome.ts"
 
+const wholeNumber = "expected a whole number"
+
 export const telegramSchema = tableOf({
   name: nameSetting,
   kind: v.literal("telegram"),
@@ -29,7 +31,17 @@ export const telegramSchema = tableOf({
       "expected a chat id: a number, or @ followed by a channel name",
     ),
   ),
-  thread_id: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))),
+  thread_id: v.optional(
+    v.pipe(
+      // The command line has only strings, and Discord's thread id is one too.
+      v.union(
+        [v.number(), v.pipe(v.string(), v.regex(/^[0-9]{1,15}$/, wholeNumber), v.transform(Number))],
+        wholeNumber,
+      ),
+      v.integer(),
+      v.minValue(1),
+    ),
+  ),
   url: v.optional(urlSetting, "https://api.telegram.org"),
 })
 
@@ -58,6 +70,7 @@ const faultSchema = v.object({
 export const telegram: ReceiverKind<Settings> = {
   traits: { lane: "chat", perMinute: 18, burst: 3, mute: {}, reminderEvery: undefined },
   secrets: ["token"],
+  destination: ["url", "token", "chat_id", "thread_id"],
   address: ({ url }) => url,
   request({ url, token, chat_id, thread_id }, notification, context) {
     const [chat = "", message = ""] = (context.reference ?? "").split("/")

@@ -1,29 +1,36 @@
 /**
- * Generic webhook, signed according to Standard Webhooks 1.0.0. `webhook-id` is the same for every attempt,
- * but each attempt has its own timestamp. `data` has the fields of the first incident, and `incidents` lists
- * the whole group.
+ * Generic webhook, signed according to Standard Webhooks 1.0.0 if it has a secret. `webhook-id` is the same
+ * for every attempt, but each attempt has its own timestamp. `data` has the fields of the first incident, and
+ * `incidents` lists the whole group.
  */
 import * as v from "valibot"
 import type { Notification, NotificationAction, NotifiedIncident, RequestContext } from "../notification.ts"
 import { tableOf } from "../rules/schema-messages.ts"
 import { isWebhookSecret, webhookHeaders } from "../standard-webhooks.ts"
 import { fitting, headline, isoTime, truncated } from "../text.ts"
+import { authorization, basicSettings, withCredentials } from "./credentials.ts"
 import { jsonPost, nameSetting, type ReceiverKind, textSetting, urlSetting } from "./kind.ts"
 
 const secretSchema = v.pipe(
   textSetting,
-  v.check(isWebhookSecret, "not a Standard Webhooks secret (whsec_... or whsk_...)"),
+  v.check(
+    isWebhookSecret,
+    "not a Standard Webhooks secret (whsec_... or whsk_...); make one with: echo whsec_$(openssl rand -base64 32)",
+  ),
 )
 
-export const webhookSchema = tableOf({
-  name: nameSetting,
-  kind: v.literal("webhook"),
-  url: urlSetting,
-  /** `whsec_`: a shared secret for `v1` signatures. `whsk_`: an Ed25519 key for `v1a` signatures. */
-  secret: secretSchema,
-  /** The old secret. Notifications are signed with both while consumers switch to the new one. */
-  previous_secret: v.optional(secretSchema),
-})
+export const webhookSchema = withCredentials(
+  tableOf({
+    name: nameSetting,
+    kind: v.literal("webhook"),
+    url: urlSetting,
+    /** `whsec_`: a shared secret for `v1` signatures. `whsk_`: an Ed25519 key for `v1a` signatures. */
+    secret: v.optional(secretSchema),
+    /** The old secret. Notifications are signed with both while consumers switch to the new one. */
+    previous_secret: v.optional(secretSchema),
+    ...basicSettings,
+  }),
+)
 
 type Settings = v.InferOutput<typeof webhookSchema>
 
@@ -35,17 +42,22 @@ const textMax = 512
 export const webhook: ReceiverKind<Settings> = {
   traits: { lane: "webhook", perMinute: 120, burst: 20, mute: {}, reminderEvery: undefined },
   // The URL is a secret too, because many services have a credential in its path.
-  secrets: ["url", "secret", "previous_secret"],
+  secrets: ["url", "secret", "previous_secret", "password"],
+  destination: ["url"],
   address: ({ url }) => url,
-  async request({ url, secret, previous_secret }, notification, context) {
+  async request({ url, secret, previous_secret, ...credentials }, notification, context) {
     const body = bodyOf(notification, context)
     const content = {
       id: notification.id.replaceAll(".", "_"),
       timestamp: Math.floor(context.now / 1_000),
       body,
     }
-    const secrets = previous_secret === undefined ? [secret] : [secret, previous_secret]
-    return jsonPost(url, body, await webhookHeaders(content, secrets))
+    const secrets = [secret, previous_secret].filter((each) => each !== undefined)
+    const headers =
+      secrets.length === 0
+        ? { "webhook-id": content.id, "webhook-timestamp": String(content.timestamp) }
+        : await webhookHeaders(content, secrets)
+    return jsonPost(url, body, { ...headers, ...authorization(credentials) })
   },
 }
 

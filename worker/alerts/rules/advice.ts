@@ -185,13 +185,21 @@ function unreachableRoutes({ route }: AlertRules): readonly Finding[] {
   return route.slice(last + 1).map((_, index) => finding(["route", last + 1 + index], message))
 }
 
-function adviceOnReceiver(receiver: Receiver, policy: TargetPolicy): readonly string[] {
+export function adviceOnReceiver(receiver: Receiver, policy: TargetPolicy): readonly string[] {
   const shared = "rate-limits by IP address, and a witness on Cloudflare shares its IP address with others"
   switch (receiver.kind) {
     case "ntfy":
-      return policy === "public" && isAt(receiver.url, "ntfy.sh") && receiver.token === undefined
+      return policy === "public" &&
+        isAt(receiver.url, "ntfy.sh") &&
+        (receiver.token ?? receiver.password) === undefined
         ? [
             `ntfy.sh ${shared}, so it refuses most notifications; use your own server or a paid account's token`,
+          ]
+        : []
+    case "webhook":
+      return (receiver.secret ?? receiver.password) === undefined
+        ? [
+            "requests are not signed, so anyone who knows the URL can forge them; set secret, or username and password",
           ]
         : []
     case "discord":

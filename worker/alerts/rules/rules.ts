@@ -16,9 +16,9 @@
  */
 import * as v from "valibot"
 import type { ConfigPath } from "../../../protocol/configuration/errors.ts"
-import { dotted } from "../../../protocol/configuration/errors.ts"
+import { dotted, nearest } from "../../../protocol/configuration/errors.ts"
 import { type Places, placeOf, readToml } from "../../../protocol/configuration/toml/toml.ts"
-import { knownEntry } from "../../../protocol/events/catalogue.ts"
+import { catalogue, knownEntry } from "../../../protocol/events/catalogue.ts"
 import { listOf } from "../../../protocol/list.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { millis } from "../../../protocol/units.ts"
@@ -34,7 +34,8 @@ import { messageOf, tableOf } from "./schema-messages.ts"
 export const rulesBytesMax = 65_536
 /** Parsing twice as many would exceed the free plan's 10 ms of CPU time per request. */
 const rulesPartsMax = 5_000
-const listMax = 64
+export const listMax = 64
+export const receiversMax = 32
 const dayMs = 86_400_000
 const units = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: dayMs } as const
 
@@ -46,7 +47,7 @@ const durationSchema = v.pipe(
     const unit = text.replace(/^\d+/, "") as keyof typeof units
     return Number.parseInt(text, 10) * units[unit]
   }),
-  v.maxValue(30 * dayMs, "longer than 30 days"),
+  v.maxValue(30 * dayMs, "longer than 30 days; use a shorter duration"),
   v.transform(millis),
 )
 const matcherSchema = v.pipe(
@@ -118,7 +119,7 @@ const urlSchema = v.pipe(v.string(), v.maxLength(2_048))
 
 const documentSchema = tableOf({
   ...timingEntries,
-  receiver: v.optional(listOf(receiverSchema, 32), []),
+  receiver: v.optional(listOf(receiverSchema, receiversMax), []),
   route: v.optional(listOf(routeSchema, listMax), []),
   escalation: v.optional(listOf(escalationSchema, listMax), []),
   inhibit: v.optional(listOf(inhibitSchema, listMax), []),
@@ -141,6 +142,8 @@ export type AlertRules = Omit<v.InferOutput<typeof documentSchema>, "receiver" |
 /** The part of the document that contains secrets. */
 export interface AlertSecrets {
   readonly receivers: readonly Receiver[]
+  /** Old settings that still have resolutions to deliver (`outbox/former.ts`). */
+  readonly former?: readonly Receiver[]
   readonly heartbeat: v.InferOutput<typeof documentSchema>["heartbeat"]
 }
 
@@ -198,6 +201,18 @@ export function parseRules(
   return ok({ rules, secrets, warnings: located(advice, places) })
 }
 
+/** Reads the settings of one receiver. Each error starts with its key. Never throws. */
+export function parseReceiver(settings: object, policy: TargetPolicy): Result<Receiver, readonly string[]> {
+  const parsed = v.safeParse(receiverSchema, settings, { message: messageOf })
+  const problems = parsed.success
+    ? receiverTargets(parsed.output).flatMap((url) => refused(["url"], url, policy))
+    : parsed.issues.map(problemOf)
+  if (parsed.success && problems.length === 0) return ok(parsed.output)
+  return err(
+    problems.map(({ path, message }) => (path.length === 0 ? message : `${dotted(path)}: ${message}`)),
+  )
+}
+
 function located(problems: readonly Problem[], places: Places): readonly RulesError[] {
   const found = problems.map(({ path, message }) => {
     return { ...placeOf(path, places), key: dotted(path), message }
@@ -241,7 +256,12 @@ function contradictions(rules: Document, policy: TargetPolicy): readonly Problem
       ...unknown(["route", index, "muted"], "time", route.muted ?? [], times),
       ...(route.escalation === undefined || escalations.includes(route.escalation)
         ? []
-        : [{ path: ["route", index, "escalation"], message: `there is no escalation ${route.escalation}` }]),
+        : [
+            {
+              path: ["route", index, "escalation"],
+              message: missing("escalation", route.escalation, escalations),
+            },
+          ]),
     ]),
     ...rules.escalation.flatMap(({ step }, index) =>
       step.flatMap((each, at) =>
@@ -250,9 +270,9 @@ function contradictions(rules: Document, policy: TargetPolicy): readonly Problem
     ),
     ...Object.keys(rules.kind)
       .filter((kind) => knownEntry(kind) === undefined)
-      .map((kind) => ({ path: ["kind", kind], message: `there is no incident kind ${kind}` })),
+      .map((kind, index) => ({ path: ["kind", kind], message: missingKind(kind, index < suggestionsMax) })),
     ...rules.receiver.flatMap((receiver, index) =>
-      receiverTargets(receiver).flatMap((url) => refused(["receiver", index], url, policy)),
+      receiverTargets(receiver).flatMap((url) => refused(["receiver", index, "url"], url, policy)),
     ),
     ...(rules.heartbeat === undefined ? [] : refused(["heartbeat", "url"], rules.heartbeat.url, policy)),
   ]
@@ -262,7 +282,12 @@ function repeated(what: string, names: readonly string[]): readonly Problem[] {
   return names.flatMap((name, index) =>
     names.indexOf(name) === index
       ? []
-      : [{ path: [what, index, "name"], message: `there is another ${what} named ${name}` }],
+      : [
+          {
+            path: [what, index, "name"],
+            message: `there is another ${what} named ${name}; rename one of them`,
+          },
+        ],
   )
 }
 
@@ -273,8 +298,21 @@ function unknown(
   known: readonly string[],
 ): readonly Problem[] {
   return names.flatMap((name, index) =>
-    known.includes(name) ? [] : [{ path: [...path, index], message: `there is no ${what} ${name}` }],
+    known.includes(name) ? [] : [{ path: [...path, index], message: missing(what, name, known) }],
   )
+}
+
+function missing(what: string, name: string, known: readonly string[]): string {
+  const names = known.length === 0 ? "" : `use one of ${known.join(", ")}, or `
+  return `there is no ${what} ${name}; ${names}add [[${what}]] with name = "${name}"`
+}
+
+/** Searching for the nearest name is slow. */
+const suggestionsMax = 5
+
+function missingKind(kind: string, suggests: boolean): string {
+  const near = suggests ? nearest(kind, Object.keys(catalogue)) : undefined
+  return `there is no incident kind ${kind}; ${near === undefined ? "docs/alerts.md lists the kinds" : `did you mean ${near}?`}`
 }
 
 function refused(path: ConfigPath, url: string, policy: TargetPolicy): readonly Problem[] {

@@ -6,8 +6,26 @@ export function tableOf<const Entries extends v.ObjectEntries>(entries: Entries)
   return v.strictObject(entries, ({ expected }) => {
     if (expected === "Object") return "expected a table"
     if (expected === "never") return `unknown key; the keys are ${Object.keys(entries).join(", ")}`
-    return "this key is missing"
+    const key = expected.replaceAll('"', "")
+    return `this key is missing; add ${required[key] ?? key}`
   })
+}
+
+/** What to write for each key that some table requires. */
+const required: Readonly<Record<string, string>> = {
+  name: 'a name, for example name = "oncall"',
+  url: 'the address, for example url = "https://alerts.example.com/hook"',
+  receivers: 'the names of receivers, for example receivers = ["oncall"]',
+  step: "an [[escalation.step]] with after and receivers",
+  after: 'the wait, for example after = "15m"',
+  target: `the matchers of the incidents to hold back, for example target = ['kind="link-down"']`,
+  source: "the matchers of the cause to an [[inhibit]], or the id of the alert source to a receiver",
+  routing_key: "the key of an Events API v2 integration",
+  api_key: "the key of an API integration",
+  token: "the token that the service gave you",
+  topic: "the topic, which is the last part of its URL",
+  chat_id: "the chat's number, or @ and the name of a channel",
+  requester_email: "the email address of a member of the team",
 }
 
 /** The default message for checks that do not define one. */
@@ -21,7 +39,7 @@ export function messageOf({ type, expected, requirement, input }: v.BaseIssue<un
     case "boolean":
       return "expected true or false"
     case "array":
-      return "expected an array"
+      return "expected an array, in square brackets"
     case "max_length":
       return Array.isArray(input)
         ? `found ${input.length} entries, expected at most ${requirement}`

@@ -1,4 +1,6 @@
+import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
+import { receiverSchema } from "../../../../worker/alerts/receivers/receiver.ts"
 import { parseMatcher } from "../../../../worker/alerts/rules/matchers.ts"
 import { formatRulesError, parseRules } from "../../../../worker/alerts/rules/rules.ts"
 import type { TargetPolicy } from "../../../../worker/alerts/target.ts"
@@ -203,4 +205,36 @@ describe("matchers", () => {
   ])("%s is refused", (text) => {
     expect(parseMatcher(text).kind).toBe("error")
   })
+})
+
+it("every error about a complete file with one wrong line is in our words, and quotes no value", () => {
+  const manual = readFileSync("docs/alerts.md", "utf8")
+  const rules =
+    /```toml\n(# alerts.toml with every kind of rule\n[^`]*(?:`[^`\n]+`[^`]*)*)```/.exec(manual)?.[1] ?? ""
+  const receivers = receiverSchema.options.map(({ entries }, index) => {
+    const keys = Object.keys(entries).filter((key) => key !== "name" && key !== "kind")
+    return `[[receiver]]\nname = "r${index}"\nkind = "${entries.kind.literal}"\n${keys.map((key) => `${key} = ""\n`).join("")}`
+  })
+  const values = ['"S3CRET !"', '""', "-7.5", "true", "[[7]]", "{ a = 7 }", `"${"x".repeat(3_000)}"`]
+  const messages = new Set<string>()
+  for (const text of [rules, ...receivers]) {
+    const lines = text.split("\n")
+    for (const [at, line] of lines.entries()) {
+      const key = /^\w+(?= = )/.exec(line)?.[0]
+      for (const wrong of ["", ...(key === undefined ? [] : values.map((value) => `${key} = ${value}`))]) {
+        const parsed = parseRules(lines.with(at, wrong).join("\n"), "public")
+        for (const { message } of parsed.kind === "error" ? parsed.error : []) messages.add(message)
+      }
+    }
+  }
+  expect(messages.size).toBeGreaterThan(40)
+  const foreign = /Invalid |Expected |received|undefined|Object|not a valid value|S3CRET|missing; add \w+$/
+  expect([...messages].filter((message) => foreign.test(message))).toEqual([])
+})
+
+it("a refused address names the option that allows it, unless nothing does", () => {
+  const refusal = (url: string) => JSON.stringify(parseRules(`[heartbeat]\nurl = "${url}"\n`, "public"))
+  expect(refusal("http://monitor.example.com/")).toMatch(/only https.*--allow-private-receivers/)
+  expect(refusal("https://monitor.lan/")).toContain("--allow-private-receivers")
+  expect(refusal("ftp://monitor.example.com/")).not.toContain("--allow")
 })

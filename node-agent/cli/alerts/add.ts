@@ -1,0 +1,135 @@
+/** `quorumbeat alerts add`: makes a receiver from one URL or key, stores it at the witness and tests it. */
+import { readFileSync } from "node:fs"
+import { printable, withOneLineTexts } from "../../../protocol/printable.ts"
+import { type ApiCall, callWitness, type WitnessAccess } from "../../host/witness/api.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { action } from "../command-line/description.ts"
+import { readSecretInput } from "../input.ts"
+import { findWitnessHere, witnessOptions } from "../witness/client.ts"
+import * as screen from "./screen.ts"
+
+type Settings = Record<string, string | number>
+
+/** By kind: the settings that follow from the URL or key. */
+const readers: Readonly<Record<string, (text: string) => Settings>> = {
+  alertmanager: fromUrl,
+  "better-stack": (token) => ({ token }),
+  discord: fromUrl,
+  "incident-io": (text) => fromLastPart(text, "source", /\/v2\/alert_events\/http$/),
+  ntfy: (text) => fromLastPart(text, "topic"),
+  opsgenie: (key) => ({ api_key: key }),
+  pagerduty: (key) => ({ routing_key: key }),
+  slack: fromUrl,
+  teams: fromUrl,
+  telegram: (token) => ({ token }),
+  webhook: fromUrl,
+}
+const kinds = Object.keys(readers).join(", ")
+
+interface Added {
+  readonly name: string
+  readonly kind: string
+  readonly change: "added" | "updated" | "unchanged"
+  readonly routed: boolean
+  readonly warnings: readonly string[]
+}
+
+interface Tested {
+  readonly attempts: readonly { readonly action: string; readonly outcome: string }[]
+}
+
+export const add = action({
+  summary: "add a receiver to the alert rules, and send it a test",
+  about:
+    `KIND is one of ${kinds}. If URL-OR-KEY is -, it is read from standard input, which keeps it out of the ` +
+    "shell's history. Each SETTING is KEY=VALUE, with the keys of a [[receiver]], or KEY-file=FILE to read a " +
+    "secret from a file. A new receiver gets every incident of severity warning or higher.",
+  words: ["KIND", "URL-OR-KEY", "[SETTING]..."],
+  options: {
+    name: { value: "NAME", about: "name of the receiver (default: its kind); replaces one with this name" },
+    ...witnessOptions,
+  },
+  examples: [
+    "alerts add ntfy https://ntfy.example.com/cluster token-file=ntfy.token",
+    "alerts add telegram - chat_id=-1001234567890",
+  ],
+  json: "document",
+  async run({ words: [kind, target, ...more], values, show }) {
+    const read = Object.hasOwn(readers, kind) ? readers[kind] : undefined
+    if (read === undefined) throw usageFailure(`KIND: expected one of ${kinds}`)
+    const api = findWitnessHere(values)
+    const text = target === "-" ? readFileSync(0, "utf8").trim() : target
+    const value = { ...read(text), ...Object.fromEntries(more.map(readSetting)), kind, name: values.name }
+    const added = await ask<Added>(api, {
+      method: "POST",
+      path: "/alerts/receivers",
+      body: { type: "json", value },
+    })
+    const path = `/alerts/receivers/${encodeURIComponent(added.name)}/test`
+    const stored = `receiver ${printable(added.name)} is stored, but`
+    const test = await ask<Tested>(api, { method: "POST", path }, `${stored} it could not be tested: `)
+    show({ ...added, attempts: test.attempts }, () => [
+      ...linesOf(withOneLineTexts(added)),
+      screen.tested(withOneLineTexts(test)),
+    ])
+    if (test.attempts[0]?.outcome === "delivered") return exitStatus.done
+    const advice = `correct it by running this command again with --name ${printable(added.name)}`
+    throw new CommandFailure(exitStatus.failed, `${stored} the test was not delivered; ${advice}`)
+  },
+})
+
+async function ask<Answer>(api: WitnessAccess, call: ApiCall, prefix = ""): Promise<Answer> {
+  const answer = await callWitness(api, call)
+  if (answer.kind === "ok") return answer.value as Answer
+  const isOld = answer.error.startsWith("no such resource")
+  const reason = isOld
+    ? "the witness is older than 0.3.0; upgrade it, or use `quorumbeat alerts apply`"
+    : answer.error
+  throw new CommandFailure(exitStatus.failed, prefix + reason)
+}
+
+function linesOf({ name, kind, change, routed, warnings }: Added): readonly string[] {
+  const how = routed ? ", by a new route before the others" : ""
+  const gets = change === "added" ? `; it gets every incident of severity warning or higher${how}` : ""
+  return [...warnings.map((warning) => `warning: ${warning}`), `receiver ${name} (${kind}): ${change}${gets}`]
+}
+
+/** No message quotes the word, because it may be a secret. */
+function readSetting(word: string, index: number): readonly [string, string | number] {
+  const [, key, isFile, value = ""] = /^([a-z_]+)(-file)?=(.*)$/s.exec(word) ?? []
+  if (key === undefined) throw usageFailure(`SETTING ${index + 1}: expected KEY=VALUE or KEY-file=FILE`)
+  return [key, isFile === undefined ? value : readSecretInput(value)]
+}
+
+/** Credentials in the URL become settings of their own. Any other URL stays exactly as it is. */
+function fromUrl(text: string): Settings {
+  const url = URL.parse(text)
+  if (url === null || (url.username === "" && url.password === "")) return { url: text }
+  const credentials = { username: decoded(url.username), password: decoded(url.password) }
+  url.username = ""
+  url.password = ""
+  return { url: url.href, ...credentials }
+}
+
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part)
+  } catch {
+    throw usageFailure("the URL's user name or password is not valid; write a percent sign as %25")
+  }
+}
+
+/** Reads a bare `key`, or a URL that ends with it. `path` is the part before it that the witness adds. */
+function fromLastPart(text: string, key: string, path?: RegExp): Settings {
+  if (!text.includes("/")) return { [key]: text }
+  const whole = text.includes("://") ? text : `https://${text}`
+  const url = URL.parse(whole)
+  const [, before = "", last] = /^(.*)\/([^/]+)\/*$/.exec(url?.pathname ?? "") ?? []
+  if (url === null || last === undefined || url.search !== "")
+    throw usageFailure(`expected the ${key}, or a URL that ends with it and has no query`)
+  return {
+    ...fromUrl(whole),
+    url: url.origin + (path === undefined ? before : before.replace(path, "")),
+    [key]: last,
+  }
+}
