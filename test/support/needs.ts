@@ -51,6 +51,7 @@ const withNamespaces = [
   "site-addresses",
   "site-faults",
   "witness-route",
+  "witness-deploy",
   "machines",
   "prechecks",
   ...["rehearse-addresses", "rehearse-database"],

@@ -4,8 +4,11 @@
 import { execFileSync, spawnSync } from "node:child_process"
 import { copyFileSync, readFileSync } from "node:fs"
 import { join } from "node:path"
-import { afterAll, beforeAll, expect, it } from "vitest"
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
+import { MockCloudflare } from "../../support/cloudflare/cloudflare.ts"
+import { Operator } from "../../support/cloudflare/operator.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
+import { Authority } from "../../support/equipment/certificates.ts"
 import { makeDebian, type SmallDebian } from "../../vm/debian-image.ts"
 import { missingSteps, packageSteps } from "../../vm/verdict.ts"
 
@@ -33,6 +36,18 @@ it("it has the Worker that `witness deploy` uploads, and neither npm nor workerd
   expect(contents).toContain("./usr/bin/quorumbeat -> ../lib/quorumbeat/quorumbeat.js")
   expect(contents).toContain("./usr/lib/quorumbeat/witness.js")
   expect(contents).not.toMatch(/workerd|wrangler|\/npm/)
+})
+
+it("its files deploy a witness, to a mock of Cloudflare", async () => {
+  const { directory } = workplace
+  const authority = new Authority(directory)
+  const cloudflare = new MockCloudflare(join(directory, "cloudflare"), (host) => authority.issue(host))
+  await cloudflare.start()
+  onTestFinished(() => cloudflare.stop())
+  const program = join(debian.contents, "usr/lib/quorumbeat/quorumbeat.js")
+  const operator = new Operator({ directory, program }, cloudflare, authority.file)
+  const outcome = await operator.quorumbeat("witness deploy --timeout 60")
+  expect(outcome).toEqual({ status: 0, output: expect.stringContaining("quorumbeat init qbw1.") })
 })
 
 it("it is installed, started, killed, upgraded, removed and purged, while a second node keeps the service running", {

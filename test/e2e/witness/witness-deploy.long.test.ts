@@ -4,6 +4,8 @@ import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import { accountId, apiToken, refusal } from "../../support/cloudflare/account.ts"
+import { waitFor } from "../../support/cluster/waiting.ts"
+import { cluster, tomlOf } from "../../support/configurations.ts"
 import { DeploymentLab, invitationIn } from "./deployment.ts"
 
 const lab = new DeploymentLab()
@@ -116,7 +118,7 @@ it("creates a second witness only on request, and leaves other Workers alone", a
   expect(await lab.refused(`--name ${first.name} --force`)).toContain("unknown migration v2")
 })
 
-it("replaces the key only by the next key, and only when no cluster needs it", async () => {
+it("replaces the key only by the next key", async () => {
   const old = invitationIn(await lab.deploy()).publicKey
   const next = await keygen("--witness next.key")
   await keygen("--witness third.key")
@@ -135,6 +137,34 @@ it("replaces the key only by the next key, and only when no cluster needs it", a
   lab.cloudflare.intercept = (_, proceed) => proceed()
   expect(await lab.deploy("--key next.key")).toContain(`with the public key ${next}`)
   expect(lab.values).not.toHaveProperty("WITNESS_KEY_NEXT")
+})
+
+it("keeps registered clusters, and their key unless it is forced", async () => {
+  const { own } = lab
+  const { url, publicKey } = invitationIn(await lab.deploy())
+  const witness = { url, public_key: publicKey }
+  writeFileSync(join(own.home, "cluster.toml"), tomlOf(cluster(2, 1, { witness })))
+  const credential = `.config/quorumbeat/cloudflare/${accountId}/${lab.worker.name}/operator.credential`
+  const registered = await own.quorumbeat(
+    `witness register --config cluster.toml --credential-file ${credential}`,
+  )
+  expect(registered.status, registered.output).toBe(0)
+  const next = await keygen("--witness next.key")
+  await lab.deploy("--next-key next.key")
+  expect(await lab.refused("--key next.key")).toContain("the old key is still needed by")
+  expect(await lab.deploy("--key next.key --force")).toContain(`with the public key ${next}`)
+})
+
+it.each([
+  ["Ctrl-C", "\x03"],
+  ["Ctrl-D", "\x04"],
+])("%s at the prompt changes nothing", async (_, key) => {
+  const { own } = lab
+  own.environment.CLOUDFLARE_API_TOKEN = undefined
+  const running = own.atTerminal("witness deploy")
+  await waitFor({ what: "the prompt", limit: 60_000 }, () => own.output.includes("not shown") || undefined)
+  own.running?.stdin?.write(key)
+  expect(await running).toEqual({ status: 130, output: expect.stringContaining("nothing has changed") })
 })
 
 it("takes the credential on another computer, replaces a lost one, and sets receiver keys", async () => {

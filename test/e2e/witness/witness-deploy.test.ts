@@ -46,6 +46,8 @@ it("a second run keeps keys and settings, also on another computer, and never do
     each.name === "QUORUMBEAT_VERSION" ? { ...each, text: "10.0.0" } : each,
   )
   expect(await lab.refused()).toContain(`runs 10.0.0, and this program is ${packageJson.version}`)
+  await lab.deploy("--force")
+  expect(lab.values).toEqual(kept)
 })
 
 it("sends what the pinned wrangler sends, and takes over the Worker that wrangler made", async () => {

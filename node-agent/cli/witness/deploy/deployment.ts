@@ -3,6 +3,7 @@
  * operator credential. The folder is written before the first upload, so an interrupted deployment continues
  * with the same name and keys. No secret in it is ever deleted.
  */
+import { randomBytes } from "node:crypto"
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { type Result, reasonOf } from "../../../../protocol/result.ts"
@@ -87,12 +88,12 @@ export class Deployment {
     this.#keep("operator.credential", credential)
   }
 
-  /** A different earlier content stays in a file whose name ends with the time. */
+  /** A different earlier content stays in a file beside it. */
   #keep(name: string, line: string): void {
     const path = this.#prepare(name)
     writing(path, () => {
       if (existsSync(path) && readFileSync(path, "utf8").trim() === line) return
-      if (existsSync(path)) linkSync(path, `${path}.${Date.now()}`)
+      if (existsSync(path)) linkSync(path, `${path}.old-${randomBytes(4).toString("hex")}`)
       rmSync(`${path}.new`, { force: true })
       replaceFileNow(path, `${line}\n`, { mode: 0o400, survives: "replacement" })
     })
