@@ -50,6 +50,7 @@ const withNamespaces = [
   "link-faults",
   "site-addresses",
   "site-faults",
+  "witness-path",
   "witness-route",
   "witness-deploy",
   "machines",

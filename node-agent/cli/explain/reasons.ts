@@ -184,7 +184,15 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
 
 /** Why the witness's vote is missing: connection faults and invalid answers. */
 export const witness: Readonly<
-  Record<Words<WitnessFault> | Words<QuarantineReason> | "set-back" | "first-contact", Explanation>
+  Record<
+    | Words<WitnessFault>
+    | Words<QuarantineReason>
+    | "set-back"
+    | "first-contact"
+    | "http-status"
+    | "network-error",
+    Explanation
+  >
 > = {
   timeout: {
     means: "The witness did not answer in time.",
@@ -231,6 +239,16 @@ export const witness: Readonly<
     advice: "Use a host name in `url` that the certificate covers.",
   },
   ...pathAdvice,
+  "http-status": {
+    means: "A proxy or another server answered instead of the witness, with the HTTP status in the reason.",
+    advice:
+      "For 5xx, check that the witness runs behind its proxy; otherwise check `url` in cluster.toml, and that " +
+      "no login, redirect or rate limit covers /v1/.",
+  },
+  "network-error": {
+    means: "The connection to the witness failed with the system error in the reason.",
+    advice: "Check the firewall and the network between this node and the witness.",
+  },
   oversized: {
     means: "The answer was too long to come from a witness.",
     advice: "Check that `url` in cluster.toml points to the witness and not to another server.",

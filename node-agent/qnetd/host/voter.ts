@@ -72,6 +72,7 @@ export class Voter {
       self: { site },
       key: nodeKeyOf(enrolment, node),
       authorityFile,
+      stateDirectory,
       emit: (event) => this.#hear(event),
       log,
     })

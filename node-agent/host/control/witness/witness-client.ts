@@ -1,8 +1,10 @@
 /**
  * Sends this node's summaries to the witness for the core: signs them, posts them and verifies the replies.
- * Each post results in exactly one event, with one word as the reason if it failed.
+ * Each post results in one event by its timeout, with one word as the reason if it failed. A reply that
+ * arrives later is passed on too, because a lease is measured from when its claim was sent.
  */
 import { existsSync } from "node:fs"
+import { join } from "node:path"
 import * as v from "valibot"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
@@ -15,6 +17,7 @@ import {
 } from "../../../../protocol/witness/summaries.ts"
 import { readAuthorities } from "../../files/authorities.ts"
 import type { NodeKey } from "../../files/key.ts"
+import { addressFileName } from "../../http/addresses.ts"
 import type { PostFault } from "../../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../../http/http-post.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
@@ -35,6 +38,8 @@ export interface WitnessClientOptions {
   readonly readKey?: () => NodeKey | undefined
   /** File with the certificates of a private CA. It need not exist yet. */
   readonly authorityFile: string | undefined
+  /** Where the witness's addresses are kept over a restart. */
+  readonly stateDirectory?: string
   readonly emit: (event: ControlEvent) => void
   readonly log: Log
 }
@@ -73,19 +78,33 @@ export class WitnessClient {
   #watch: UplinkWatch | undefined
   readonly #log: Log
   #posts = 0
-  /** The last answer came through Cloudflare, and was no server error. */
+  /** The last answer came through Cloudflare, and was neither a server error nor the edge's refusal. */
   #isAtCloudflare = false
+  /** Why the edge refused the last post, if it did. */
+  #edgeFault: EdgeFault | undefined
   #lastRefusal = ""
   #route = { addresses: "", isApart: false }
   /** The location that the witness reports, for display. `undefined` before the first reply. */
   location: string | undefined
 
-  constructor({ config, self, key, readKey, authorityFile, emit, log }: WitnessClientOptions) {
+  constructor({
+    config,
+    self,
+    key,
+    readKey,
+    authorityFile,
+    stateDirectory,
+    emit,
+    log,
+  }: WitnessClientOptions) {
     this.#emit = emit
     this.#log = log
     this.#self = self
     this.#authorityFile = authorityFile
-    this.#http = new HttpClient({ authorities: this.#readAuthorities() })
+    this.#http = new HttpClient({
+      authorities: this.#readAuthorities(),
+      addressFile: stateDirectory && join(stateDirectory, addressFileName),
+    })
     this.#key = key
     this.#readKey = readKey
     this.#config = config
@@ -99,6 +118,7 @@ export class WitnessClient {
     if (this.#url?.href === previous) return
     this.location = undefined
     this.#isAtCloudflare = false
+    this.#edgeFault = undefined
     this.#watch?.close()
     this.#watch = undefined
     this.watch()
@@ -114,6 +134,7 @@ export class WitnessClient {
     this.#documents = isAble ? new Documents(config, witness.publicKey, key) : undefined
     const keys = witness === undefined ? [] : [witness.publicKey]
     this.#http.trust({ isPinned: (certificate) => isPinned(certificate, keys) })
+    this.#http.keepReady(this.#url)
   }
 
   /** Reports from now on whether the witness can be reached, also while there is nothing to post. */
@@ -147,23 +168,29 @@ export class WitnessClient {
     const answer = await this.#http.ask(question, after(monotonicNow(), timeout))
     if (answer.kind === "error") return answer.error
     this.#noteHost(answer.value)
+    // The quota covers all routes, but the edge's rules may let only the posts pass.
+    const edge = edgeFault(answer.value)
+    if (edge !== undefined && (edge === "cloudflare-quota" || edge === this.#edgeFault)) return edge
     // A proxy may forward the posts and refuse this route. It reports a dead upstream as a server error.
     return answer.value.status < 500 ? undefined : `http-${answer.value.status}`
   }
 
-  #noteHost({ status, headers }: HttpAnswer): void {
-    this.#isAtCloudflare = status < 500 && headers["cf-ray"] !== undefined
+  #noteHost(answer: HttpAnswer): void {
+    const isServed = answer.status < 500 && edgeFault(answer) === undefined
+    this.#isAtCloudflare = isServed && answer.headers["cf-ray"] !== undefined
   }
 
   /** Emits its outcome, at the latest at the instant `timeout`. */
-  async post(effect: Extract<ControlEffect, { kind: "post-summary" }>): Promise<void> {
-    const { post } = effect
-    const answer = await this.#ask(effect.summary, effect.timeout)
-    if (answer.kind === "ok") this.#watch?.answered()
-    else this.#watch?.failed()
-    if (answer.kind === "ok") this.#emit({ kind: "witness-replied", post, reply: answer.value })
-    else this.#emit({ kind: "witness-failed", post, reason: answer.error })
-    if (answer.kind === "ok") this.#noteRoute()
+  async post({ post, summary, timeout }: Extract<ControlEffect, { kind: "post-summary" }>): Promise<void> {
+    const replied = (reply: Reply): void => {
+      this.#watch?.answered()
+      this.#emit({ kind: "witness-replied", post, reply })
+      this.#noteRoute()
+    }
+    const answer = await this.#ask(summary, timeout, replied)
+    if (answer.kind === "ok") return replied(answer.value)
+    this.#watch?.failed()
+    this.#emit({ kind: "witness-failed", post, reason: answer.error })
   }
 
   /** Tells the core when the witness starts or stops being reached over another interface than the ring. */
@@ -187,13 +214,24 @@ export class WitnessClient {
     this.#http.close()
   }
 
-  async #ask(summary: Summary, timeout: AdjustedInstant): Promise<Result<Reply, WitnessFault>> {
+  async #ask(
+    summary: Summary,
+    timeout: AdjustedInstant,
+    onLateReply: (reply: Reply) => void,
+  ): Promise<Result<Reply, WitnessFault>> {
     // A configuration change may replace them, or remove the witness, while the post is in progress.
     const documents = this.#documents
     if (documents === undefined) return err(this.#unable)
     const body = encodePost([await documents.sign(summary)], documents.witnessKey)
-    const answer = await this.#post(body, timeout)
-    return answer.kind === "ok" ? documents.verify(answer.value, summary) : answer
+    const read = async (answer: HttpAnswer): Promise<Result<Reply, WitnessFault>> => {
+      const document = this.#documentIn(answer)
+      return document.kind === "ok" ? await documents.verify(document.value, summary) : document
+    }
+    const answer = await this.#post(body, timeout, async (late) => {
+      const reply = await read(late)
+      if (reply.kind === "ok") onLateReply(reply.value)
+    })
+    return answer.kind === "ok" ? await read(answer.value) : answer
   }
 
   #readAuthorities(): readonly string[] {
@@ -212,27 +250,32 @@ export class WitnessClient {
     return true
   }
 
-  /** The signed reply to one summary, not yet verified. */
-  async #post(body: string, timeout: AdjustedInstant): Promise<Result<string, WitnessFault>> {
+  async #post(
+    body: string,
+    timeout: AdjustedInstant,
+    onLateAnswer: (answer: HttpAnswer) => void,
+  ): Promise<Result<HttpAnswer, WitnessFault>> {
     if (this.#url === undefined) return err(this.#unable)
     if (this.#posts >= postsMax) return err("busy")
+    const headers = { "content-type": "application/json" }
+    const question = { method: "POST", url: this.#url.href, headers, body, onLateAnswer }
     this.#posts += 1
-    const answer = await this.#http.ask(
-      { method: "POST", url: this.#url.href, headers: { "content-type": "application/json" }, body },
-      timeout,
-    )
+    const answer = await this.#http.ask(question, timeout)
     this.#posts -= 1
-    if (answer.kind === "error") {
-      this.#reloadsAuthority(answer.error)
-      return answer
-    }
-    this.#noteHost(answer.value)
-    const { status, headers, body: text } = answer.value
+    if (answer.kind === "error") this.#reloadsAuthority(answer.error)
+    return answer
+  }
+
+  /** The signed reply to one summary, not yet verified. */
+  #documentIn(answer: HttpAnswer): Result<string, WitnessFault> {
+    this.#noteHost(answer)
+    this.#edgeFault = edgeFault(answer)
+    const { status, headers, body: text } = answer
     this.location = headers["witness-location"]?.slice(0, locationCharactersMax) ?? this.location
     if (status !== 200) {
       const refusal = refusalIn(text)
       return err<WitnessFault>(
-        refusal === undefined ? (edgeFault(answer.value) ?? `http-${status}`) : this.#refused(refusal),
+        refusal === undefined ? (this.#edgeFault ?? `http-${status}`) : this.#refused(refusal),
       )
     }
     const replies = parsePostReplies(text)

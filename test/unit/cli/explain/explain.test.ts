@@ -17,6 +17,10 @@ async function explained(...words: readonly string[]): Promise<string> {
 describe("quorumbeat explain", () => {
   it.each([
     [["refused:unknown-cluster"], "quorumbeat witness register"],
+    [["cloudflare-quota"], "00:00 UTC"],
+    [["proxy-password"], "USER:PASSWORD"],
+    [["http-429"], "instead of the witness"],
+    [["network-eperm"], "system error"],
     [["first-contact"], "quorumbeat witness accept"],
     [["configuration-newer"], "quorumbeat witness register"],
     [["dropped", "forged"], "Compare the ring keys"],

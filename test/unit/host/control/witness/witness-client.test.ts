@@ -20,6 +20,9 @@ import {
 import { Authority } from "../../../../support/equipment/certificates.ts"
 import { clusterConfig, eventually, inMilliseconds, summaryOf, temporaryDirectory } from "../../fixtures.ts"
 
+const witnessPair = generateKeyPairSync("ed25519")
+const strangerKey = generateKeyPairSync("ed25519").privateKey
+
 describe("a summary posted to the witness", () => {
   it("is signed by the node, and its verified reply comes back", async () => {
     const { client, outcome, posts, nodePublicKey } = await witness((_body, send) =>
@@ -40,6 +43,7 @@ describe("a summary posted to the witness", () => {
       (_, send) => send(404, '{"error":{"reason":"unknown-cluster","message":"no"}}'),
     ],
     ["http-503", (_, send) => send(503, "<html>busy</html>")],
+    ["cloudflare-quota", (_, send) => send(429, "error code: 1027")],
     ["http-302", (_, send) => send(302, "")],
     ["garbage", (_, send) => send(200, "<html>a captive portal</html>")],
     ["garbage", (_, send) => send(200, '{"replies":[]}')],
@@ -69,15 +73,22 @@ describe("a summary posted to the witness", () => {
     expect(await outcome(1)).toEqual({ kind: "witness-failed", post: 1, reason })
   })
 
-  it("fails with timeout at the given instant, whatever comes later", async () => {
-    const { client, outcome, events } = await witness((response, send) => {
-      setTimeout(() => {
-        if (!response.destroyed) send(200, replies(signed({})))
-      }, 150)
-    })
-    await client.post(postSummary(1, 50))
-    expect(await outcome(1)).toEqual({ kind: "witness-failed", post: 1, reason: "timeout" })
-    expect(events).toHaveLength(1)
+  it.each([
+    [["witness-failed", "witness-replied"], {}],
+    [["witness-failed"], { key: strangerKey }],
+  ])("[W17] fails with timeout at the given instant, and a late answer gives %j", async (kinds, forgery) => {
+    const waiting: Send[] = []
+    const { client, outcome, events, posts } = await witness((_, send) =>
+      posts.length === 2 ? waiting.push(send) : send(200, replies(signed({ counter: posts.length }))),
+    )
+    await client.post(postSummary(1))
+    await client.post(postSummary(2, 200))
+    expect(await outcome(2)).toEqual({ kind: "witness-failed", post: 2, reason: "timeout" })
+    const send = await eventually(() => waiting[0])
+    send(200, await replies(signed({ counter: 2 }, forgery)))
+    await client.post(postSummary(3))
+    const second = () => events.filter((event) => "post" in event && event.post === 2)
+    await expect.poll(() => second().map(({ kind }) => kind)).toEqual(kinds)
   })
 
   it("fails with timeout when the answer trickles in too slowly", async () => {
@@ -200,8 +211,6 @@ it("without a witness in the configuration every post fails", async () => {
 })
 
 const log = (): void => undefined
-const witnessPair = generateKeyPairSync("ed25519")
-const strangerKey = generateKeyPairSync("ed25519").privateKey
 
 type Send = (status: number, body: string | Promise<string>) => void
 type Answering = (response: ServerResponse, send: Send) => void
@@ -213,6 +222,8 @@ describe("[W17] the check of the path", () => {
   it.each<[string | undefined, string, Answering]>([
     [undefined, "the witness answers", (_, send) => send(200, '{"status":"ok"}')],
     [undefined, "a proxy refuses only this route", (_, send) => send(404, "")],
+    [undefined, "the edge challenges only this route", (_, send) => send(403, "error code: 1010")],
+    ["cloudflare-quota", "the quota is used up", (_, send) => send(429, "error code: 1027")],
     ["http-502", "a proxy has lost the witness", (_, send) => send(502, "")],
     ["connection-lost", "a tunnel has lost the witness", (response) => response.destroy()],
   ])("gives %s if %s", async (fault, _, answering) => {
