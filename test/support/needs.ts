@@ -165,6 +165,7 @@ export const needs: readonly Need[] = [
       "postgresql-sites",
       "rehearse-database",
       "site-faults",
+      "witness-path",
       ...databaseUpgrades,
     ],
   },
@@ -180,6 +181,7 @@ export const needs: readonly Need[] = [
   program("hcloud", "hcloud-cli", ["pointers"]),
   program("haproxy", "haproxy", ["load-balancer", "patroni-haproxy", "haproxy", "ways"]),
   program("socat", "socat", [
+    "witness-path",
     ...databasePages,
     ...withNewSites,
     "chaos",

@@ -59,18 +59,19 @@ export interface KeyUse {
 export async function fetchKeyUse(
   url: string,
   credential: string,
+  publicKey?: string,
   after = "",
 ): Promise<Result<KeyUse, string>> {
   const path = `${url.replace(/\/+$/, "")}/v1/witness/clusters?${new URLSearchParams({ after })}`
   const headers = { authorization: bearer(credential) }
-  const answer = await fetchWitness(path, { method: "GET", headers })
+  const answer = await fetchWitness(path, { method: "GET", headers, publicKey })
   if (answer.kind === "error") return answer
   const { isOk, status, text } = answer.value
   const page = isOk ? parsed(useSchema, text) : undefined
   if (page === undefined) return err(`${url}: refused: ${refusalOf(status, text)}`)
   const { public_keys: keys, clusters, next } = page
   if (next === undefined) return ok({ keys, clusters })
-  const rest = await fetchKeyUse(url, credential, next)
+  const rest = await fetchKeyUse(url, credential, publicKey, next)
   return rest.kind === "ok" ? ok({ keys, clusters: [...clusters, ...rest.value.clusters] }) : rest
 }
 

@@ -45,6 +45,7 @@ const watchdog = millis(60_000)
 const pollEvery = { urgent: millis(2_000), usual: millis(10_000) }
 const renewalGapMin = millis(1_000)
 const retryFirst = millis(500)
+const retryMaxWhenNeeded = millis(2_000)
 /** Documents that may still be answered. */
 const sentMax = 8
 /** By then a partition that gets the vote has reported that to the witness. */
@@ -105,7 +106,9 @@ export function noteFailure(state: VoteState, failed: number, reason: string, no
   // A repetition is on its way. If it has overtaken this post, nothing is wrong.
   const isOvertaken = reason === "counter-not-rising" || reason === "refused:counter-not-rising"
   if (state.outstanding?.post !== failed) return isOvertaken ? state : { ...state, trouble: reason }
-  const wait = Math.min(retryFirst * 2 ** state.failures, intervalOf(state, now))
+  const isNeeded = state.partition !== undefined && needsLease(state, state.partition)
+  const backoff = Math.min(retryFirst * 2 ** state.failures, intervalOf(state, now))
+  const wait = isNeeded ? Math.min(backoff, retryMaxWhenNeeded) : backoff
   const nextPost = after(now, millis(wait))
   const isUnregistered = state.isUnregistered || reason === "refused:unknown-key"
   const failures = state.failures + 1

@@ -55,7 +55,13 @@ function startOutside({ cluster, machines }: Lab): void {
   const listen = `OPENSSL-LISTEN:443,bind=${outside.address},cert=${pem},verify=0,fork,reuseaddr,nodelay`
   outside.startOnNetwork("front", ["socat", "-T1.5", listen, `UNIX-CONNECT:${join(directory, "a.relay")}`])
   setNameDelay(2_500)
-  outside.startOnNetwork("names", [process.execPath, "-e", nameServer, outside.address, join(directory, "delay")])
+  outside.startOnNetwork("names", [
+    process.execPath,
+    "-e",
+    nameServer,
+    outside.address,
+    join(directory, "delay"),
+  ])
   writeFileSync(join(directory, "resolv.conf"), `nameserver ${outside.address}\n`)
   writeFileSync(join(directory, "nsswitch.conf"), "passwd: files\ngroup: files\nhosts: dns\n")
   for (const machine of machines.nodes)

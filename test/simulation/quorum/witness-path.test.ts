@@ -3,7 +3,8 @@ import { expect, test } from "vitest"
 import { calmConfigOf } from "../../support/calm.ts"
 import { World } from "../world/world.ts"
 
-const isAt = (world: World, ...ids: readonly number[]) => world.active("ledger").some((id) => ids.includes(id))
+const isAt = (world: World, ...ids: readonly number[]) =>
+  world.active("ledger").some((id) => ids.includes(id))
 
 function formed(): World {
   const world = new World(calmConfigOf("2x2"), { seed: 1 })
@@ -23,24 +24,27 @@ function postsIn(world: World, duration: number): number {
 test.each([
   ["a node", [1], [2]],
   ["a site", [1, 2], [3, 4]],
-])("[W17] posts slow down while the quota is used up, until the loss of %s needs the vote", (_, lost, heirs) => {
-  const world = formed()
-  world.uplink.refusal = "cloudflare-quota"
-  world.run(120_000)
-  // Without backoff, each of the two sites posts every 2 s.
-  expect(postsIn(world, 60_000)).toBeLessThan(20)
-  expect(world.core(world.core(1).view?.coordinator ?? 1).witness.reason).toBe("cloudflare-quota")
-  world.powerOff(...lost)
-  world.run(30_000)
-  expect(isAt(world, ...heirs)).toBe(false)
-  const asker = world.core(heirs[0] ?? 0).view?.coordinator ?? 0
-  const before = world.core(asker).witness.counter
-  world.run(10_000)
-  expect(world.core(asker).witness.counter - before).toBeGreaterThanOrEqual(4)
-  world.uplink.refusal = undefined
-  expect(world.runUntil(() => isAt(world, ...heirs), 15_000)).toBe(true)
-  expect(world.violations).toEqual([])
-})
+])(
+  "[W17] posts slow down while the quota is used up, until the loss of %s needs the vote",
+  (_, lost, heirs) => {
+    const world = formed()
+    world.uplink.refusal = "cloudflare-quota"
+    world.run(120_000)
+    // Without backoff, each of the two sites posts every 2 s.
+    expect(postsIn(world, 60_000)).toBeLessThan(20)
+    expect(world.core(world.core(1).view?.coordinator ?? 1).witness.reason).toBe("cloudflare-quota")
+    world.powerOff(...lost)
+    world.run(30_000)
+    expect(isAt(world, ...heirs)).toBe(false)
+    const asker = world.core(heirs[0] ?? 0).view?.coordinator ?? 0
+    const before = world.core(asker).witness.counter
+    world.run(10_000)
+    expect(world.core(asker).witness.counter - before).toBeGreaterThanOrEqual(4)
+    world.uplink.refusal = undefined
+    expect(world.runUntil(() => isAt(world, ...heirs), 15_000)).toBe(true)
+    expect(world.violations).toEqual([])
+  },
+)
 
 test("[W17] a node takes over although every answer of the witness comes after its timeout", () => {
   const world = formed()

@@ -51,7 +51,11 @@ describe("a dead name server", () => {
     const addressFile = join(temporaryDirectory(), "addresses.json")
     writeFileSync(addressFile, '{"localhost":["127.0.0.2"]}')
     const { port } = await listen(closing("stored"), "127.0.0.2", proxy.port)
-    const { get } = clientWith({ addressFile, lookup: undefined, proxies: { http_proxy: `localhost:${port}` } })
+    const { get } = clientWith({
+      addressFile,
+      lookup: undefined,
+      proxies: { http_proxy: `localhost:${port}` },
+    })
     expect(await get("http://witness.test")).toBe("stored")
   })
 })
@@ -93,11 +97,17 @@ describe("a server's address", () => {
     const { port } = await listen(server)
     const silent = await listen(createTcpServer(), "127.0.0.2", port)
     const addressFile = join(temporaryDirectory(), "addresses.json")
-    const { get } = clientWith({ authorities, addressFile, lookup: new NameServer("127.0.0.2", "127.0.0.1").lookup })
+    const { get } = clientWith({
+      authorities,
+      addressFile,
+      lookup: new NameServer("127.0.0.2", "127.0.0.1").lookup,
+    })
     expect(await get(`https://witness.test:${port}`)).toBe("ok")
     expect(silent.sockets).toHaveLength(1)
     await eventually(() => existsSync(addressFile))
-    expect(JSON.parse(readFileSync(addressFile, "utf8"))).toEqual({ "witness.test": ["127.0.0.1", "127.0.0.2"] })
+    expect(JSON.parse(readFileSync(addressFile, "utf8"))).toEqual({
+      "witness.test": ["127.0.0.1", "127.0.0.2"],
+    })
   })
 })
 
@@ -129,7 +139,9 @@ describe("a connection", () => {
 
   it("delivers an answer that comes after the timeout, and is used again", async () => {
     const waiting: ServerResponse[] = []
-    const server = createServer(({ url }, response) => (url === "/slow" ? waiting.push(response) : response.end("ok")))
+    const server = createServer(({ url }, response) =>
+      url === "/slow" ? waiting.push(response) : response.end("ok"),
+    )
     const { port, sockets } = await listen(server)
     const { get } = clientWith()
     const late: HttpAnswer[] = []

@@ -184,6 +184,23 @@ test("[QD7] a node posts when its ring changes, and repeats a post that failed",
   expect(node.posts).toHaveLength(2)
 })
 
+test("[W17] refused posts slow down, but not while the vote is needed", () => {
+  const node = new OneNode().report(partition([1, 2], 2))
+  const postsWhileRefused = (seconds: number): number => {
+    const before = node.posts.length
+    for (let passed = 0; passed < seconds; passed += 0.5)
+      node
+        .tell({ kind: "witness-failed", post: node.posts.at(-1)?.post ?? 0, reason: "cloudflare-quota" })
+        .pass(500)
+    return node.posts.length - before
+  }
+  postsWhileRefused(300)
+  expect(postsWhileRefused(300)).toBeLessThanOrEqual(4)
+  node.report(partition([1], 2, 12))
+  postsWhileRefused(120)
+  expect(postsWhileRefused(20)).toBeGreaterThanOrEqual(9)
+})
+
 test("[QD7] a service that was started again gets a lease of its own immediately", () => {
   const node = new OneNode().report(partition([1], 2))
   const claim = { node: nodeId(1), incarnation: incarnation(0), counter: 7 }
