@@ -258,6 +258,8 @@ export class Simulator {
         break
       case "arm-watchdog":
       case "set-watchdog":
+      case "pause-watchdog":
+      case "resume-watchdog":
       case "feed-watchdog":
       case "disarm-watchdog":
         this.watchdogs.carryOut(host, effect)

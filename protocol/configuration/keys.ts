@@ -48,6 +48,7 @@ import {
   publicKey,
   seconds,
   timeLimit,
+  truth,
   variables,
   watchdogDevice,
   whole,
@@ -213,6 +214,12 @@ export const watchdogKeys = {
     seconds(2, bounds.watchdogSeconds),
     "Time without a keepalive after which the watchdog resets the machine.",
   ).with({ liveSince: changesServices }),
+  onDemand: withOmittedDefault(
+    "on_demand",
+    truth,
+    false,
+    'The watchdog runs only while a service with `proof = "watchdog"` is on the node, so an idle node is never reset.',
+  ).with({ since: 4, liveSince: 4 }),
 }
 
 export const nodeKeys = {

@@ -143,9 +143,8 @@ const converted = (deadline: Instant): AdjustedInstant =>
 const watchdog = new Watchdog({
   native,
   configured: () => ({ device: "/dev/watchdog0", timeout: millis(Number(softdogTimeout) * 1000) }),
-  armed: () => undefined,
-  failed: (reason) => {
-    throw new Error(reason)
+  deliver: (event) => {
+    if (event.kind === "watchdog-failed") throw new Error(event.reason)
   },
 })
 const kernelLog = openSync("/dev/kmsg", constants.O_RDONLY | constants.O_NONBLOCK)

@@ -33,7 +33,17 @@ ip link set lo up
 insmod /modules/watchdog.ko 2>/dev/null
 parameters=nowayout=${VM_nowayout:-0}
 if [ "$VM_fault" = clocks ]; then parameters="$parameters soft_noboot=1"; fi
-insmod "/modules/$VM_watchdog.ko" $parameters || say insmod-failed
+if [ "$VM_demand" = 1 ]; then
+  sed -i 's#device = "/dev/watchdog0"#on_demand = true#' /app/cluster.toml
+fi
+if [ "$VM_demand" = 1 ] && [ "$VM_watchdog" = softdog ]; then
+  # The agent has to load it. The image has no index of modules.
+  rm -f /bin/modprobe
+  printf '#!/bin/sh\nexec insmod "/modules/$1.ko" %s\n' "$parameters" >/bin/modprobe
+  chmod +x /bin/modprobe
+else
+  insmod "/modules/$VM_watchdog.ko" $parameters || say insmod-failed
+fi
 
 if [ "$VM_fault" = clocks ]; then
   for module in $(cat /modules/gate); do insmod "/modules/$module.ko" || say insmod-failed "$module"; done
@@ -88,10 +98,20 @@ sleep 3
 node /app/quorumbeat.js status --all --runtime-dir /run/quorumbeat | sed 's/^/VM status /'
 say ready "$(watchdog state)" "$(watchdog timeout)" "$(watchdog identity)"
 
+if [ "$VM_fault" = idle-kill ] || [ "$VM_fault" = resumed-kill ]; then
+  node /app/quorumbeat.js service stop job --runtime-dir /run/quorumbeat
+  sleep $((2 * VM_timeout))
+  say idle "$(watchdog state)"
+fi
+if [ "$VM_fault" = resumed-kill ]; then
+  node /app/quorumbeat.js service start job --runtime-dir /run/quorumbeat
+  await /run/job && sleep $((2 * VM_timeout))
+fi
+
 CONTROL=$(cat "/proc/$AGENT/task/$AGENT/children")
 case $VM_fault in
   stop) kill -STOP $AGENT ;;
-  kill) kill -KILL $AGENT ;;
+  kill | idle-kill | resumed-kill) kill -KILL $AGENT ;;
   kill-all) kill -KILL $AGENT $CONTROL ;;
   block) kill -USR2 $AGENT ;;
   leave) kill -TERM $AGENT ;;

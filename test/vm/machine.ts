@@ -99,6 +99,7 @@ function parametersOf(image: Image, scenario: Scenario, socket: string): readonl
     `fault=${fault}`,
     `timeout=${timeout}`,
     `nowayout=${nowayout ? 1 : 0}`,
+    `demand=${scenario.onDemand ? 1 : 0}`,
   ]
   return [
     ...[

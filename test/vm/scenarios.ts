@@ -4,6 +4,9 @@ export interface Scenario {
   readonly fault:
     | "stop"
     | "kill"
+    /** The agent is killed after the service was stopped, or stopped and started again. */
+    | "idle-kill"
+    | "resumed-kill"
     | "kill-all"
     | "block"
     | "panic"
@@ -21,6 +24,8 @@ export interface Scenario {
     /** Nothing is broken: the Debian package is installed, upgraded and removed. */
     | "package"
   readonly nowayout?: boolean
+  /** With `on_demand`, and softdog not loaded. */
+  readonly onDemand?: boolean
   /** Instead of `timeoutSeconds`. */
   readonly timeout?: number
   /** Seconds for the whole run, megabytes and CPUs of the machine, if it needs more than the others. */
@@ -109,6 +114,26 @@ export const scenarios: readonly Scenario[] = [
   },
   { watchdog: "i6300esb", fault: "busy", expected: "unharmed", why: "another program has the device" },
   { watchdog: "softdog", fault: "stop", expected: "reset", between: soon, why: "the agent stands still" },
+  ...(["softdog", "i6300esb"] as const).flatMap((watchdog): Scenario[] => [
+    { watchdog, fault: "idle-kill", onDemand: true, expected: "unharmed", why: "an idle agent is killed" },
+    {
+      watchdog,
+      fault: "resumed-kill",
+      onDemand: true,
+      expected: "reset",
+      between: soon,
+      why: "a new owner is killed",
+    },
+  ]),
+  {
+    watchdog: "softdog",
+    fault: "idle-kill",
+    onDemand: true,
+    nowayout: true,
+    expected: "reset",
+    between: soon,
+    why: "an idle agent is killed, and the driver has nowayout",
+  },
   { watchdog: "softdog", fault: "leave", expected: "unharmed", why: "the agent leaves in order" },
   { watchdog: "softdog", fault: "panic", expected: "hangs", why: "the kernel dies, and its timer with it" },
   {

@@ -36,6 +36,10 @@ export function judge(scenario: Scenario, { kind, after, byHardware, lines }: Ou
       fault !== "suspend" || says(/log .*all rights revoked/),
       "the agent did not find out that it was suspended",
     ],
+    [
+      scenario.onDemand !== true || says(scenario.nowayout === true ? /idle active/ : /idle inactive/),
+      "the idle node's device is in the wrong state",
+    ],
     [fault !== "leave" || says(/left 0/), "the agent did not leave in order"],
     [fault !== "leave" || expected === "reset" || says(/left 0 inactive/), "the device was not stopped"],
   ]

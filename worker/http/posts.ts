@@ -1,7 +1,7 @@
 /**
  * Answers the signed documents of a post with signed replies. The Worker verifies signatures before it calls
- * the cluster's object or counts the post, so that forged documents cost the cluster nothing. Each document is answered or
- * refused individually.
+ * the cluster's object or counts the post, so that forged documents cost the cluster nothing. Each document
+ * is answered or refused individually.
  */
 
 import { assert } from "../../protocol/assert.ts"

@@ -32,7 +32,13 @@ import { driveReplicas, onReplicaReport } from "./replicas/instance.ts"
 import { watchSites } from "./replicas/site-watch.ts"
 import type { ServiceStep } from "./state.ts"
 import { onSuspended } from "./suspend.ts"
-import { driveWatchdog, nextWatchdogWork, onWatchdogArmed, onWatchdogFailed } from "./watchdog.ts"
+import {
+  driveWatchdog,
+  nextWatchdogWork,
+  onWatchdogArmed,
+  onWatchdogFailed,
+  onWatchdogResumed,
+} from "./watchdog.ts"
 
 /** Events that no lower layer handles. */
 type ServiceEvent = Exclude<
@@ -106,6 +112,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onSuspended(step, event.slept)
     case "watchdog-armed":
       return onWatchdogArmed(step, event)
+    case "watchdog-resumed":
+      return onWatchdogResumed(step)
     case "watchdog-failed":
       return onWatchdogFailed(step, event.reason)
     case "stop-requested":

@@ -13,11 +13,15 @@ import { basename } from "node:path"
 import type { WatchdogConfig } from "../../../protocol/configuration/cluster.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
 import type { Millis } from "../../../protocol/units.ts"
+import type { NodeEffect } from "../../core/step/effects.ts"
+import type { NodeEvent } from "../../core/step/events.ts"
 import { int32, type Native } from "./native.ts"
+import { lacksWatchdog, loadSoftdog } from "./softdog.ts"
 
 export interface WatchdogReport {
   readonly device: string
-  readonly state: "closed" | "armed" | "failed" | "disarmed"
+  /** `paused`: open, with its timer stopped until a service needs it. */
+  readonly state: "closed" | "armed" | "paused" | "failed" | "disarmed"
   /** `software` is the kernel's own timer (softdog), which does not survive a crash of the kernel. */
   readonly kind: "hardware" | "software" | "unknown"
   readonly identity: string
@@ -35,10 +39,7 @@ export interface WatchdogOptions {
   readonly native: Native | undefined
   /** Returns this machine's watchdog settings from the active configuration. */
   readonly configured: () => WatchdogConfig | undefined
-  /** Called when the device is armed or its timeout has changed. */
-  readonly armed: (software: boolean, timeout: Millis) => void
-  /** Called when the device could not be opened or set up, or a feed failed. */
-  readonly failed: (reason: string) => void
+  readonly deliver: (event: NodeEvent & { readonly kind: `watchdog-${string}` }) => void
   /** The sysfs directory that describes the watchdogs. */
   readonly descriptions?: string
 }
@@ -46,9 +47,13 @@ export interface WatchdogOptions {
 /** `_IOR` and `_IOWR` values of linux/watchdog.h, the same on x64 and arm64. */
 const getSupport = 0x8028_5700
 const getBootStatus = 0x8004_5702
+const setOptions = 0x8004_5704
+const keepAlive = 0x8004_5705
 const setTimeoutRequest = 0xc004_5706
 const getTimeout = 0x8004_5707
 const magicCloseOption = 0x0100
+const disableCard = 1
+const enableCard = 2
 const cardReset = 0x0020
 /** `struct watchdog_info`: options, firmware version, 32 bytes of name. */
 const supportBytes = 40
@@ -62,6 +67,8 @@ export class Watchdog {
   readonly #options: WatchdogOptions
   #descriptor: number | undefined
   #feeding = false
+  #isLoading = false
+  #pause: "wanted" | "done" | undefined
   #whenFed: (() => void) | undefined
   #report: WatchdogReport
 
@@ -92,14 +99,35 @@ export class Watchdog {
     }
   }
 
+  carryOut(effect: NodeEffect & { readonly kind: `${"arm" | "set" | "pause" | "resume"}-watchdog` }): void {
+    if (effect.kind === "set-watchdog") this.setTimeout(effect.timeout, effect.former)
+    else if (effect.kind === "pause-watchdog") this.#pauseTimer()
+    else if (effect.kind === "resume-watchdog") this.#resumeTimer()
+    else if (lacksWatchdog(this.#options.configured()?.device)) void this.#armSoftdog()
+    else this.arm()
+  }
+
+  async #armSoftdog(): Promise<void> {
+    this.#isLoading = true
+    const problem = await loadSoftdog()
+    // Otherwise the node has left meanwhile.
+    if (this.#isLoading) this.arm(problem)
+    this.#isLoading = false
+  }
+
   /**
    * Opens the device, which starts it, and sets its timeout. After an error the device is stopped and closed.
+   * `problem` is a known reason why it cannot be opened.
    */
-  arm(): void {
+  arm(problem?: string): void {
     const configured = this.#options.configured()
-    if (this.#descriptor !== undefined || configured === undefined) return
+    if (this.#descriptor !== undefined) return
+    if (configured === undefined)
+      return this.#options.deliver({ kind: "watchdog-failed", reason: "it is no longer configured" })
     this.#report = { ...this.#closed(configured.device), feeds: this.#report.feeds }
+    this.#pause = undefined
     try {
+      if (problem !== undefined) throw new Error(problem)
       this.#open(configured)
     } catch (cause) {
       const reason = failureOf(cause)
@@ -107,10 +135,43 @@ export class Watchdog {
       this.#descriptor = undefined
       if (descriptor !== undefined) this.#closeSafely(descriptor)
       this.#report = { ...this.#report, state: "failed", reason }
-      this.#options.failed(reason)
+      this.#options.deliver({ kind: "watchdog-failed", reason })
       return
     }
     this.#noteArmed(configured.timeout)
+  }
+
+  /** The device stays open, so that no other program takes it. Some drivers restart on a write in flight. */
+  #pauseTimer(): void {
+    const descriptor = this.#descriptor
+    this.#pause = "wanted"
+    if (descriptor === undefined || this.#feeding) return
+    try {
+      this.#ask(descriptor, setOptions, int32(disableCard))
+      this.#pause = "done"
+      this.#report = { ...this.#report, state: "paused" }
+    } catch (cause) {
+      this.#pause = undefined
+      this.#report = { ...this.#report, reason: `it cannot be paused: ${reasonOf(cause)}` }
+    }
+  }
+
+  #resumeTimer(): void {
+    const descriptor = this.#descriptor
+    if (descriptor === undefined) return
+    const isStopped = this.#pause === "done"
+    // Feeding goes on from here, because the timer may be running even if a call fails.
+    this.#pause = undefined
+    try {
+      if (isStopped || this.#report.state === "failed") this.#ask(descriptor, setOptions, int32(enableCard))
+      if (isStopped) this.#ask(descriptor, keepAlive, int32(0))
+    } catch (cause) {
+      const reason = `it cannot be resumed: ${reasonOf(cause)}`
+      this.#report = { ...this.#report, state: "failed", reason }
+      return this.#options.deliver({ kind: "watchdog-failed", reason })
+    }
+    this.#report = { ...this.#report, state: "armed", reason: "" }
+    this.#options.deliver({ kind: "watchdog-resumed" })
   }
 
   /** Changes the timeout of the armed device, which also feeds it. After an error the old timeout remains. */
@@ -123,7 +184,7 @@ export class Watchdog {
       const reason = `its timeout stays ${previous / 1000} s: ${failureOf(cause)}`
       this.#restoreTimeout(descriptor, previous)
       this.#report = { ...this.#report, reason }
-      this.#options.failed(reason)
+      this.#options.deliver({ kind: "watchdog-failed", reason })
       return
     }
     this.#noteArmed(timeout)
@@ -139,7 +200,7 @@ export class Watchdog {
 
   #noteArmed(timeout: Millis): void {
     this.#report = { ...this.#report, state: "armed", reason: "" }
-    this.#options.armed(this.#report.kind === "software", timeout)
+    this.#options.deliver({ kind: "watchdog-armed", software: this.#report.kind === "software", timeout })
   }
 
   #open({ device, timeout }: WatchdogConfig): void {
@@ -190,17 +251,18 @@ export class Watchdog {
   /** The last step of a completed cycle. Returns immediately. */
   feed(): void {
     const descriptor = this.#descriptor
-    if (descriptor === undefined || this.#feeding) return
+    if (descriptor === undefined || this.#feeding || this.#pause !== undefined) return
     this.#feeding = true
     write(descriptor, feedByte, (cause) => {
       this.#feeding = false
       this.#whenFed?.()
+      if (this.#pause === "wanted") this.#pauseTimer()
       if (cause === null) {
         this.#report = { ...this.#report, feeds: this.#report.feeds + 1 }
         return
       }
       this.#report = { ...this.#report, state: "failed", reason: cause.message }
-      this.#options.failed(cause.message)
+      this.#options.deliver({ kind: "watchdog-failed", reason: cause.message })
     })
   }
 
@@ -209,6 +271,7 @@ export class Watchdog {
    * after the `V` would restart the device.
    */
   async disarm(): Promise<void> {
+    this.#isLoading = false
     const descriptor = this.#descriptor
     if (descriptor === undefined) return
     this.#descriptor = undefined

@@ -35,6 +35,11 @@ const entry =
 const without = (table: Tables, ...names: readonly string[]): Tables =>
   Object.fromEntries(Object.entries(table).filter(([name]) => !names.includes(name)))
 
+const watchdogs: readonly Tables[] = [2, 10].flatMap((seconds) => [
+  { timeout_s: seconds },
+  { timeout_s: seconds, on_demand: true },
+])
+
 const proofs: readonly Tables[] = [
   { proof: "operator" },
   { proof: "self-lease", self_lease_margin_ms: 20 },
@@ -76,7 +81,7 @@ export const edits = {
   })),
   watchdog: (file, pick) => ({
     ...file,
-    node: listOf(file, "node").map((node) => ({ ...node, watchdog: { timeout_s: pick([2, 10]) } })),
+    node: listOf(file, "node").map((node) => ({ ...node, watchdog: pick(watchdogs) })),
     service: listOf(file, "service").map((service) => ({
       ...without(service, "self_lease_margin_ms"),
       proof: service.proof === "gate" ? "gate" : "watchdog",

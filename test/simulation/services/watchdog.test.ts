@@ -13,7 +13,7 @@ import { World } from "../world/world.ts"
 
 const timeout = 2_000
 
-function watched(layout: LayoutName) {
+function watched(layout: LayoutName, onDemand = false) {
   const config = configOf(layout)
   const nodes = config.nodes.map((node) => ({
     id: node.id,
@@ -22,7 +22,7 @@ function watched(layout: LayoutName) {
     links: node.links.map(({ host }) => host),
     public_key: node.publicKey,
     ...(node.wan === undefined ? {} : { wan: node.wan.host }),
-    watchdog: { timeout_s: timeout / 1000 },
+    watchdog: { timeout_s: timeout / 1000, on_demand: onDemand },
   }))
   return configOf(layout, { node: nodes, service: [service("ledger", { proof: "watchdog" })] })
 }
@@ -30,8 +30,9 @@ function watched(layout: LayoutName) {
 const seeds = Array.from({ length: Number(process.env.SEEDS ?? 1) }, (_, index) => index + 1)
 
 describe.each(layoutsOr("1x2", "1x3", "2x2"))("[WD5] random faults, %s", (layout) => {
-  test.each(seeds)("seed %i", (seed) => {
-    const { violations, stuck } = runChaos({ config: watched(layout), seed, faults: 20 })
+  const cases = seeds.flatMap((seed) => [false, true].map((onDemand) => ({ seed, onDemand })))
+  test.each(cases)("seed $seed, on demand: $onDemand", ({ seed, onDemand }) => {
+    const { violations, stuck } = runChaos({ config: watched(layout, onDemand), seed, faults: 20 })
     expect({ violations, stuck }).toEqual({ violations: [], stuck: undefined })
   })
 })
@@ -115,6 +116,53 @@ describe("the watchdog of a node", () => {
     world.powerOff(2)
     world.run(1_000)
     expect(world.log.some(({ event }) => event === "watchdog-failed")).toBe(true)
+  })
+})
+
+describe("[WD6] a watchdog on demand", () => {
+  const running = (): World => {
+    const world = new World(watched("1x3", true))
+    world.start()
+    expect(world.runUntil(() => world.active("ledger").length === 1, 20_000)).toBe(true)
+    world.run(5_000)
+    return world
+  }
+  const armed = (world: World): readonly number[] =>
+    [1, 2, 3].filter((id) => world.watchdogs.isRunning(world.host(id)))
+
+  test("resets the owner whose agent hangs, but not an idle node", () => {
+    const world = running()
+    expect([world.active("ledger"), armed(world)]).toEqual([[1], [1]])
+    world.freeze(3)
+    world.freeze(1)
+    world.run(10 * timeout)
+    expect(world.watchdogs.resets.map(({ node }) => node)).toEqual([1])
+  })
+
+  test("runs before the service starts, and is paused after it has stopped", () => {
+    const world = running()
+    world.cut(1, 2)
+    world.cut(1, 3)
+    expect(world.runUntil(() => world.host(2).running.size > 0, 30_000)).toBe(true)
+    expect([armed(world), world.watchdogs.resets]).toEqual([[2], []])
+  })
+
+  test("that cannot be resumed keeps the service off its node until it works again", () => {
+    const world = running()
+    world.watchdogs.failing.add(2)
+    world.powerOff(1)
+    world.run(30_000)
+    expect(world.log.filter(({ node, event }) => node === 2 && event === "service-starting")).toEqual([])
+    expect(world.active("ledger")).toEqual([3])
+    world.watchdogs.failing.delete(2)
+    world.run(20_000)
+    expect(armed(world)).toEqual([3])
+    world.start(1)
+    world.run(20_000)
+    world.watchdogs.failing.add(1)
+    world.powerOff(3)
+    world.run(30_000)
+    expect([world.active("ledger"), armed(world), world.violations]).toEqual([[2], [2], []])
   })
 })
 

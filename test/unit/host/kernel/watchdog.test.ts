@@ -19,6 +19,7 @@ interface Driver {
 }
 
 const [getSupport, getBootStatus, setTimeout_, getTimeout] = [0x80285700, 0x80045702, 0xc0045706, 0x80045707]
+const setOptions = 0x80045704
 
 function nativeOf({ options = 0x8180, identity = "i6300ESB timer", ...driver }: Driver): Native {
   let timeout = 30
@@ -50,8 +51,8 @@ function watchdogOf(driver: Driver | undefined, timeoutSeconds = 5, descriptions
     native: driver === undefined ? undefined : nativeOf(driver),
     configured: () => ({ device, timeout: millis(timeoutSeconds * 1000) }),
     descriptions,
-    armed: () => reported.push("armed"),
-    failed: (reason) => reported.push(`failed: ${reason}`),
+    deliver: (event) =>
+      reported.push(event.kind === "watchdog-failed" ? `failed: ${event.reason}` : event.kind.slice(9)),
   })
   return { watchdog, told: reported, device, written: () => readFileSync(device, "latin1") }
 }
@@ -72,6 +73,34 @@ describe("the watchdog", () => {
     watchdog.arm()
     expect(told).toEqual(["armed"])
     expect(written()).toBe("")
+  })
+
+  it("[WD6] is not fed while it is paused", async () => {
+    const { watchdog, told, written } = watchdogOf({})
+    watchdog.arm()
+    watchdog.feed()
+    watchdog.carryOut({ kind: "pause-watchdog" })
+    expect(watchdog.report?.state).toBe("armed")
+    await eventually(() => watchdog.report?.state === "paused")
+    watchdog.feed()
+    watchdog.carryOut({ kind: "resume-watchdog" })
+    expect([told, watchdog.report?.state, written()]).toEqual([["armed", "resumed"], "armed", "\0"])
+    await watchdog.disarm()
+    expect(written()).toBe("\0V")
+  })
+
+  it("[WD6] is still fed if it cannot be paused", async () => {
+    const { watchdog, told } = watchdogOf({ refuses: setOptions })
+    watchdog.arm()
+    watchdog.carryOut({ kind: "pause-watchdog" })
+    watchdog.feed()
+    await eventually(() => watchdog.report?.feeds === 1)
+    expect(watchdog.report).toMatchObject({
+      state: "armed",
+      reason: expect.stringMatching(/cannot be paused/),
+    })
+    watchdog.carryOut({ kind: "resume-watchdog" })
+    expect(told).toEqual(["armed", "resumed"])
   })
 
   it("[WD4] distinguishes the kernel's own timer from hardware", () => {
@@ -133,8 +162,7 @@ describe("the watchdog", () => {
     const watchdog = new Watchdog({
       native: nativeOf({}),
       configured: () => ({ device, timeout: millis(5_000) }),
-      armed: () => reported.push("armed"),
-      failed: (reason) => reported.push(reason),
+      deliver: (event) => reported.push("reason" in event ? event.reason : "armed"),
     })
     watchdog.arm()
     expect(reported).toEqual([`ENOENT: no such file or directory, open '${device}'`])
@@ -158,7 +186,7 @@ describe("the watchdog", () => {
   it("[H21] that a live change has named is reported before it is armed", () => {
     let device = "/dev/former"
     const watchdog = new Watchdog({
-      ...{ native: undefined, armed: () => undefined, failed: () => undefined },
+      ...{ native: undefined, deliver: () => undefined },
       configured: () => ({ device, timeout: millis(5_000) }),
     })
     device = "/dev/other"
@@ -170,8 +198,7 @@ describe("the watchdog", () => {
     const watchdog = new Watchdog({
       native: nativeOf({}),
       configured: () => ({ device: "/dev/full", timeout: millis(5_000) }),
-      armed: () => reported.push("armed"),
-      failed: (reason) => reported.push(reason),
+      deliver: (event) => reported.push("reason" in event ? event.reason : "armed"),
     })
     watchdog.arm()
     watchdog.feed()

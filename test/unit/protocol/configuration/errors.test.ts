@@ -211,7 +211,7 @@ const meanings: readonly Refusal[] = [
     path: ["node", 0, "watchdog"],
     value: { timeout_s: 2, seconds: 2 },
     at: ["node", 0, "watchdog", "seconds"],
-    message: "unknown key, expected one of device, timeout_s",
+    message: "unknown key, expected one of device, timeout_s, on_demand",
   },
 ]
 
