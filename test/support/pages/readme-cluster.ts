@@ -70,7 +70,9 @@ export class ReadmeCluster {
   }
 
   async #runOn(name: string, { text, page, line }: Block): Promise<void> {
-    const { status, output } = await this.on(name, text)
+    // The pages have an example in place of the Worker's random name.
+    const url = /https:\/\/[\w.-]+\.workers\.dev/g
+    const { status, output } = await this.on(name, text.replace(url, this.#deployed.match(url)?.[0] ?? "$&"))
     if (status !== 0) throw new Error(`${page}:${line} on ${name}: status ${status}\n${output}`)
   }
 
