@@ -26,6 +26,10 @@ const databasePages = ["postgresql-upgrades", "postgresql-from-patroni"]
 
 const withNewSites = ["adding-sites", "new-site", "two-sites-page"]
 
+const corosyncPages = ["proxmox-page", "pcs-page"]
+
+const withCorosync = ["qnetd", "qnetd-heuristics", "qnetd-setup", "qnetd-tls", ...corosyncPages]
+
 const withNamespaces = [
   ...databasePages,
   ...withNewSites,
@@ -73,6 +77,7 @@ const withNamespaces = [
     "virtual-ips",
   ],
   "qnetd-setup",
+  ...corosyncPages,
 ]
 
 export const needs: readonly Need[] = [
@@ -228,14 +233,24 @@ export const needs: readonly Need[] = [
     package: undefined,
     tests: ["npm-install"],
   },
-  program("corosync", "corosync", ["qnetd", "qnetd-heuristics", "qnetd-setup", "qnetd-tls"]),
-  program("corosync-qdevice", "corosync-qdevice", ["qnetd", "qnetd-heuristics", "qnetd-setup", "qnetd-tls"]),
+  program("corosync", "corosync", withCorosync),
+  program("corosync-qdevice", "corosync-qdevice", withCorosync),
+  program("sshd", "openssh-server", corosyncPages),
+  program("pcs", "pcs", ["pcs-page"]),
+  program("pacemakerd", "pacemaker", ["pcs-page"]),
   program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-setup", "qnetd-tls"]),
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),
   program("lintian", "lintian", ["debian-package"]),
   program("zsh", "zsh", ["completions"]),
   program("fish", "fish", ["completions"]),
-  program("systemctl", "systemd", ["chaos", "driver-contract", "prechecks", "watchdog", "debian-package"]),
+  program("systemctl", "systemd", [
+    "chaos",
+    "driver-contract",
+    "prechecks",
+    "watchdog",
+    "debian-package",
+    ...corosyncPages,
+  ]),
   program("systemd-nspawn", "systemd-container", ["debian-package"]),
   {
     what: "an x64 processor",

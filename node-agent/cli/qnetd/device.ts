@@ -1,6 +1,5 @@
 /** `quorumbeat qnetd device`: adds the quorum device to Corosync's configuration, updates or removes it. */
-import { err, type Result, reasonOf } from "../../../protocol/result.ts"
-import { replaceFileNow } from "../../host/files/replace.ts"
+import { err, type Result } from "../../../protocol/result.ts"
 import {
   type CorosyncConfiguration,
   type DeviceSection,
@@ -9,10 +8,16 @@ import {
   withoutDevice,
   withUpdatedDevice,
 } from "../../qnetd/host/corosync-conf.ts"
+import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
+import { timeoutFindings } from "../../qnetd/host/device-settings.ts"
 import { readEnrolments } from "../../qnetd/host/enrolment.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
-import { readInput } from "../input.ts"
-import { corosyncFileOf, runningValues } from "./corosync-file.ts"
+import { exitStatus, print, warn } from "../command.ts"
+import { checkOnline, checkRunningOptions, editCorosync, readCorosync } from "./corosync-edit.ts"
+import { absentNodes, type CorosyncFile, corosyncFileOf, runningValues } from "./corosync-file.ts"
+import { needed } from "./failure.ts"
+import { checkSbd } from "./sbd.ts"
+import { deviceService, ownService } from "./services.ts"
+import { removeEverywhere } from "./setup/removal.ts"
 
 interface DeviceValues {
   readonly replace?: boolean | undefined
@@ -20,43 +25,65 @@ interface DeviceValues {
   readonly "config-dir": string
 }
 
-export function addDevice(values: DeviceValues, algorithm: DeviceSection["algorithm"]): number {
-  return changeFile(values, "added", (text) => added(text, algorithm, values["config-dir"]))
-}
-
-export function updateDevice(values: DeviceValues): number {
-  return changeFile(values, "updated", (text) => updated(text, values))
-}
-
-export function removeDevice(values: DeviceValues): number {
-  return changeFile(values, "removed", withoutDevice)
-}
-
-function changeFile(
+export async function addDevice(
   values: DeviceValues,
-  outcome: "added" | "updated" | "removed",
-  change: (text: string) => Result<string, string>,
-): number {
-  const { path, isProxmox } = corosyncFileOf(values["corosync-conf"])
-  const before = readInput(path)
-  const changed = change(before)
-  if (changed.kind === "error") throw new CommandFailure(exitStatus.failed, `${path}: ${changed.error}`)
-  if (changed.value === before) {
+  algorithm: DeviceSection["algorithm"],
+): Promise<number> {
+  const file = corosyncFileOf(values["corosync-conf"])
+  const running = runningCluster(file)
+  if (running !== undefined && running.device === undefined) {
+    checkOnline(running, "add the device")
+    checkRunningOptions()
+    for (const warning of checkSbd()) warn(warning)
+  }
+  await editCorosync(file, (text) => added(text, algorithm, values["config-dir"]))
+  report(file, "added")
+  print(
+    `then, on every node: quorumbeat qnetd install TOKEN, or if that is done: systemctl enable --now ${services}`,
+  )
+  return exitStatus.done
+}
+
+export async function updateDevice(values: DeviceValues): Promise<number> {
+  const file = corosyncFileOf(values["corosync-conf"])
+  if (await editCorosync(file, (text) => updated(text, values))) {
+    report(file, "updated")
+    print(`while all nodes are online, run this on one node at a time: systemctl restart ${deviceService}`)
+  } else
     print(
-      `${path}: quorum device is up to date; \`quorumbeat qnetd status\` on each node shows what is left to do`,
+      `${file.path}: quorum device is up to date; \`quorumbeat qnetd status\` on each node shows what is left to do`,
     )
-    return exitStatus.done
+  for (const finding of timeoutFindings(readCorosync(file.path))) warn(finding)
+  return exitStatus.done
+}
+
+export async function removeDevice(values: DeviceValues & { readonly "no-ssh": boolean }): Promise<number> {
+  const file = corosyncFileOf(values["corosync-conf"])
+  const running = runningCluster(file)
+  if (running !== undefined) checkOnline(running, "remove the device")
+  if (running !== undefined && !values["no-ssh"] && values["corosync-conf"] === undefined) {
+    if (await removeEverywhere(running, file.isProxmox)) return exitStatus.done
   }
-  try {
-    replaceFileNow(path, changed.value, { mode: 0o644, survives: "content" })
-  } catch (cause) {
-    throw new CommandFailure(exitStatus.failed, `${path}: cannot be written: ${reasonOf(cause)}`)
-  }
+  await editCorosync(file, withoutDevice)
+  report(file, "removed")
+  print(`then, on every node: systemctl disable --now ${services}`)
+  print("and finally, on one node: corosync-cfgtool -R")
+  return exitStatus.done
+}
+
+const services = `${ownService} ${deviceService}`
+
+/** Undefined if Corosync does not run here for the file's cluster, as when a file is being prepared. */
+function runningCluster({ path }: CorosyncFile): CorosyncConfiguration | undefined {
+  const corosync = corosyncConfAt(path)
+  if (corosync === undefined || runningValues(corosync.cluster).size > 0) return corosync
+  warn(`Corosync does not run here for ${corosync.cluster}, so it was not checked that all nodes are online`)
+  return undefined
+}
+
+function report({ path, isProxmox }: CorosyncFile, outcome: "added" | "updated" | "removed"): void {
   print(`${path}: quorum device ${outcome}`)
   if (!isProxmox) print("copy the file to all other nodes, then run this on one of them: corosync-cfgtool -R")
-  if (outcome === "updated")
-    print("while all nodes are online, run this on one node at a time: systemctl restart corosync-qdevice")
-  return exitStatus.done
 }
 
 function added(
@@ -94,15 +121,5 @@ function updated(text: string, values: DeviceValues): Result<string, string> {
 }
 
 function witnessOf({ cluster }: CorosyncConfiguration, directory: string): string | undefined {
-  const enrolments = readEnrolments(directory)
-  if (enrolments.kind === "error") throw new CommandFailure(exitStatus.failed, enrolments.error)
-  return enrolments.value.find((each) => each.corosync_cluster === cluster)?.witness
-}
-
-/** The names of the nodes that are not members of this node's ring; all, if Corosync does not answer. */
-function absentNodes({ nodes }: CorosyncConfiguration): readonly string[] {
-  const running = runningValues()
-  return nodes
-    .filter(({ id }) => running.get(`runtime.members.${id}.status`) !== "joined")
-    .map(({ id, name }) => name || `node ${id}`)
+  return needed(readEnrolments(directory)).find((each) => each.corosync_cluster === cluster)?.witness
 }

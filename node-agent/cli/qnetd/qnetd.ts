@@ -8,8 +8,11 @@ import { authorityOption } from "../witness/authority.ts"
 import { operatorCredentialOption } from "../witness/client.ts"
 import { corosyncFile } from "./corosync-file.ts"
 import { addDevice, removeDevice, updateDevice } from "./device.ts"
+import { install } from "./install.ts"
+import { register } from "./register.ts"
 import { serve } from "./serve.ts"
-import { install, register } from "./setup.ts"
+import { setup } from "./setup/setup.ts"
+import { answerStep } from "./setup/steps.ts"
 import { showStatus } from "./status.ts"
 
 const directoryOption = {
@@ -71,6 +74,17 @@ const algorithmOption = {
   },
 } as const satisfies Options
 
+const sshOption = {
+  "no-ssh": { about: "change only this node, and print what to run on the others" },
+} as const satisfies Options
+
+const nameOption = {
+  name: {
+    value: "NAME",
+    about: "name at the witness (default: the current one, or the name in Corosync's configuration)",
+  },
+} as const satisfies Options
+
 const device = action({
   summary: "add, update or remove the quorum device in Corosync's configuration",
   about:
@@ -92,8 +106,8 @@ const device = action({
       run: ({ values }) => updateDevice(values),
     }),
     remove: action({
-      summary: "remove the quorum device",
-      options: fileOptions,
+      summary: "remove the quorum device, and stop its services on all nodes over root SSH",
+      options: { ...sshOption, ...fileOptions },
       ignoresOtherOptions: true,
       run: ({ values }) => removeDevice(values),
     }),
@@ -112,6 +126,18 @@ client certificates, put their CA there as client-ca.pem.`,
   exitStatus: "0 success; 1 failed, with the reason; 2 usage error.",
   run: ({ values }) => serve(values),
   actions: {
+    setup: action({
+      summary: "give the cluster the witness's vote; run it on one node while all are online",
+      about: `Checks Corosync's options and votes, registers the cluster, and reaches the other nodes as root over SSH. Each
+node posts to the witness once, and checks its route and name servers. The quorum device is added last.
+
+You can interrupt the command and repeat it, also to set up a node that was added later. Without INVITATION it uses
+the saved witness, and with - it reads the invitation from standard input.`,
+      words: ["[INVITATION]"],
+      options: { ...algorithmOption, ...nameOption, ...sshOption, ...authorityOption },
+      examples: ["qnetd setup qbw1.…"],
+      run: ({ words: [invitation], values }) => setup(invitation, values),
+    }),
     register: action({
       summary: "register a Corosync cluster with the witness",
       about:
@@ -120,10 +146,7 @@ client certificates, put their CA there as client-ca.pem.`,
         url: { value: "URL", required: true, about: "address of the witness" },
         ...operatorCredentialOption,
         ...authorityOption,
-        name: {
-          value: "NAME",
-          about: "name at the witness (default: the current one, or the name in Corosync's configuration)",
-        },
+        ...nameOption,
         replace: { about: "replace the cluster's witness, or a newer nodelist at the witness" },
         ...fileOptions,
       },
@@ -132,10 +155,15 @@ client certificates, put their CA there as client-ca.pem.`,
     }),
     device,
     install: action({
-      summary: "store the settings from the token and start the service; run it on every node",
+      summary: "store the settings from the token, start the service and post once; run it on every node",
+      notes: "With - as TOKEN, the token is read from standard input.",
       words: ["TOKEN"],
       options: fileOptions,
       run: ({ words: [token], values }) => install(token, values),
+    }),
+    step: action({
+      summary: "run one step of `setup` on this node; `setup` calls it over SSH",
+      run: () => answerStep(),
     }),
     status: action({
       summary: "show this node's vote, when the witness last answered, and any problems",

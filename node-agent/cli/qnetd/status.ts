@@ -10,12 +10,12 @@ import type { Show } from "../command-line/description.ts"
 const timeout = 5_000
 
 export async function showStatus(socket: string, show: Show): Promise<number> {
-  const clusters = await ask(socket)
+  const clusters = await askService(socket)
   show({ clusters }, () => clusters.flatMap(linesOf))
   return clusters.every(isHealthy) ? exitStatus.done : exitStatus.failed
 }
 
-async function ask(path: string): Promise<readonly ClusterReport[]> {
+export async function askService(path: string): Promise<readonly ClusterReport[]> {
   const socket = connect(path)
   socket.setTimeout(timeout, () => socket.destroy(new Error("timeout")))
   socket.write("status\n")
@@ -30,13 +30,13 @@ async function ask(path: string): Promise<readonly ClusterReport[]> {
   }
 }
 
-function isHealthy({ nodes, problems }: ClusterReport): boolean {
+export function isHealthy({ nodes, problems }: ClusterReport): boolean {
   const isServed = (node: NodeReport): boolean =>
     node.vote === "ack" && node.witness_answered_ms_ago !== undefined && node.witness_failure === undefined
   return problems.length === 0 && nodes.length > 0 && nodes.every(isServed)
 }
 
-function linesOf({ cluster, url, witness, nodes, problems }: ClusterReport): readonly string[] {
+export function linesOf({ cluster, url, witness, nodes, problems }: ClusterReport): readonly string[] {
   return [
     `cluster ${cluster}, witness ${witness} at ${url}`,
     ...(nodes.length === 0 ? [`  ${voteTexts["not-connected"]}`] : nodes.flatMap(nodeLines)),

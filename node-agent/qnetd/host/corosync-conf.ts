@@ -15,6 +15,8 @@ export interface CorosyncNode {
   readonly id: number
   /** The first address if the node has no name. */
   readonly name: string
+  /** `ring0_addr`. */
+  readonly address?: string | undefined
 }
 
 export interface CorosyncConfiguration {
@@ -29,6 +31,7 @@ export interface CorosyncConfiguration {
     readonly nodeVotes: readonly number[]
     readonly deviceVotes: number | undefined
     readonly expectedVotes: number | undefined
+    readonly timeout?: number | undefined
     readonly syncTimeout: number | undefined
   }
 }
@@ -61,6 +64,7 @@ export function readCorosyncConf(text: string): Result<CorosyncConfiguration, st
   const described = nodes.map((node) => ({
     id: Number(node.get("nodeid")),
     name: node.get("name") ?? node.get("ring0_addr") ?? "",
+    address: node.get("ring0_addr"),
   }))
   const wrong = described.find(({ id }) => !Number.isInteger(id) || id < 1 || id > 65_535)
   if (wrong !== undefined) return err(`node ${wrong.name} needs a nodeid from 1 to 65535`)
@@ -76,6 +80,7 @@ export function readCorosyncConf(text: string): Result<CorosyncConfiguration, st
       nodeVotes: nodes.map((node) => Number(node.get("quorum_votes") ?? 1)),
       deviceVotes: numberAt("quorum.device.votes"),
       expectedVotes: numberAt("quorum.expected_votes"),
+      timeout: numberAt("quorum.device.timeout"),
       syncTimeout: numberAt("quorum.device.sync_timeout"),
     },
   })
@@ -106,8 +111,15 @@ export function withDevice(text: string, { algorithm, witness }: DeviceSection):
   const quorum = sectionIn(text, "quorum")
   if (quorum === undefined) return err("there is no quorum section")
   if (deviceIn(text) !== undefined) return err("quorum has a device already; remove it first")
-  const nodes = text.match(/^\s*node\s*\{/gm)?.length ?? 0
-  const conflict = conflictIn(text.slice(quorum.from, quorum.to), nodes, algorithm)
+  if (!/^\s*provider\s*:\s*corosync_votequorum\s*$/m.test(text.slice(quorum.from, quorum.to)))
+    return err("a quorum device needs `provider: corosync_votequorum` in the quorum section")
+  const [, weight] = /^\s*quorum_votes\s*:[ \t]*(?!0*1\s*$)(\S+)/m.exec(text) ?? []
+  if (weight !== undefined)
+    return err(
+      `a node has quorum_votes: ${weight}, but corosync-qdevice needs one vote per node; while all nodes are ` +
+        "online, set quorum_votes: 1 for each",
+    )
+  const conflict = conflictIn(text.slice(quorum.from, quorum.to), nodeCountOf(text), algorithm)
   if (conflict !== undefined) return err(`${conflict}; remove that line from the quorum section first`)
   // With lms, one node and the device have a majority, so the device has one vote less than the nodes.
   const votes = algorithm === "ffsplit" ? "    votes: 1\n" : ""
@@ -129,7 +141,7 @@ function conflictIn(
   const key = ["auto_tie_breaker", "last_man_standing", "allow_downscale"].find(isSet)
   if (key !== undefined) return `Corosync does not start with both ${key} and a quorum device`
   const expected = Number(/^\s*expected_votes\s*:\s*(\d+)/m.exec(quorum)?.[1] ?? 0)
-  if (expected > 0 && (algorithm === "lms" || expected <= nodes))
+  if (expected > 0 && (algorithm === "lms" || expected !== nodes + 1))
     return "expected_votes does not match the votes of the device, and Corosync can calculate it"
   if (algorithm === "lms" && isSet("wait_for_all"))
     return "with lms and wait_for_all, no node takes over the vote from a holder that has failed"
@@ -175,12 +187,16 @@ export function withUpdatedDevice(
   return ok(raisedVersion(`${head.slice(0, start)}${votes}${head.slice(start)}${body}${text.slice(to)}`))
 }
 
-/** Reverts `withDevice`, and raises `config_version` again. */
+/** Reverts `withDevice`, and raises `config_version` again. `two_node` returns only with two nodes. */
 export function withoutDevice(text: string): Result<string, string> {
   const device = deviceIn(text)
   if (device === undefined) return err("quorum has no device")
   const rest = text.slice(0, device.from) + text.slice(device.to)
-  return ok(raisedVersion(rest.replace(/^([ \t]*)# (?=two_node:)/gm, "$1")))
+  return ok(raisedVersion(nodeCountOf(text) === 2 ? rest.replace(/^([ \t]*)# (?=two_node:)/gm, "$1") : rest))
+}
+
+function nodeCountOf(text: string): number {
+  return text.match(/^\s*node\s*\{/gm)?.length ?? 0
 }
 
 function lineEndOf(text: string): string {

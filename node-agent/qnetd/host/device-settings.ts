@@ -45,3 +45,14 @@ export const timeoutTexts: Readonly<Record<TimeoutProblem, string>> = {
     `quorum.device.sync_timeout is below ${syncTimeoutMin}, so a survivor loses quorum until the vote ` +
     `arrives; ${restore}`,
 }
+
+/** That of `quorum.device.timeout`, in milliseconds. */
+const timeoutDefault = 10_000
+
+/** What the service will report about the device's timeouts. A new device has the defaults. */
+export function timeoutFindings({ nodes, device, numbers }: CorosyncConfiguration): readonly string[] {
+  if (device === undefined) return []
+  const partition = { configured: nodes.map(({ id }) => id), algorithm: device.algorithm }
+  const heartbeat = heartbeatShare * (numbers.timeout ?? timeoutDefault)
+  return [...timeoutProblems(partition, heartbeat, numbers.syncTimeout)].map((kind) => timeoutTexts[kind])
+}

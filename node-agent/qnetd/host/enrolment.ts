@@ -6,8 +6,8 @@
  * All nodes share a secret, as they share Corosync's `authkey`. The key of each node is derived from it, so
  * the witness knows the keys of all nodes after one registration.
  */
-import { createHash, createPrivateKey, hkdfSync } from "node:crypto"
-import { mkdirSync, readdirSync, rmSync } from "node:fs"
+import { createHash, createPrivateKey, hkdfSync, randomBytes } from "node:crypto"
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
@@ -15,7 +15,7 @@ import { nameSchema, wholeSchema } from "../../../protocol/witness/schemas.ts"
 import { type NodeKey, readSecret } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 
-const enrolmentSchema = v.object({
+export const enrolmentSchema = v.object({
   format: v.literal(1),
   /** `totem.cluster_name` of corosync.conf. */
   corosync_cluster: v.pipe(v.string(), v.minLength(1), v.maxLength(255)),
@@ -70,6 +70,31 @@ export function writeEnrolment(
   } catch (cause) {
     return err(`${path}: cannot be written: ${reasonOf(cause)}`)
   }
+}
+
+/**
+ * The secret for a new registration. It is stored before the witness learns of it, so that a command that
+ * was interrupted recognizes its own registration when it is repeated.
+ */
+export function pendingSecret(directory: string, corosyncCluster: string): Result<string, string> {
+  const path = pendingPath(directory, corosyncCluster)
+  if (existsSync(path)) return readSecret(path)
+  try {
+    const secret = randomBytes(32).toString("base64url")
+    mkdirSync(directory, { recursive: true, mode: 0o755 })
+    replaceFileNow(path, secret, { mode: 0o400, survives: "replacement" })
+    return ok(secret)
+  } catch (cause) {
+    return err(`${path}: cannot be written: ${reasonOf(cause)}`)
+  }
+}
+
+export function forgetPendingSecret(directory: string, corosyncCluster: string): void {
+  rmSync(pendingPath(directory, corosyncCluster), { force: true })
+}
+
+function pendingPath(directory: string, corosyncCluster: string): string {
+  return join(directory, `${encodeURIComponent(corosyncCluster)}.pending`)
 }
 
 function namesIn(directory: string): readonly string[] {

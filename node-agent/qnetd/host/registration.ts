@@ -1,5 +1,4 @@
 /** Registers a Corosync cluster with a witness: its nodes, each with the key derived from the secret. */
-import { randomBytes } from "node:crypto"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
@@ -25,8 +24,8 @@ export interface CorosyncRegistration {
   readonly version: number
   /** The result of `lookUp`. */
   readonly current: Registered | undefined
-  /** The file of the current registration, whose secret the other nodes know. */
-  readonly known: Enrolment | undefined
+  /** A current registration must have been made with it. */
+  readonly secret: string
 }
 
 const answerSchema = v.object({ witness: v.string(), public_key: v.string() })
@@ -35,15 +34,17 @@ const answerSchema = v.object({ witness: v.string(), public_key: v.string() })
 export async function registerCorosync(
   registration: CorosyncRegistration,
 ): Promise<Result<Enrolment, string>> {
-  const { api, corosync, current, known } = registration
+  const { api, corosync, current, secret } = registration
   const { cluster, url } = api
   // A registration replaces an earlier one of the same name, so no other cluster may have the name.
-  if (current !== undefined && known === undefined)
+  const isOwn = ({ node, public_key: key }: Registered["configuration"]["nodes"][number]): boolean =>
+    key === nodeKeyOf({ secret, cluster }, node).publicKey
+  if (current !== undefined && !current.configuration.nodes.some(isOwn))
     return err(
-      `the witness knows a cluster ${cluster} already. If it is this one, run the command on a node where ` +
-        "`quorumbeat qnetd install` was run; otherwise choose another name with --name",
+      `the witness knows a cluster ${cluster} already. If it is this one, run the command on the node where ` +
+        "it was first run; otherwise choose another name with --name, which needs an unused invitation or " +
+        "the operator credential",
     )
-  const secret = known?.secret ?? randomBytes(32).toString("base64url")
   const nodes = entriesOf({ secret, cluster }, corosync.nodes)
   const version = Math.max(registration.version, (current?.configuration.version ?? 0) + 1)
   const checksum = checksumOf(nodelistOf(idsOf(corosync), corosync.version))
@@ -57,8 +58,9 @@ export async function registerCorosync(
   if (!answer.success)
     return err(`${url}: expected the answer of a witness, found ${put.value.slice(0, 100)}`)
   const { witness, public_key: first } = answer.output
-  const keys = await fetchWitnessKeys(url, first)
-  const public_key = keys.kind === "ok" ? keys.value.newest : first
+  const trusted = api.publicKey ?? first
+  const keys = await fetchWitnessKeys(url, trusted)
+  const public_key = keys.kind === "ok" ? keys.value.newest : trusted
   const names = { corosync_cluster: corosync.cluster, cluster, url }
   return ok({ format: 1, ...names, public_key, witness, version, checksum, secret })
 }
@@ -68,7 +70,7 @@ const registeredSchema = v.object({
   configuration: v.object({
     version: v.number(),
     checksum: v.string(),
-    nodes: v.array(v.object({ node: v.number() })),
+    nodes: v.array(v.object({ node: v.number(), public_key: v.optional(v.string()) })),
     nodelist_changed: v.optional(v.boolean()),
   }),
 })

@@ -34,7 +34,6 @@ const notCommands = [
 const mentions = [
   "node-agent/core/service/coordinator/reasons.ts: fence confirm",
   "node-agent/qnetd/host/enrolment.ts: qnetd register",
-  "node-agent/qnetd/host/registration.ts: qnetd install",
   "protocol/configuration/keys.ts: keygen --witness",
   "protocol/proof-sheet/failover.ts: fence confirm",
   "protocol/proof-sheet/failover.ts: service accept-loss",

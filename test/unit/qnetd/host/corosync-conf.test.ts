@@ -46,8 +46,8 @@ const textOf = (result: ReturnType<typeof withDevice>): string => {
 describe("corosync.conf", () => {
   it("names the cluster and its nodes", () => {
     const nodes = [
-      { id: 1, name: "pve1" },
-      { id: 2, name: "192.0.2.12" },
+      { id: 1, name: "pve1", address: "192.0.2.11" },
+      { id: 2, name: "192.0.2.12", address: "192.0.2.12" },
     ]
     expect(readCorosyncConf(proxmox)).toMatchObject({
       kind: "ok",
@@ -158,4 +158,21 @@ it.each([
   expect(added(line)).toEqual({ kind: "error", error: expect.stringContaining(line.split(":")[0] ?? "") })
   expect(added(`# ${line}`).kind).toBe("ok")
   expect(added(line.replace(/\d/, "0")).kind).toBe("ok")
+})
+
+it.each([
+  ["quorum_votes: 1", "quorum_votes: 2", "quorum_votes: 2"],
+  ["quorum_votes: 1", "quorum_votes: 0", "quorum_votes: 0"],
+  ["quorum_votes: 1", "quorum_votes: 10", "quorum_votes: 10"],
+  ["two_node: 1", "expected_votes: 5", "expected_votes"],
+  ["provider: corosync_votequorum", "", "corosync_votequorum"],
+])("no device is added if %j becomes %j", (line, other, named) => {
+  const added = withDevice(proxmox.replace(line, other), { algorithm: "ffsplit", witness: "w-1" })
+  expect(added).toEqual({ kind: "error", error: expect.stringContaining(named) })
+})
+
+it("two_node does not return to a cluster that has grown", () => {
+  const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit", witness: "w-1" }))
+  const grown = changed.replace("nodelist {\n", "nodelist {\n  node {\n    nodeid: 3\n  }\n")
+  expect(textOf(withoutDevice(grown))).not.toMatch(/^ *two_node/m)
 })

@@ -41,7 +41,7 @@ it("[W20] takes the next key of a witness that is being given another one, if th
     const url = await witness({ registered, keys: { public_key: previous.publicKey, keys } })
     const corosync = { cluster: "office", nodes: [{ id: 1, name: "n1" }], version: undefined }
     const api = { url, cluster: "office", credential: "credential" }
-    return registerCorosync({ api, corosync, version: 1, current: undefined, known: undefined })
+    return registerCorosync({ api, corosync, version: 1, current: undefined, secret: "A".repeat(43) })
   }
   const taken = { kind: "ok", value: { public_key: next.publicKey } }
   expect(await registeredWith([await signed(previous)])).toMatchObject(taken)

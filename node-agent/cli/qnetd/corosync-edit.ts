@@ -1,0 +1,106 @@
+/** Changes Corosync's configuration file by Corosync's and Proxmox's rules, and reloads it. */
+import { spawnSync } from "node:child_process"
+import { mkdirSync, realpathSync, rmdirSync, statSync, utimesSync } from "node:fs"
+import { dirname } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import { codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
+import { replaceFileNow } from "../../host/files/replace.ts"
+import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
+import { readInput } from "../input.ts"
+import { absentNodes, type CorosyncFile, quorumFlags } from "./corosync-file.ts"
+import { failure } from "./failure.ts"
+
+/** `pvecm` holds this directory while it changes the file. Proxmox removes it after two minutes. */
+const proxmoxLock = "/etc/pve/priv/lock/file-corosync_conf"
+/** One per second. */
+const lockAttempts = 10
+
+export function readCorosync(path: string): CorosyncConfiguration {
+  const read = readCorosyncConf(readInput(path))
+  if (read.kind === "error") throw failure(`${path}: ${read.error}`)
+  return read.value
+}
+
+/** Returns whether the file has changed. After an error it has not. */
+export async function editCorosync(
+  { path, isProxmox }: CorosyncFile,
+  change: (text: string) => Result<string, string>,
+): Promise<boolean> {
+  if (isProxmox) await lockProxmox()
+  try {
+    const before = readInput(path)
+    const changed = change(before)
+    if (changed.kind === "error") throw failure(`${path}: ${changed.error}`)
+    if (changed.value !== before) write(path, changed.value)
+    return changed.value !== before
+  } finally {
+    if (isProxmox) rmdirSync(proxmoxLock)
+  }
+}
+
+function write(path: string, text: string): void {
+  try {
+    // The file may contain Corosync's key, so its mode stays.
+    replaceFileNow(realpathSync(path), text, { mode: statSync(path).mode & 0o777, survives: "content" })
+  } catch (cause) {
+    throw failure(`${path}: cannot be written: ${reasonOf(cause)}`)
+  }
+}
+
+async function lockProxmox(): Promise<void> {
+  for (let attempt = 0; attempt < lockAttempts; attempt++) {
+    try {
+      mkdirSync(dirname(proxmoxLock), { recursive: true })
+      mkdirSync(proxmoxLock)
+      return
+    } catch (cause) {
+      if (codeOf(cause) !== "EEXIST")
+        throw failure(
+          `${proxmoxLock}: ${reasonOf(cause)}; /etc/pve is writable only for root, and with quorum`,
+        )
+    }
+    try {
+      // Proxmox takes this as a request to remove the lock if it has expired.
+      utimesSync(proxmoxLock, 0, 0)
+    } catch {
+      // The lock is still valid, or was just released.
+    }
+    await sleep(1_000)
+  }
+  throw failure(`another command is changing corosync.conf (${proxmoxLock}); try again in two minutes`)
+}
+
+/** With a node missing, a change of the votes can take the quorum of the others. */
+export function checkOnline(corosync: CorosyncConfiguration, purpose: string): void {
+  const absent = absentNodes(corosync)
+  if (absent.length > 0)
+    throw failure(
+      `all nodes must be online to ${purpose}, but Corosync does not report ${absent.join(", ")}. Start ` +
+        "Corosync there, or delete a node that is gone permanently. Nothing was changed",
+    )
+}
+
+const optionsByFlag: Readonly<Record<string, string>> = {
+  AutoTieBreaker: "auto_tie_breaker",
+  LastManStanding: "last_man_standing",
+  AllowDownscale: "allow_downscale",
+}
+
+/** Corosync reads these options only when it starts, so the file does not tell. */
+export function checkRunningOptions(): void {
+  const [option] = quorumFlags().flatMap((flag) => optionsByFlag[flag] ?? [])
+  if (option !== undefined)
+    throw failure(
+      `Corosync runs with ${option}, and then ignores a quorum device; remove the option from corosync.conf ` +
+        "and restart Corosync on all nodes",
+    )
+}
+
+/** Makes all nodes reread their files. */
+export function reloadCorosync(): void {
+  const { status, stdout, stderr, error } = spawnSync("corosync-cfgtool", ["-R"], {
+    encoding: "utf8",
+    timeout: 60_000,
+  })
+  if (status !== 0) throw failure(`corosync-cfgtool -R: ${error?.message ?? (stderr || stdout).trim()}`)
+}

@@ -1,0 +1,233 @@
+/**
+ * The steps that `setup` and `device remove` run on each node. Every step can be repeated. Over SSH, the
+ * request is JSON on standard input and the answer is JSON on standard output, so that no secret is in a
+ * command line.
+ */
+import { existsSync } from "node:fs"
+import { delimiter, join } from "node:path"
+import { text as textFrom } from "node:stream/consumers"
+import { setTimeout as sleep } from "node:timers/promises"
+import * as v from "valibot"
+import { ok } from "../../../../protocol/result.ts"
+import { elapsed } from "../../../../protocol/units.ts"
+import { monotonicNow } from "../../../host/kernel/clock.ts"
+import { readCorosyncConf, withDevice, withoutDevice, witnessKey } from "../../../qnetd/host/corosync-conf.ts"
+import { corosyncConfAt } from "../../../qnetd/host/corosync-files.ts"
+import { timeoutFindings } from "../../../qnetd/host/device-settings.ts"
+import { type Enrolment, enrolmentSchema, readEnrolments } from "../../../qnetd/host/enrolment.ts"
+import type { ClusterReport } from "../../../qnetd/host/report.ts"
+import { CommandFailure, exitStatus, printJson, usageFailure } from "../../command.ts"
+import { readInput } from "../../input.ts"
+import { defaultPaths } from "../../paths.ts"
+import { storeAuthority } from "../../witness/authority.ts"
+import { checkOnline, checkRunningOptions, editCorosync, readCorosync } from "../corosync-edit.ts"
+import {
+  corosyncFile,
+  corosyncFileOf,
+  ownAddresses,
+  ownNodeId,
+  quorumFlags,
+  runningValues,
+  showsDevice,
+} from "../corosync-file.ts"
+import { failure } from "../failure.ts"
+import { postOnce, storeEnrolment } from "../install.ts"
+import { hopSchema, hopsTo, textOf } from "../route.ts"
+import { checkSbd } from "../sbd.ts"
+import { deviceService, hasSystemd, ownService, systemctl } from "../services.ts"
+import { askService, isHealthy, linesOf } from "../status.ts"
+
+const algorithm = v.picklist(["ffsplit", "lms"])
+
+const requestSchema = v.variant("step", [
+  v.object({ step: v.literal("identify") }),
+  v.object({ step: v.literal("check"), algorithm }),
+  v.object({ step: v.literal("post"), enrolment: enrolmentSchema, authority: v.optional(v.string()) }),
+  v.object({ step: v.literal("add"), algorithm, witness: v.string() }),
+  v.object({ step: v.literal("start"), witness: v.string() }),
+  v.object({ step: v.literal("remove") }),
+  v.object({ step: v.literal("stop") }),
+])
+
+/** The cluster and node that the caller expects to have reached. */
+const targetSchema = v.object({ cluster: v.string(), node: v.number() })
+
+export const answerSchemas = {
+  identify: v.object({ hasDevice: v.boolean() }),
+  check: v.object({
+    /** The same on all nodes whose files agree, with or without the device. */
+    nodelist: v.string(),
+    /** The one that the device names; undefined without a device. */
+    witness: v.optional(v.string()),
+    addresses: v.array(v.string()),
+    enrolment: v.optional(enrolmentSchema),
+    warnings: v.array(v.string()),
+  }),
+  post: v.object({ milliseconds: v.number(), hops: v.optional(v.array(hopSchema)) }),
+  add: v.object({}),
+  start: v.object({}),
+  remove: v.object({}),
+  stop: v.object({}),
+}
+
+export type StepRequest = v.InferOutput<typeof requestSchema>
+export type Target = v.InferOutput<typeof targetSchema>
+export type StepAnswer<Step extends StepRequest["step"]> = v.InferOutput<(typeof answerSchemas)[Step]>
+
+/** `quorumbeat qnetd step`. */
+export async function answerStep(): Promise<number> {
+  const input = process.stdin.isTTY ? "" : await textFrom(process.stdin)
+  const schema = v.pipe(v.string(), v.parseJson(), v.object({ target: targetSchema, request: requestSchema }))
+  const parsed = v.safeParse(schema, input)
+  if (!parsed.success) throw usageFailure("expected a request of `quorumbeat qnetd setup` on standard input")
+  printJson(await runStep(parsed.output.target, parsed.output.request))
+  return exitStatus.done
+}
+
+export async function runStep(target: Target, request: StepRequest): Promise<object> {
+  const { cluster, node } = target
+  const corosync = readCorosync(corosyncFileOf(undefined).path)
+  if (corosync.cluster !== cluster || ownNodeId(corosync) !== node)
+    throw failure(`the machine at this address is not node ${node} of the cluster ${cluster}`)
+  switch (request.step) {
+    case "identify":
+      return { hasDevice: corosync.device !== undefined || showsDevice() }
+    case "check":
+      return check(request.algorithm)
+    case "post":
+      return post(request.enrolment, node, request.authority)
+    case "add":
+      return setDevice(request)
+    case "start":
+      return start(cluster, request.witness)
+    case "remove":
+      return setDevice(undefined)
+    case "stop":
+      return stop(cluster)
+  }
+}
+
+/** Changes nothing. */
+function check(wanted: v.InferOutput<typeof algorithm>): StepAnswer<"check"> {
+  const { path } = corosyncFileOf(undefined)
+  const corosync = readCorosync(path)
+  const { cluster, nodes, version, device } = corosync
+  checkOnline(corosync, "set up the device")
+  const tried = device ? undefined : withDevice(readInput(path), { algorithm: wanted, witness: undefined })
+  if (tried?.kind === "error") throw failure(`${path}: ${tried.error}`)
+  if (device !== undefined && device.witness === undefined)
+    throw failure(
+      "the cluster has a quorum device that names no witness. If it uses corosync-qnetd, remove it first " +
+        "(`pvecm qdevice remove` or `pcs quorum device remove`); otherwise run `quorumbeat qnetd device update`",
+    )
+  if (device !== undefined && device.algorithm !== wanted)
+    throw failure(
+      `the device has the algorithm ${device.algorithm}; keep it with --algorithm ${device.algorithm}, or first ` +
+        "run `quorumbeat qnetd device remove`",
+    )
+  const [finding] = timeoutFindings(corosync)
+  if (finding !== undefined) throw failure(finding)
+  checkRunningOptions()
+  const folders = [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin"]
+  if (!folders.some((folder) => existsSync(join(folder, deviceService))))
+    throw failure(`the package ${deviceService} is not installed`)
+  if (!hasSystemd())
+    throw failure("systemd is not running; use the actions `register`, `install` and `device add`")
+  // A damaged file is replaced later.
+  const enrolments = readEnrolments(defaultPaths.qnetd)
+  const ids = nodes.map(({ id }) => id).sort((a, b) => a - b)
+  return {
+    nodelist: `${ids.join()} ${version === undefined ? "" : version + (device ? 0n : 1n)}`,
+    witness: device?.witness,
+    addresses: [...ownAddresses()],
+    enrolment:
+      enrolments.kind === "ok"
+        ? enrolments.value.find((each) => each.corosync_cluster === cluster)
+        : undefined,
+    warnings: device ? [] : [...checkSbd()],
+  }
+}
+
+async function post(enrolment: Enrolment, node: number, authority?: string): Promise<StepAnswer<"post">> {
+  if (authority !== undefined && authority !== textOf(defaultPaths.witnessAuthority))
+    storeAuthority(authority)
+  storeEnrolment(enrolment, corosyncFileOf(undefined).path, defaultPaths.qnetd)
+  const { milliseconds, address } = await postOnce(enrolment, node)
+  const report = await reportOf(enrolment.corosync_cluster)
+  systemctl("enable", ownService)
+  if (!isConnected(report) || report?.witness !== enrolment.witness) systemctl("restart", ownService)
+  const hops = await hopsTo(enrolment.url, address)
+  return { milliseconds, hops: hops && [...hops] }
+}
+
+/** On Proxmox the first node changes the file for all, and the others only wait for their copies. */
+async function setDevice(wanted: Parameters<typeof withDevice>[1] | undefined): Promise<object> {
+  await editCorosync(corosyncFileOf(undefined), (text) => {
+    const read = readCorosyncConf(text)
+    if (read.kind === "error") return read
+    if (read.value.device === undefined) return wanted ? withDevice(text, wanted) : ok(text)
+    return wanted ? ok(text) : withoutDevice(text)
+  })
+  const isCopied = (): boolean => {
+    const copy = corosyncConfAt(corosyncFile)
+    return (
+      copy !== undefined && (wanted ? copy.device?.witness === wanted.witness : copy.device === undefined)
+    )
+  }
+  if (!(await becomesTrue(isCopied))) throw failure(`${corosyncFile} did not get the change`)
+  return {}
+}
+
+async function start(cluster: string, witness: string): Promise<object> {
+  const isReloaded = (): boolean => runningValues(cluster).get(`quorum.device.net.${witnessKey}`) === witness
+  if (!(await becomesTrue(isReloaded))) throw failure("Corosync did not reload its file; see its log")
+  let report = await reportOf(cluster)
+  systemctl("enable", deviceService)
+  if (!isConnected(report)) systemctl("restart", deviceService)
+  const hasVote = async (): Promise<boolean> => {
+    report = await reportOf(cluster)
+    return report !== undefined && isHealthy(report) && quorumFlags().includes("Qdevice")
+  }
+  if (await becomesTrue(hasVote)) return {}
+  const status = report ? linesOf(report).map((line) => line.trim()) : [`${ownService} does not answer`]
+  throw failure(`the node has no working vote: ${status.join("; ")}`)
+}
+
+async function stop(cluster: string): Promise<object> {
+  const enrolments = readEnrolments(defaultPaths.qnetd)
+  const servesOthers =
+    enrolments.kind === "ok" && enrolments.value.some((each) => each.corosync_cluster !== cluster)
+  if (!hasSystemd()) throw failure(`systemd is not running; stop ${deviceService} and ${ownService} manually`)
+  // In this order, the witness does not hear of a node that has lost its device.
+  for (const service of servesOthers ? [deviceService] : [ownService, deviceService]) {
+    systemctl("disable", service)
+    systemctl("stop", service)
+  }
+  return {}
+}
+
+function isConnected(report: ClusterReport | undefined): boolean {
+  return report?.nodes.some(({ vote }) => vote !== "not-connected") ?? false
+}
+
+/** Undefined if the service is not running, or does not know the cluster. */
+async function reportOf(cluster: string): Promise<ClusterReport | undefined> {
+  try {
+    return (await askService(defaultPaths.qnetdStatusSocket)).find((each) => each.cluster === cluster)
+  } catch (cause) {
+    if (cause instanceof CommandFailure) return undefined
+    throw cause
+  }
+}
+
+/** In milliseconds. */
+const waitMax = 30_000
+
+async function becomesTrue(condition: () => boolean | Promise<boolean>): Promise<boolean> {
+  const began = monotonicNow()
+  while (!(await condition())) {
+    if (elapsed(began, monotonicNow()) > waitMax) return false
+    await sleep(250)
+  }
+  return true
+}

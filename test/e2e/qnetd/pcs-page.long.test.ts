@@ -1,0 +1,72 @@
+// docs/corosync.md with real pcs, pcsd and Pacemaker, and a witness with a pinned certificate.
+
+import { afterAll, beforeAll, expect, it, vi } from "vitest"
+import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
+import { CorosyncHosts } from "../../support/corosync/hosts.ts"
+import { blocksOf } from "../../support/pages/pages.ts"
+
+vi.setConfig({ testTimeout: 300_000 })
+
+const workplace = await createWorkplace("pcs")
+const hosts = new CorosyncHosts(workplace, "pcs")
+const blocks = blocksOf("docs/corosync.md").filter(({ machines }) => machines.length > 0)
+const [pair, all] = [
+  ["n1", "n2"],
+  ["n1", "n2", "n3"],
+]
+let invitation: string
+let token: string
+
+beforeAll(async () => {
+  await hosts.start()
+  for (const name of [...all, "own"]) await hosts.must(name, "apt install quorumbeat")
+  hosts
+    .of("own")
+    .start("witness", ["/usr/local/bin/quorumbeat", "witness", "serve", "--url", "https://own:8787"])
+  await hosts.startPcs()
+  await hosts.must("own", "until ss -ltn | grep -q :8787; do sleep 0.1; done")
+  invitation = /qbw1\.[\w-]+/.exec(await hosts.must("own", "quorumbeat witness invite"))?.[0] ?? ""
+}, 300_000)
+
+afterAll(async () => {
+  await hosts.machines.remove()
+  removeWorkplace(workplace)
+})
+
+it("without root SSH, setup names the way, and that way keeps quorum", async () => {
+  const logged = hosts.logsOf("n1").split("non-primary").length
+  const refusal = await hosts.on("n1", `quorumbeat qnetd setup ${invitation}`)
+  expect(refusal).toEqual({ status: 1, output: expect.stringMatching(/n2: root cannot log in .* --no-ssh/) })
+  const [first = "", installed] = await hosts.follow(blocks.slice(0, -1), invitation)
+  token = /qbq1[\w-]+/.exec(first)?.[0] ?? ""
+  expect(installed).toContain("the witness answered a post of node 2")
+  await hosts.haveVotes(pair, 3)
+  expect(hosts.logsOf("n1").split("non-primary")).toHaveLength(logged)
+})
+
+it("install fails if its post does", async () => {
+  hosts.of("n2").ip(`route add prohibit ${hosts.of("own").address}`)
+  const outcome = await hosts.on("n2", `echo ${token} | quorumbeat qnetd install -`)
+  hosts.of("n2").ip(`route del prohibit ${hosts.of("own").address}`)
+  expect(outcome).toEqual({ status: 1, output: expect.stringMatching(/a post of node 2 .* failed/) })
+})
+
+it("pcs adds a node as the page says, and not beside the device", async () => {
+  expect((await hosts.on("n1", "pcs cluster node add n3")).output).toContain(
+    "'127.0.0.1' is not known to pcs",
+  )
+  await hosts.allowSsh(...all)
+  await hosts.follow(blocks.slice(-1))
+  await hosts.haveVotes(all, 5)
+  for (const node of all) await hosts.must(node, "quorumbeat qnetd status")
+})
+
+it("the device is removed from every node's file, and an odd number of nodes gets none unasked", async () => {
+  await hosts.must("n3", "quorumbeat qnetd device remove")
+  await hosts.haveVotes(all, 3)
+  for (const node of all)
+    expect(await hosts.must(node, "corosync-quorumtool -s; cat /etc/corosync/corosync.conf")).not.toMatch(
+      /device/,
+    )
+  expect((await hosts.on("n1", "quorumbeat qnetd setup")).output).toContain("need no quorum device")
+})
