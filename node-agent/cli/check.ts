@@ -5,30 +5,34 @@ import { printable } from "../../protocol/printable.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import type { VerdictState } from "../../protocol/verdict.ts"
 import { apiSocketPath, type StatusAnswer } from "../host/control/api/local-api.ts"
+import type { ClusterReport } from "../qnetd/host/report.ts"
 import { agentOption, fetchStatus } from "./agent-client.ts"
 import { print } from "./command.ts"
 import { command } from "./command-line/parse.ts"
+import { askService, serviceOption, serviceSocketHere } from "./qnetd/status.ts"
+import { judgeVote, type VoteVerdict } from "./qnetd/verdict.ts"
 import { judge, reasonsOf } from "./status/verdict.ts"
 
 const results = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const
 type Result = (typeof results)[number]
 
-const resultOf: Readonly<Record<VerdictState, Result>> = {
+const resultOf: Readonly<Record<VerdictState | VoteVerdict["state"], Result>> = {
   healthy: "OK",
   degraded: "WARNING",
   "service-down": "CRITICAL",
   "no-rights": "CRITICAL",
   hangs: "CRITICAL",
+  unknown: "CRITICAL",
 }
 
 export const check = command("check", {
   summary: "report the status to Nagios or Icinga",
   about: `A plugin for Nagios, Icinga, Naemon, Checkmk and Sensu. Prints one line with performance data, then the reasons. Runs as the
-agent's user (sudo).`,
-  options: agentOption,
+agent's user (sudo). On a Corosync node it reports quorum and the third vote.`,
+  options: { ...agentOption, ...serviceOption },
   exitStatus: `0 OK; 1 WARNING, the services are running but something is wrong; 2 CRITICAL, a service is not running, the
   node has no quorum, or the agent is unreachable; 3 UNKNOWN, this user has no permission to query the agent.`,
-  run: async ({ values }) => report(await findings(values["runtime-dir"])),
+  run: async ({ values }) => report(await findings(values["runtime-dir"], serviceSocketHere(values))),
   onWrongUse: (message) => report({ result: "UNKNOWN", lines: [message] }),
 })
 
@@ -44,10 +48,12 @@ interface Findings {
 }
 
 /** Never throws, because Nagios gives every exit status a meaning. */
-async function findings(directory: string): Promise<Findings> {
-  if (!mayAsk(apiSocketPath(directory)))
-    return { result: "UNKNOWN", lines: ["this user has no permission to query the agent"] }
+async function findings(directory: string, qnetdSocket: string | undefined): Promise<Findings> {
+  const asked = qnetdSocket === undefined ? "the agent" : "quorumbeat-qnetd"
+  if (!mayAsk(qnetdSocket ?? apiSocketPath(directory)))
+    return { result: "UNKNOWN", lines: [`this user has no permission to query ${asked}`] }
   try {
+    if (qnetdSocket !== undefined) return voteFindings(await askService(qnetdSocket))
     return findingsIn(await fetchStatus(directory))
   } catch (cause) {
     return { result: "CRITICAL", lines: [printable(reasonOf(cause))] }
@@ -95,6 +101,26 @@ export function findingsIn(answer: StatusAnswer): Findings {
     result: resultOf[verdict.state],
     // Nagios reads what follows a `|` as performance data.
     lines: [`${summary} | ${data.join(" ")}`, ...reasons.map((line) => line.replaceAll("|", "/"))],
+  }
+}
+
+function voteFindings(clusters: readonly ClusterReport[]): Findings {
+  const { state, text, faults } = judgeVote(clusters)
+  const data = clusters.flatMap(({ cluster, nodes }) =>
+    nodes.flatMap(({ members, configured, vote, witness_answered_ms_ago: ago }) => {
+      const prefix = clusters.length > 1 ? `${cluster.replace(/[^\w.-]/g, "_")}_` : ""
+      const all = configured?.length
+      return [
+        ...(members === undefined ? [] : [`'${prefix}nodes'=${members.length};${all}:;;0;${all}`]),
+        `'${prefix}vote'=${vote === "ack" ? 1 : 0};1:;;0;1`,
+        ...(ago === undefined ? [] : [`'${prefix}witness_age'=${secondsOf(ago)}s`]),
+      ]
+    }),
+  )
+  const reasons = faults.map((fault) => printable(fault.text).replaceAll("|", "/"))
+  return {
+    result: resultOf[state],
+    lines: [data.length === 0 ? text : `${text} | ${data.join(" ")}`, ...reasons],
   }
 }
 

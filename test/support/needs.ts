@@ -28,7 +28,14 @@ const withNewSites = ["adding-sites", "new-site", "two-sites-page"]
 
 const corosyncPages = ["proxmox-page", "pcs-page"]
 
-const withCorosync = ["qnetd", "qnetd-heuristics", "qnetd-setup", "qnetd-tls", ...corosyncPages]
+const withCorosync = [
+  "qnetd",
+  "qnetd-heuristics",
+  "qnetd-outage",
+  "qnetd-setup",
+  "qnetd-tls",
+  ...corosyncPages,
+]
 
 const withNamespaces = [
   ...databasePages,
@@ -76,6 +83,7 @@ const withNamespaces = [
     "spare-links",
     "virtual-ips",
   ],
+  "qnetd-outage",
   "qnetd-setup",
   ...corosyncPages,
 ]

@@ -1,6 +1,7 @@
 /** All checks, in the order in which they are printed. */
 import type { Check } from "./check.ts"
 import { clusterChecks } from "./checks/cluster.ts"
+import { corosyncChecks } from "./checks/corosync.ts"
 import { hardwareChecks } from "./checks/hardware.ts"
 import { healthPortCheck } from "./checks/health-ports.ts"
 import { interfaceChecks } from "./checks/interfaces.ts"
@@ -17,6 +18,7 @@ export const groups: Readonly<Record<string, readonly Check[]>> = {
   machine: [...hardwareChecks, ...loadChecks],
   services: [...serviceChecks, healthPortCheck],
   cluster: clusterChecks,
+  corosync: corosyncChecks,
 }
 
 export const checks: readonly Check[] = Object.values(groups).flat()

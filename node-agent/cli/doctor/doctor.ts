@@ -7,8 +7,10 @@ import type { Show } from "../command-line/description.ts"
 import { command, unknownWord } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { defaultPaths } from "../paths.ts"
+import { askService, serviceOption, serviceSocketHere } from "../qnetd/status.ts"
 import { aligned, definitions } from "../table.ts"
 import { type Check, type Finding, resultOf } from "./check.ts"
+import { corosyncChecks, sharedWithCorosync } from "./checks/corosync.ts"
 import { checks, groups } from "./checks.ts"
 import { type Machine, machineAt } from "./machine.ts"
 import { differencesBetween, findingsOfOthers, type NodeFindings } from "./other-nodes.ts"
@@ -23,7 +25,7 @@ export const doctor = command("doctor", {
   summary: "check this machine and its cluster for problems that endanger a failover",
   about: `Checks this machine and its cluster for problems that delay heartbeats, lose frames or endanger the next failover. Each
   finding says why it matters and how to fix it. A check that could not tell is shown as UNKNOWN. Checks that do not apply
-  are skipped. Run it as root, or it sees less.`,
+  are skipped. Run it as root, or it sees less. On a Corosync node it checks the third vote.`,
   options: {
     "before-join": { about: "the machine is not a node yet: check all its network interfaces" },
     all: {
@@ -34,6 +36,7 @@ export const doctor = command("doctor", {
     node: { value: "NAME", about: "name of this node (default: the host name)" },
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory of the agent" },
     ...agentOption,
+    ...serviceOption,
   },
   json: "document",
   examples: ["doctor --only firewall --only links"],
@@ -43,6 +46,13 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
     "0 no check failed; 1 a check failed; 2 usage or configuration error; 3 agent unreachable (--all).",
   async run({ values, show }) {
     const chosen = chosenChecks(values.only)
+    const isAgentMeant = values["before-join"] || values.config !== defaultPaths.config
+    const socket = isAgentMeant ? values["qnetd-socket"] : serviceSocketHere(values)
+    if (socket !== undefined) {
+      if (values.all)
+        throw usageFailure("--all needs the agent; run `quorumbeat doctor` on each Corosync node")
+      return printRows(await corosyncRows(chosen, socket), values.only, show)
+    }
     const node = values["before-join"] ? undefined : nodeIn(values.config, values.node)
     const answer = await fetchStatus(values["runtime-dir"]).catch(agentFailure)
     const agent = answer instanceof CommandFailure ? undefined : answer
@@ -69,11 +79,24 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
         show,
       )
     }
-    const skipped = values.only.filter((id) => !rows.some((row) => row.id === id))
-    show(rows, () => [...skipped.map((id) => `${id} does not apply here`), ...linesOf(rows)])
-    return rows.some(({ verdict }) => verdict === "fail") ? exitStatus.failed : exitStatus.done
+    return printRows(rows, values.only, show)
   },
 })
+
+function printRows(rows: readonly Row[], only: readonly string[], show: Show): number {
+  const skipped = only.filter((id) => !rows.some((row) => row.id === id))
+  show(rows, () => [...skipped.map((id) => `${id} does not apply here`), ...linesOf(rows)])
+  return rows.some(({ verdict }) => verdict === "fail") ? exitStatus.failed : exitStatus.done
+}
+
+async function corosyncRows(chosen: readonly Check[], socket: string): Promise<readonly Row[]> {
+  const corosync = await askService(socket).catch(agentFailure)
+  const known = { node: undefined, agent: undefined, stateDirectory: defaultPaths.qnetdState, corosync }
+  const applying = chosen.filter(
+    (check) => corosyncChecks.includes(check) || sharedWithCorosync.includes(check.id),
+  )
+  return rowsOf(applying, machineAt("/", known))
+}
 
 /** A node that does not answer is treated as a failed check. */
 function printAll(all: readonly NodeFindings[], show: Show): number {

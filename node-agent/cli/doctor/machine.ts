@@ -24,7 +24,9 @@ import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.ts"
 import { http } from "../../host/http/node-http.ts"
+import type { ClusterReport } from "../../qnetd/host/report.ts"
 import { reversePathHere } from "../../resources/ip/check.ts"
+import type { CommandFailure } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
 import { type ProbedPath, pathsOf, probe } from "./paths.ts"
 
@@ -66,6 +68,8 @@ export interface Machine {
   readonly agent: StatusAnswer | undefined
   /** This user has no permission to query the agent. */
   readonly isForbidden?: boolean
+  /** The answer of `quorumbeat qnetd`, or why there is none. Undefined except on a Corosync node. */
+  readonly corosync?: readonly ClusterReport[] | CommandFailure | undefined
 }
 
 /** In ms. */
@@ -76,7 +80,7 @@ const defaultPort = 5405
 
 export function machineAt(
   root: string,
-  known: Pick<Machine, "node" | "agent" | "isForbidden" | "stateDirectory">,
+  known: Pick<Machine, "node" | "agent" | "isForbidden" | "stateDirectory" | "corosync">,
   runtimeDirectory: string = defaultPaths.runtime,
 ): Machine {
   let probed: Promise<readonly ProbedPath[]> | undefined

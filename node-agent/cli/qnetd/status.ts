@@ -1,18 +1,68 @@
-/** `quorumbeat qnetd status`: the state of the service on this node, and any problems. */
+/**
+ * The state of the service on this node, and any problems: `quorumbeat qnetd status`, and `quorumbeat status`
+ * on a Corosync node.
+ */
+import { existsSync, readdirSync } from "node:fs"
 import { connect } from "node:net"
 import { text } from "node:stream/consumers"
-import { reasonOf } from "../../../protocol/result.ts"
+import { codeOf, reasonOf } from "../../../protocol/result.ts"
+import { apiSocketPath } from "../../host/control/api/local-api.ts"
 import { type ClusterReport, type NodeReport, voteTextOf, voteTexts } from "../../qnetd/host/report.ts"
+import { Forbidden } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
-import type { Show } from "../command-line/description.ts"
+import type { Options, Show } from "../command-line/description.ts"
+import { defaultPaths } from "../paths.ts"
+import { faultsOf, judgeVote, voteStatus } from "./verdict.ts"
 
 /** In milliseconds. */
 const timeout = 5_000
+
+/** For the commands that ask the agent on other nodes. */
+export const serviceOption = {
+  "qnetd-socket": {
+    value: "FILE",
+    about: "ask `quorumbeat qnetd` at this socket instead of the agent (default: on Corosync nodes)",
+  },
+} as const satisfies Options
+
+/** The socket of the service if this is a Corosync node and no node of an agent, even if the service is down. */
+export function serviceSocketHere(
+  values: { readonly "qnetd-socket"?: string | undefined; readonly "runtime-dir": string },
+  paths: Readonly<Record<"runtime" | "config" | "qnetd" | "qnetdStatusSocket", string>> = defaultPaths,
+): string | undefined {
+  const { "qnetd-socket": given, "runtime-dir": runtime } = values
+  if (given !== undefined) return given
+  if (runtime !== paths.runtime || existsSync(paths.config) || existsSync(apiSocketPath(runtime)))
+    return undefined
+  return existsSync(paths.qnetdStatusSocket) || hasEnrolment(paths.qnetd)
+    ? paths.qnetdStatusSocket
+    : undefined
+}
+
+function hasEnrolment(directory: string): boolean {
+  try {
+    return readdirSync(directory).some((name) => name.endsWith(".json"))
+  } catch (cause) {
+    return codeOf(cause) === "EACCES"
+  }
+}
 
 export async function showStatus(socket: string, show: Show): Promise<number> {
   const clusters = await askService(socket)
   show({ clusters }, () => clusters.flatMap(linesOf))
   return clusters.every(isHealthy) ? exitStatus.done : exitStatus.failed
+}
+
+/** As `showStatus`, with the verdict and the exit status of `quorumbeat status`. */
+export function showVerdict(clusters: readonly ClusterReport[], show: Show): number {
+  const verdict = judgeVote(clusters)
+  show({ clusters, verdict }, () => [
+    verdict.text,
+    ...verdict.faults.flatMap(({ text, fix }) => [`  ! ${text}`, ...(fix ? [`    -> ${fix}`] : [])]),
+    "",
+    ...clusters.flatMap(stateLines),
+  ])
+  return voteStatus[verdict.state]
 }
 
 export async function askService(path: string): Promise<readonly ClusterReport[]> {
@@ -22,9 +72,10 @@ export async function askService(path: string): Promise<readonly ClusterReport[]
   try {
     return JSON.parse(await text(socket)).clusters
   } catch (cause) {
+    if (codeOf(cause) === "EACCES") throw new Forbidden(path)
     throw new CommandFailure(
       exitStatus.unreachable,
-      `the service does not answer (${reasonOf(cause)}); run this as root, and see ` +
+      `the service does not answer (${reasonOf(cause)}), so this node has no third vote; see ` +
         "`systemctl status quorumbeat-qnetd`",
     )
   }
@@ -36,17 +87,20 @@ export function isHealthy({ nodes, problems }: ClusterReport): boolean {
   return problems.length === 0 && nodes.length > 0 && nodes.every(isServed)
 }
 
-export function linesOf({ cluster, url, witness, nodes, problems }: ClusterReport): readonly string[] {
+export function linesOf(report: ClusterReport): readonly string[] {
+  return [...stateLines(report), ...faultsOf(report).map((fault) => `  ! ${fault.text}`)]
+}
+
+function stateLines({ cluster, url, witness, nodes }: ClusterReport): readonly string[] {
   return [
     `cluster ${cluster}, witness ${witness} at ${url}`,
     ...(nodes.length === 0 ? [`  ${voteTexts["not-connected"]}`] : nodes.flatMap(nodeLines)),
-    ...problems.map((problem) => `  ! ${problem.text}`),
   ]
 }
 
 function nodeLines(report: NodeReport): readonly string[] {
   const { node, algorithm, members, nodelist, witness_nodelist: registered } = report
-  const { witness_answered_ms_ago: ago, witness_failure: failure } = report
+  const { witness_answered_ms_ago: ago } = report
   const answered = ago === undefined ? "has not answered yet" : `answered ${Math.round(ago / 1_000)} s ago`
   return [
     `  node ${node}: ${voteTextOf(report)}`,
@@ -54,6 +108,5 @@ function nodeLines(report: NodeReport): readonly string[] {
       ? []
       : [`    corosync: members ${members.join(",")}; ${nodelist}; ${algorithm}`]),
     `    witness:  ${answered}; ${registered ?? "no nodelist"}`,
-    ...(failure === undefined ? [] : [`  ! the witness does not answer: ${failure}`]),
   ]
 }

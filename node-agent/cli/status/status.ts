@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import { withOneLineTexts } from "../../../protocol/printable.ts"
-import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { command } from "../command-line/parse.ts"
+import { askService, serviceOption, serviceSocketHere, showVerdict } from "../qnetd/status.ts"
 import { formatStatus } from "./screen.ts"
 import { judge, verdictStatus } from "./verdict.ts"
 
@@ -15,32 +15,44 @@ const clearScreen = "\x1b[H\x1b[2J"
 export const status = command("status", {
   summary: "show this node, its quorum, peers and services",
   about: `Shows whether all services are running as they should, what is wrong and how to fix it, and whether the cluster would
-  survive the next failure. Then lists services, nodes, links, sites, quorum and tickets as this node sees them.`,
+  survive the next failure. Then lists services, nodes, links, sites, quorum and tickets as this node sees them.
+  On a Corosync node it shows quorum and the third vote.`,
   options: {
     all: { about: "also show the forecast for each failure, and the kernel facilities in use" },
     watch: { about: "refresh every second until interrupted" },
     ...agentOption,
+    ...serviceOption,
   },
   json: "lines",
   examples: ["status --watch"],
   exitStatus: `0 healthy; 1 degraded: a service is not running, something is wrong, or a failure that the configuration
   should cover would stop a service; 2 no rights: services may not run here; 3 the agent is unreachable, or its real-time
-  process hangs.`,
+  process hangs; on a Corosync node, quorumbeat-qnetd or corosync-qdevice is not running.`,
   async run({ values, show, isJson }) {
-    const showStatus = (answer: StatusAnswer): void =>
-      show({ ...answer, verdict: judge(answer) }, () =>
-        formatStatus(withOneLineTexts(answer), values.all ? "all" : "summary"),
-      )
+    const socket = serviceSocketHere(values)
+    /** Resolves with a function that prints the answer and returns the exit status. */
+    const ask = async (): Promise<() => number> => {
+      if (socket !== undefined) {
+        const clusters = await askService(socket)
+        return () => showVerdict(clusters, show)
+      }
+      const answer = await fetchStatus(values["runtime-dir"])
+      return () => {
+        const verdict = judge(answer)
+        show({ ...answer, verdict }, () =>
+          formatStatus(withOneLineTexts(answer), values.all ? "all" : "summary"),
+        )
+        return verdictStatus[verdict.kind]
+      }
+    }
     while (values.watch) {
-      const answer = await fetchStatus(values["runtime-dir"]).catch(unreachable)
+      const showAnswer = await ask().catch(unreachable)
       if (!isJson) process.stdout.write(clearScreen)
-      if (answer instanceof CommandFailure) print(answer.message)
-      else showStatus(answer)
+      if (showAnswer instanceof CommandFailure) print(showAnswer.message)
+      else showAnswer()
       await sleep(watchInterval)
     }
-    const answer = await fetchStatus(values["runtime-dir"])
-    showStatus(answer)
-    return verdictStatus[judge(answer).kind]
+    return (await ask())()
   },
 })
 

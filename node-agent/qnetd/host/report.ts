@@ -59,6 +59,8 @@ export interface NodeReport {
 export interface Problem {
   readonly kind: keyof typeof problems
   readonly text: string
+  /** The node gets no vote, or two partitions may get one. */
+  readonly severe: boolean
 }
 
 const update =
@@ -87,6 +89,15 @@ const problems = {
     "on another node",
 } as const
 
+const mild: ReadonlySet<Problem["kind"]> = new Set([
+  "timeout-long",
+  "sync-timeout-short",
+  "device-not-restarted",
+  "corosync-conf-unknown",
+  "no-takeover",
+  "nodelist-not-registered",
+] as const)
+
 export function reportOf(view: ClusterView, now: Instant): ClusterReport {
   const { corosync_cluster: cluster, url, witness } = view.enrolment
   const kinds = new Set([
@@ -99,7 +110,7 @@ export function reportOf(view: ClusterView, now: Instant): ClusterReport {
     url,
     witness,
     nodes,
-    problems: [...kinds].map((kind) => ({ kind, text: problems[kind] })),
+    problems: [...kinds].map((kind) => ({ kind, text: problems[kind], severe: !mild.has(kind) })),
   }
 }
 

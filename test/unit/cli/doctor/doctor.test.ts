@@ -715,7 +715,32 @@ const cases: readonly Case[] = [
       },
     }),
   ),
+  { id: "third-vote", finds: "pass", says: /the witness answers/, more: corosyncNode() },
+  { id: "third-vote", finds: "fail", says: /does not answer: timeout/, more: corosyncNode("timeout") },
+  ...(["enabled", "disabled"] as const).map(
+    (state): Case => ({
+      id: "third-vote-at-boot",
+      finds: state === "enabled" ? "pass" : "fail",
+      says: new RegExp(`quorumbeat-qnetd is ${state}`),
+      more: { ...corosyncNode(), ask: async () => `${state}\n` },
+    }),
+  ),
 ]
+
+function corosyncNode(failure?: string): Partial<Machine> {
+  const ring = { members: [1, 2], configured: [1, 2], algorithm: "ffsplit", quorate: true }
+  const lists = { nodelist: "nodelist 1,2", witness_nodelist: "nodelist 1,2" }
+  const vote = {
+    vote: "ack",
+    withdrawn: false,
+    witness_answered_ms_ago: 9,
+    witness_failure: failure,
+  } as const
+  const nodes = [{ node: 1, ...ring, ...lists, ...vote }]
+  return {
+    corosync: [{ cluster: "office", url: "https://witness.example", witness: "w", nodes, problems: [] }],
+  }
+}
 
 describe("quorumbeat doctor", () => {
   it.each(cases)("$id: $finds, $says", async (each) => {

@@ -1,0 +1,44 @@
+/** Checks of a Corosync node that gets its third vote from `quorumbeat qnetd`. */
+import { Forbidden } from "../../agent-client.ts"
+import { CommandFailure } from "../../command.ts"
+import { judgeVote } from "../../qnetd/verdict.ts"
+import { asRoot, type Check, fail, faultsOr, pass, unknown, warn } from "../check.ts"
+
+const units = ["quorumbeat-qnetd", "corosync-qdevice"]
+
+export const corosyncChecks: readonly Check[] = [
+  {
+    id: "third-vote",
+    why: "Without the witness's vote, half of the nodes lose quorum when the other half fails.",
+    find: ({ corosync }) => {
+      if (corosync === undefined) return []
+      if (corosync instanceof Forbidden) return [unknown("this user may not query the service", asRoot)]
+      if (corosync instanceof CommandFailure)
+        return [fail("cannot reach quorumbeat-qnetd", "systemctl start quorumbeat-qnetd")]
+      const { text, faults } = judgeVote(corosync)
+      const findings = faults.map(({ text, fix = "quorumbeat status", severe }) =>
+        (severe ? fail : warn)(text, fix),
+      )
+      return faultsOr(findings, text)
+    },
+  },
+  {
+    id: "third-vote-at-boot",
+    why: "A node that boots alone gets quorum only if both services start with it.",
+    find: async ({ corosync, ask }) => {
+      if (corosync === undefined) return []
+      const findingOf = async (unit: string) => {
+        const state = (await ask("systemctl", "show", "--property=UnitFileState", "--value", unit))?.trim()
+        if (state === undefined)
+          return unknown(`systemd does not answer for ${unit}`, `make ${unit} start at boot`)
+        return state === "enabled"
+          ? pass(`${unit} is enabled`)
+          : fail(`${unit} is ${state || "not installed"}`, `systemctl enable ${unit}`)
+      }
+      return Promise.all(units.map(findingOf))
+    },
+  },
+]
+
+/** The other checks that matter on a node without an agent. */
+export const sharedWithCorosync: readonly string[] = ["time-source", "memory-errors", "disk-space", "journal"]
