@@ -1,5 +1,6 @@
 /** Output, failures and exit statuses shared by all commands. */
 import { printable, printableJson } from "../../protocol/printable.ts"
+import type { Result } from "../../protocol/result.ts"
 
 /** Exit statuses of all commands except `status`, which has its own. */
 export const exitStatus = {
@@ -36,6 +37,12 @@ export function warn(message: string): void {
 
 export function usageFailure(message: string): CommandFailure {
   return new CommandFailure(exitStatus.usage, message)
+}
+
+/** The value, or a failure of the command with the error as its message. */
+export function succeeded<T>(result: Result<T, string>): T {
+  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
+  return result.value
 }
 
 export function print(text: string): void {

@@ -271,6 +271,14 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     return this.#credentials.authorize(credential, readClock())
   }
 
+  /** Makes an invitation that was issued for this cluster one of its credentials. */
+  async admit(invitation: Invitation): Promise<RequestReason | "accepted" | undefined> {
+    if (this.#store.known === undefined) return undefined
+    const refused = this.#credentials.refuseInvitation(invitation)
+    if (refused === undefined) this.#credentials.acceptInvitation(invitation, readClock())
+    return refused ?? "accepted"
+  }
+
   /** Deletes the cluster with its alerts and credentials. Its lease epochs are kept. */
   async remove(): Promise<boolean> {
     const { known } = this.#store

@@ -38,6 +38,16 @@ export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings:
     return describeReach(env, credential)
   })
 
+  app.post("/v1/invitation/accept", async ({ req, env }) => {
+    const credential = bearerOf(req.header("authorization"))
+    const operator = await authorize(env, credential)
+    if (operator.kind === "ok") return refusal("credential-invalid", "it is not an invitation")
+    if (credential === undefined || !(await mayBeInvited(env, operator.error, credential)))
+      return refusal(operator.error)
+    const refused = await accept(env, credential)
+    return refused === undefined ? describeReach(env, credential) : refusal(refused)
+  })
+
   app.use("/v1/invitations/*", async ({ req, env }, next) => {
     const operator = await authorize(env, bearerOf(req.header("authorization")))
     if (operator.kind === "ok") return next()
@@ -113,6 +123,19 @@ export async function register(
   if (configured.kind === "configured") await run(deployment, { kind: "use", ...holder })
   else if (configured.reason === "cluster-exists") await run(deployment, { kind: "release", ...holder })
   return configured
+}
+
+/** Makes an invitation for an existing cluster its credential. Other invitations stay as they are. */
+async function accept(deployment: Deployment, credential: string): Promise<RequestReason | undefined> {
+  const holder = await holderOf(credential)
+  const shown = await run(deployment, { kind: "show", ...holder })
+  if (shown.kind === "error") return shown.error.reason
+  const { cluster, isNamed, state } = shown.value
+  if (cluster === undefined || !isNamed || state === "used") return undefined
+  const outcome = await askCluster(deployment, cluster, async (object) => await object.admit(shown.value))
+  if (outcome !== "accepted") return outcome
+  await run(deployment, { kind: "use", cluster, ...holder })
+  return undefined
 }
 
 async function describeReach(deployment: Deployment, credential: string): Promise<Response> {

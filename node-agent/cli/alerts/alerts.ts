@@ -156,7 +156,7 @@ function request<Answer, const Described extends Options, const Names extends re
     options: { ...options, ...witnessOptions } as Described & typeof witnessOptions,
     json: "document",
     async run({ words, values, show }) {
-      const api = findWitnessHere(values as Values<typeof witnessOptions>)
+      const api = await findWitnessHere(values as Values<typeof witnessOptions>)
       const answer = await ask(api, words, values as Values<Described>)
       // Only errors in rules have line numbers, and for those the first word is the rules file.
       if (answer.kind === "error")

@@ -6,6 +6,7 @@ import type { HistoryAnswer } from "../../host/control/history/answers.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { fetchHistory, fetchStatus } from "../agent-client.ts"
+import { CommandFailure, exitStatus } from "../command.ts"
 import { askNode } from "../questions.ts"
 
 export interface Source {
@@ -20,29 +21,37 @@ export interface Gathered {
   readonly gaps: readonly string[]
 }
 
-/** Nodes of other sites answer too, if they are reachable. */
+/** Nodes of other sites answer too, if they are reachable. Without an agent, the witness must answer. */
 export async function gatherHistory(
-  runtimeDirectory: string,
+  runtimeDirectory: string | undefined,
   since: WallTime,
   witness: WitnessApi | undefined,
 ): Promise<Gathered> {
-  const { status } = await fetchStatus(runtimeDirectory)
-  const own = { name: status.node.name, entries: await fetchHistory(runtimeDirectory, since), gap: undefined }
-  const others = status.peers.map((peer) => askPeer(runtimeDirectory, peer, since))
-  const found = [
-    own,
-    ...(await Promise.all(others)),
-    ...(witness === undefined ? [] : [await askWitness(witness, since)]),
-  ]
+  const [nodes, atWitness] = await Promise.all([
+    runtimeDirectory === undefined ? [] : askNodes(runtimeDirectory, since),
+    witness && askWitness(witness, since),
+  ])
+  if (nodes.length === 0 && atWitness?.hasFailed)
+    throw new CommandFailure(exitStatus.failed, atWitness.gap ?? "")
+  const found = [...nodes, ...(atWitness === undefined ? [] : [atWitness])]
+  const elsewhere =
+    nodes.length === 0 ? ["only the witness was asked; run the command on a node for more"] : []
   return {
     sources: found.map(({ name, entries }) => ({ name, entries })),
-    gaps: found.flatMap(({ gap }) => gap ?? []),
+    gaps: [...found.flatMap(({ gap }) => gap ?? []), ...elsewhere],
   }
 }
 
 interface Found extends Source {
   /** A sentence that says what is missing. */
   readonly gap: string | undefined
+  readonly hasFailed?: true
+}
+
+async function askNodes(runtimeDirectory: string, since: WallTime): Promise<readonly Found[]> {
+  const { status } = await fetchStatus(runtimeDirectory)
+  const own = { name: status.node.name, entries: await fetchHistory(runtimeDirectory, since), gap: undefined }
+  return [own, ...(await Promise.all(status.peers.map((peer) => askPeer(runtimeDirectory, peer, since))))]
 }
 
 async function askPeer(
@@ -68,7 +77,8 @@ interface WitnessEvent {
 
 async function askWitness(api: WitnessApi, since: WallTime): Promise<Found> {
   const answer = await callWitness(api, { method: "GET", path: "/events?limit=1000" })
-  if (answer.kind === "error") return { name: "witness", entries: [], gap: `the witness: ${answer.error}` }
+  if (answer.kind === "error")
+    return { name: "witness", entries: [], gap: `the witness: ${answer.error}`, hasFailed: true }
   const { events, next } = answer.value as {
     readonly events: readonly WitnessEvent[]
     readonly next?: string

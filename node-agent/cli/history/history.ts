@@ -1,19 +1,19 @@
 /** `quorumbeat history`: the history of the cluster as readable text. */
 
 import { oneLine } from "../../../protocol/printable.ts"
-import { agentOption, fetchConfiguration } from "../agent-client.ts"
 import { exitStatus, print } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 import { readPastTime, timeText } from "../time.ts"
-import { authorityOption } from "../witness/authority.ts"
-import { findWitness } from "../witness/client.ts"
 import { gatherHistory } from "./gather.ts"
 import { mergeHistories } from "./merge.ts"
+import { findSources, sourceOptions } from "./sources.ts"
 
 export const history = command("history", {
   summary: "show what happened in the cluster",
   about: `Shows what happened in the cluster, in chronological order. Queries the agents of all nodes through the ring. Each agent
-  keeps its history for weeks. The names in brackets show who recorded an entry.`,
+  keeps its history for weeks. The names in brackets show who recorded an entry.
+
+Also queries the witness if its credential is saved or given. On a computer that is no node, queries only the witness.`,
   options: {
     since: {
       value: "TIME",
@@ -21,24 +21,16 @@ export const history = command("history", {
       about: "start this long ago (30m, 12h, 7d) or at a time (2026-12-01T08:00:00Z)",
     },
     service: { value: "NAME", about: "show only entries about this service, and new memberships" },
-    "credential-file": {
-      value: "FILE",
-      about: "also query the witness, with the operator credential or a credential for this cluster",
-    },
-    ...authorityOption,
-    ...agentOption,
+    ...sourceOptions,
   },
   json: "lines",
   examples: ["history --since 2h --service web"],
   exitStatus:
     "0 success; 2 usage error; 3 agent unreachable. Nodes that do not answer are listed on standard error.",
   async run({ values, show, isJson }) {
-    const { "runtime-dir": runtimeDirectory, "credential-file": file } = values
     const since = readPastTime("--since", values.since)
-    const witness =
-      file === undefined
-        ? undefined
-        : findWitness(await fetchConfiguration(runtimeDirectory), { ...values, "credential-file": file })
+    const { runtimeDirectory, hasWitness, findWitness } = await findSources(values)
+    const witness = hasWitness ? await findWitness() : undefined
     const { sources, gaps } = await gatherHistory(runtimeDirectory, since, witness)
     const { service } = values
     const all = mergeHistories(sources, service)

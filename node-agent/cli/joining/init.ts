@@ -15,13 +15,27 @@ import type { Options, Values } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
 import { exampleConfig } from "../config/example.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
+import { onTerminal } from "../interruption.ts"
 import { configOption, defaultPaths, nodeOption } from "../paths.ts"
+import { authorityOption } from "../witness/authority.ts"
+import { invitationNote, readInvitation } from "../witness/invitation-input.ts"
+import { locationOption } from "../witness/place.ts"
 import { admitOne, inviteDefaults } from "./invite.ts"
-import { createCluster } from "./new-cluster.ts"
+import { createCluster, resumeCluster } from "./new-cluster.ts"
 import { prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
-import { type Answers, askOnTerminal } from "./questions.ts"
+import { type Given, isNewCluster } from "./questions.ts"
 
 const options = {
+  cluster: { value: "NAME", about: "name of the cluster (default: that of the invitation, or main)" },
+  site: { value: "NAME", about: "name of this site (default main)" },
+  link: { value: "ADDRESS", about: "address of this machine for the other nodes, if it has several" },
+  ip: { value: "ADDRESS/PREFIX", about: "virtual IP, or none (the default)" },
+  witness: { value: "URL", about: "without INVITATION: address of the witness, or none (the default)" },
+  "credential-file": { value: "FILE", about: "with --witness: its operator credential, which is not saved" },
+  ...authorityOption,
+  ...locationOption,
+  yes: { about: "create a new cluster without asking, with defaults for the other settings" },
+  "no-wait": { about: "do not wait for the second node; add it later with `quorumbeat invite`" },
   ...configOption,
   ...nodeOption,
   key: { value: "FILE", default: defaultPaths.nodeKey, about: "key of this node" },
@@ -30,11 +44,15 @@ const options = {
   "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
 } as const satisfies Options
 
+type InitValues = Values<typeof options>
+
 export const init = command("init", {
   summary: "prepare this machine as a node of a new cluster",
-  about: `Prepares this machine as a node of a NEW cluster. On a terminal, if none of the files below exist, it asks for the
-  cluster's settings, sets up the first node, and prints the command for the second. Otherwise it creates whichever of these
-  are missing, and changes nothing that exists:
+  about: `Prepares this machine as a node of a NEW cluster. With INVITATION or an option that answers a question, or on a terminal if
+none of the files below exist, it sets up the first node, prints the command for the second, and waits for it. On a terminal
+it asks for the settings that no option gives; otherwise they have their defaults. The command can be repeated.
+
+In all other cases it creates whichever of these are missing, and changes nothing that exists:
 
   1. the key of this node, whose public key belongs in cluster.toml
   2. the ring key, only with --new-ring-key: generate it on the first node and copy it to the others
@@ -43,14 +61,19 @@ export const init = command("init", {
 
 Do NOT run this command on a node that has lost its state directory. Start its agent with an empty one instead. The agent
 then does not vote until any vote that it may have cast has expired.`,
+  words: ["[INVITATION]"],
   options,
-  examples: ["init --node a1 --new-ring-key"],
+  notes: invitationNote,
+  examples: [
+    "init -",
+    "init invitation.txt --cluster office --site berlin --yes --no-wait",
+    "init --node a1 --new-ring-key",
+  ],
   exitStatus: "0 ready to start; 1 more steps are needed, as printed; 2 usage or configuration error.",
-  async run({ values }) {
-    if (mayAsk(values)) {
-      const answers = await askOnTerminal()
-      if (answers !== undefined) return beginCluster(answers, values)
-    }
+  async run({ words: [word], values }) {
+    const given = await givenBy(word, values)
+    if (isAnswered(word, values) || (mayAsk(values) && (await onTerminal(isNewCluster))))
+      return beginCluster(given, values)
     const publicKey = prepareNodeKey(values.key)
     const hasRingKey = prepareRingKey(values["ring-key"], values["new-ring-key"])
     if (!existsSync(values.config)) {
@@ -69,12 +92,7 @@ then does not vote until any vote that it may have cast has expired.`,
     for (const warning of [...hazardWarnings(config, kinds), ...(await addressWarnings(config, self))])
       print(`warning: ${warning}`)
     await prepareState(values["state-dir"], config, self)
-    if (!hasRingKey) return exitStatus.failed
-    print(
-      `node ${self.name} of cluster ${config.name} is ready; start it with \`systemctl start quorumbeat\` or \`quorumbeat agent\``,
-    )
-    if (config.nodes.length === 1) print("to add the second node: quorumbeat invite")
-    return exitStatus.done
+    return hasRingKey ? ready(config, self) : exitStatus.failed
   },
 })
 
@@ -93,29 +111,73 @@ async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise
   ]
 }
 
-/** Asks only on a terminal, and only if nothing is set up yet. */
-function mayAsk(values: Values<typeof options>): boolean {
-  const isTerminal = process.stdin.isTTY && process.stdout.isTTY
+/** Options that answer a question say that this is the first node of a new cluster. */
+function isAnswered(word: string | undefined, values: InitValues): boolean {
+  const { cluster, site, link, ip, witness, yes, "no-wait": noWait } = values
+  return yes || noWait || (word ?? cluster ?? site ?? link ?? ip ?? witness) !== undefined
+}
+
+function isTerminal(): boolean {
+  return process.stdin.isTTY && process.stdout.isTTY
+}
+
+/** Without options, asks only on a terminal, and only if nothing is set up yet. */
+function mayAsk(values: InitValues): boolean {
   return (
-    isTerminal && !values["new-ring-key"] && !existsSync(values.config) && !existsSync(values["ring-key"])
+    isTerminal() && !values["new-ring-key"] && !existsSync(values.config) && !existsSync(values["ring-key"])
   )
 }
 
-/** Sets up the first node, then waits for the second. */
-async function beginCluster(answers: Answers, values: Values<typeof options>): Promise<number> {
+async function givenBy(word: string | undefined, values: InitValues): Promise<Given> {
+  const { cluster, site, link, ip, witness: url, "credential-file": credentialFile } = values
+  if (word !== undefined && (url ?? credentialFile) !== undefined)
+    throw usageFailure("an invitation cannot be combined with --witness or --credential-file")
+  if ((url !== undefined && url !== "none") !== (credentialFile !== undefined))
+    throw usageFailure("--witness URL and --credential-file FILE are needed together")
+  const authorityFile = values["witness-ca"]
+  const withOperator = url === undefined || credentialFile === undefined ? undefined : { url, credentialFile }
+  const witness = word === undefined ? withOperator : { invitation: await readInvitation(word) }
+  return {
+    ...(cluster !== undefined && { cluster }),
+    ...(site !== undefined && { site }),
+    ...(link !== undefined && { link: link.replace(/^\[(.*)\]$/, "$1") }),
+    ...(ip !== undefined && { address: ip === "none" ? undefined : ip }),
+    ...((word ?? url) !== undefined && { witness: witness && { ...witness, authorityFile } }),
+  }
+}
+
+/** Sets up the first node, then waits for the second. Repeating it completes an interrupted run. */
+async function beginCluster(given: Given, values: InitValues): Promise<number> {
   const name = values.node ?? hostname().split(".")[0] ?? "a1"
-  const publicKey = prepareNodeKey(values.key)
-  const changed = await createCluster(answers, { name, publicKey, configFile: values.config })
-  prepareRingKey(values["ring-key"], true, true)
-  const config = readConfiguration(values.config)
+  const { config: configFile, key: keyFile, location, "witness-ca": authorityFile } = values
+  const changed = existsSync(configFile)
+    ? resumeCluster(given, configFile)
+    : await createCluster(given, {
+        name,
+        keyFile,
+        configFile,
+        location,
+        authorityFile,
+        mayAsk: isTerminal() && !values.yes,
+      })
+  const config = readConfiguration(configFile)
   const self = findSelf(config, name)
+  // Such a node may have voted, so a missing state directory must not be marked as fresh.
+  if (config.nodes.length > 1) {
+    print(`node ${self.name} of cluster ${config.name} is already set up; nothing has changed`)
+    return exitStatus.done
+  }
+  prepareRingKey(values["ring-key"], true, true)
   await prepareState(values["state-dir"], config, self)
-  return admitOne({
-    self,
-    configFile: values.config,
-    ringKeyFile: values["ring-key"],
-    runtimeDirectory: defaultPaths.runtime,
-    ...inviteDefaults,
-    changed,
-  })
+  if (values["no-wait"]) return ready(config, self)
+  const files = { configFile, ringKeyFile: values["ring-key"], runtimeDirectory: defaultPaths.runtime }
+  return admitOne({ self, ...files, ...inviteDefaults, changed, authorityFile })
+}
+
+function ready(config: ClusterConfig, self: NodeConfig): number {
+  print(
+    `node ${self.name} of cluster ${config.name} is ready; start it with \`systemctl start quorumbeat\` or \`quorumbeat agent\``,
+  )
+  if (config.nodes.length === 1) print("to add the second node: quorumbeat invite")
+  return exitStatus.done
 }

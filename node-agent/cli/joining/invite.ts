@@ -2,16 +2,19 @@
 
 import { randomBytes } from "node:crypto"
 import packageJson from "../../../package.json" with { type: "json" }
+import { urlAt } from "../../../protocol/configuration/change/change.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { invitePort } from "../../../protocol/configuration/ports.ts"
 import { err, ok, reasonOf } from "../../../protocol/result.ts"
+import { siteId } from "../../../protocol/units.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { type CodeKeys, readCode } from "../../host/joining/code.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
 import { type Host, JoinServer, tokenIdentity } from "../../host/joining/server.ts"
 import { writeToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
+import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
@@ -19,9 +22,11 @@ import { command } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { confirmed } from "../operator/action.ts"
 import { configOption, defaultPaths, nodeOption } from "../paths.ts"
-import { authorityOption, authorityText } from "../witness/authority.ts"
+import { authorityOption, authorityText, trustAuthority } from "../witness/authority.ts"
+import { savedOnNode } from "../witness/saved.ts"
 import { type ClusterFiles, NewCluster, RunningCluster } from "./clusters.ts"
 import { CodeEntry, canType } from "./code-entry.ts"
+import { registerSaved } from "./new-cluster.ts"
 import { Paths } from "./paths.ts"
 import { failure } from "./reachability.ts"
 import { refusalOfReplacement } from "./replacement.ts"
@@ -109,7 +114,7 @@ If an agent is running here, the node is added to the running cluster. Otherwise
       wans: values.wan,
       port: values.port,
       minutes: values.minutes,
-      changed: async () => undefined,
+      changed: (next) => registerSaved(next, values.config),
       code: keys?.value,
       authorityFile: values["witness-ca"],
     })
@@ -155,6 +160,8 @@ export async function admitOne(invite: Invite): Promise<number> {
   const [link] = self.links
   if (link === undefined) throw usageFailure(`node ${self.name} has no link`)
   const witnessAuthority = authorityText(invite.authorityFile)
+  trustAuthority(invite.authorityFile)
+  const witnessCredential = savedOnNode(config, invite.configFile)?.credential
   const site = invite.site ?? self.site
   const paths = new Paths({ self, site, runtimeDirectory: isRunning ? invite.runtimeDirectory : undefined })
   await prepareSite(invite, config, paths, isRunning)
@@ -189,7 +196,14 @@ export async function admitOne(invite: Invite): Promise<number> {
         isReplacement: replaced !== undefined,
         invitedTo: site,
         paths: replaced === undefined ? paths.list(config) : [],
+        witness: config.witness && {
+          ...config.witness,
+          url: urlAt(config, siteId(site)),
+          authority: witnessAuthority,
+        },
       }),
+      reachesWitness: async () =>
+        (await fetchWitnessKeys(urlAt(config, self.site), config.witness?.publicKey)).kind === "ok",
       arrived: () => cluster.arrived(),
       testPath: (index, to) => paths.test(config, index, to),
       admit: async (node: NewNode) => {
@@ -199,7 +213,9 @@ export async function admitOne(invite: Invite): Promise<number> {
         // The machine may be interrupted and come again, and must then find its own key in the welcome.
         const next = admitted.kind === "ok" ? readEditedText(admitted.value.configuration) : admitted
         if (next.kind === "ok") config = next.value
-        return admitted.kind === "ok" ? ok({ ...admitted.value, witnessAuthority }) : admitted
+        return admitted.kind === "ok"
+          ? ok({ ...admitted.value, witnessAuthority, witnessCredential })
+          : admitted
       },
     }
     let entry: CodeEntry | undefined

@@ -4,7 +4,8 @@ import { existsSync, mkdirSync } from "node:fs"
 import { hostname } from "node:os"
 import { dirname, resolve } from "node:path"
 import packageJson from "../../../package.json" with { type: "json" }
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { urlAt } from "../../../protocol/configuration/change/change.ts"
+import { siteId } from "../../../protocol/units.ts"
 import { commonVersion, protocolVersions } from "../../../protocol/version.ts"
 import { fileWithKey } from "../../host/files/node-key-files.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
@@ -21,7 +22,8 @@ import { command } from "../command-line/parse.ts"
 import { findSelf, nodeOfHost } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { defaultPaths } from "../paths.ts"
-import { authorityFile, storeAuthority, trustAuthority } from "../witness/authority.ts"
+import { authorityFile, storeAuthority, trustAuthority, trustCertificates } from "../witness/authority.ts"
+import { nodeFile, saveWitness } from "../witness/saved.ts"
 import { beInvited } from "./be-invited.ts"
 import { prepareNodeKey, prepareState } from "./node-files.ts"
 import { failure, testedAddresses, valueFrom } from "./reachability.ts"
@@ -41,8 +43,8 @@ then, \`quorumbeat discover\` finds this machine.
 
 Before anything changes, the command checks versions, names and clocks, that this machine has the addresses of --link and
 none of the cluster's virtual IPs, and that full-size datagrams arrive in both directions, over each link and between this
-machine and each node of other sites. It also copies the witness's private CA from the inviting node, and warns if this
-machine cannot reach the witness.`,
+machine and each node of other sites. It refuses to join if the inviting node reaches the witness and this machine does not.
+The witness's private CA and the cluster's credential are copied from the inviting node.`,
   words: ["[TOKEN]"],
   options: {
     node: { value: "NAME", about: "name of this node (default: the host name)" },
@@ -68,6 +70,7 @@ machine cannot reach the witness.`,
       about: "private CA of the witness to write, if the inviting node has one and the file is missing",
     },
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
+    "ignore-witness": { about: "join even if only this machine cannot reach the witness" },
     "show-name": { about: "without TOKEN: let `quorumbeat discover` show the name of this machine" },
   },
   exitStatus: "0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 usage error.",
@@ -100,13 +103,19 @@ machine cannot reach the witness.`,
       isKnown,
     })
     if (site === (welcome.invitedTo ?? welcome.site)) await refuseOwnAddresses(name, welcome.virtualIps ?? [])
+    const fault = welcome.witness && (await testWitness(welcome.witness, values["witness-ca"]))
+    if (fault !== undefined) await judgeWitnessFault(fault, caller, welcome.node, values["ignore-witness"])
     const publicKey = prepareNodeKey(values.key)
     const admission = valueFrom(await caller.join({ name, site, ...addresses, publicKey }))
     const config = valueFrom(readEditedText(admission.configuration))
     writeRingKeys(admission, values["ring-key"])
-    const { witnessAuthority } = admission
+    const { witnessAuthority, witnessCredential: credential } = admission
     if (witnessAuthority !== undefined && !existsSync(values["witness-ca"]))
       storeAuthority(witnessAuthority, values["witness-ca"])
+    if (credential !== undefined && config.witness !== undefined)
+      print(
+        `${saveWitness({ ...config.witness, credential, cluster: config.name }, nodeFile(values.config))}: written`,
+      )
     // Without a record, a node that joins a running cluster waits before it votes.
     mkdirSync(values["state-dir"], { recursive: true, mode: 0o700 })
     if (admission.isNew || admission.isNewSite)
@@ -115,7 +124,14 @@ machine cannot reach the witness.`,
     replaceFileNow(values.config, admission.configuration, { mode: 0o644, survives: "replacement" })
     print(`${values.config}, ${values["ring-key"]}: written`)
     await caller.joined(name)
-    await checkWitness(config, site, values["witness-ca"])
+    // A node before 0.3.0 names the witness only in the configuration.
+    if (welcome.witness === undefined && config.witness !== undefined) {
+      const late = await testWitness(
+        { ...config.witness, url: urlAt(config, siteId(site)) },
+        values["witness-ca"],
+      )
+      if (late !== undefined) print(`witness     WARNING: ${late}`)
+    }
     const isNamedLikeHost = nodeOfHost(config, hostname())?.name === name
     const naming = isNamedLikeHost
       ? ""
@@ -186,19 +202,33 @@ function checkWelcome(
   )
 }
 
-/** Only a warning, because a node must be able to join while the witness is down. */
-async function checkWitness(
-  { witness, sites }: ClusterConfig,
-  site: string,
-  authority: string,
+/** Returns why this machine cannot use the witness, if it cannot. */
+async function testWitness(
+  { url, publicKey, authority }: NonNullable<Welcome["witness"]>,
+  authorityFile: string,
+): Promise<string | undefined> {
+  if (existsSync(authorityFile)) trustAuthority(authorityFile)
+  else if (authority !== undefined) trustCertificates([authority])
+  const keys = await fetchWitnessKeys(url, publicKey)
+  if (keys.kind === "error") return keys.error
+  print(`witness     ok: this machine reaches ${url}`)
+  return undefined
+}
+
+/** Refuses only if the fault is this machine's, because a node must be able to join while the witness is down. */
+async function judgeWitnessFault(
+  fault: string,
+  caller: Caller,
+  node: string,
+  isIgnored: boolean,
 ): Promise<void> {
-  if (witness === undefined) return
-  const url = sites.find(({ name }) => name === site)?.witnessUrl ?? witness.url
-  if (existsSync(authority)) trustAuthority(authority)
-  const keys = await fetchWitnessKeys(url, witness.publicKey)
-  print(
-    keys.kind === "ok" ? `witness     ok: this machine reaches ${url}` : `witness     WARNING: ${keys.error}`,
-  )
+  const there = isIgnored ? undefined : await caller.witness()
+  if (there?.kind === "ok" && there.value.isReached)
+    throw failure(
+      `${node} reaches the witness, but this machine does not, so it could not take over alone: ${fault}. ` +
+        "Correct this and repeat the command, or add --ignore-witness",
+    )
+  print(`witness     WARNING: ${fault}`)
 }
 
 function writeRingKeys({ ringKey, companions = {} }: Admission, ringKeyFile: string): void {

@@ -1,96 +1,226 @@
-/** Creates a cluster from the operator's answers, with this machine as its first node. */
+/**
+ * Creates a cluster from the operator's answers, with this machine as its first node. The witness learns of
+ * the cluster before `cluster.toml` is written, so a cluster that has the file is registered.
+ */
 
 import { mkdirSync } from "node:fs"
 import { dirname } from "node:path"
+import * as v from "valibot"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { Result } from "../../../protocol/result.ts"
 import { createFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
+import { ownAddresses } from "../../host/kernel/machine-addresses.ts"
+import { callWitness, type WitnessAccess } from "../../host/witness/api.ts"
+import { fetchReach } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { kinds } from "../../resources/kinds.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
-import { newClusterText } from "../config/text/cluster-text.ts"
-import { refuseHazards } from "../config/this-node.ts"
+import { CommandFailure, exitStatus, print, succeeded, usageFailure } from "../command.ts"
+import { newClusterText, withVersion } from "../config/text/cluster-text.ts"
+import { readConfiguration, refuseHazards } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { readSecretInput } from "../input.ts"
 import { onTerminal } from "../interruption.ts"
 import { authorityText, storeAuthority, trustAuthority } from "../witness/authority.ts"
-import { type Answers, askAgain } from "./questions.ts"
+import { warnOfPlace } from "../witness/place.ts"
+import { isSameUrl, nodeFile, savedOnNode, saveWitness } from "../witness/saved.ts"
+import { prepareNodeKey } from "./node-files.ts"
+import {
+  type Answers,
+  type Ask,
+  askAgain,
+  askFor,
+  checkGiven,
+  type Given,
+  type WitnessAnswers,
+  withDefaults,
+} from "./questions.ts"
 
 export interface FirstNode {
   readonly name: string
-  readonly publicKey: string
+  readonly keyFile: string
   readonly configFile: string
+  /** The region of the cluster's witness. */
+  readonly location: string | undefined
+  /** The private CA for a witness that is named at a prompt. */
+  readonly authorityFile: string | undefined
+  readonly mayAsk: boolean
 }
 
+/** Registers a configuration with the witness, if the cluster has one. */
 type Register = (config: ClusterConfig) => Promise<void>
 
+/** A failure that other answers about the witness may correct. */
+class WitnessFailure extends CommandFailure {}
+
 /**
- * Writes `cluster.toml`. Returns a function that registers a configuration with the witness, if any. If the
- * witness cannot be used, the questions about it are asked again, so that the other answers are not lost.
+ * Writes `cluster.toml`. No answer is lost: after a failure, the questions that may have caused it are asked
+ * again, and a command that gives up prints the answers as options.
  */
-export async function createCluster(answers: Answers, node: FirstNode): Promise<Register> {
-  const { witness } = answers
+export async function createCluster(options: Given, node: FirstNode): Promise<Register> {
+  const own = ownAddresses()
+  checkGiven(options, own)
+  const given = await withInvitedName(options)
+  if (!node.mayAsk) return create(withDefaults(given, own), node)
+  const first = await onTerminal((ask) => askFor(ask, own, given))
+  let answers: Answers = {
+    ...first,
+    witness: first.witness && { authorityFile: node.authorityFile, ...first.witness },
+  }
   try {
-    return await create(answers, node)
+    for (;;) {
+      try {
+        return await create(answers, node)
+      } catch (cause) {
+        if (!(cause instanceof CommandFailure)) throw cause
+        print(`${cause.message}\n\nCorrect the problem or an answer to try again. Press Ctrl-C to cancel.`)
+        answers = await onTerminal((ask) => corrected(ask, answers, cause))
+      }
+    }
   } catch (cause) {
-    if (witness === undefined || !(cause instanceof WitnessFailure)) throw cause
-    print(cause.message)
-    return createCluster({ ...answers, witness: await onTerminal((ask) => askAgain(ask, witness)) }, node)
+    print(`to continue with these answers: quorumbeat init ${optionsFor(answers)}`)
+    throw cause
   }
 }
 
-class WitnessFailure extends CommandFailure {}
+/** For a machine that already has `cluster.toml`. Fails if the options describe another cluster. */
+export function resumeCluster(given: Given, configFile: string): Register {
+  const existing = readConfiguration(configFile)
+  const { name, sites, witness } = existing
+  const differs = (what: string): CommandFailure =>
+    usageFailure(`${configFile} exists, and ${what}; \`quorumbeat init\` changes no existing cluster`)
+  if ((given.cluster ?? name) !== name) throw differs(`is that of cluster ${name}`)
+  if (given.site !== undefined && sites.every((site) => site.name !== given.site))
+    throw differs(`has no site ${given.site}`)
+  checkAddresses(given, existing, differs)
+  const wanted = given.witness
+  if (wanted === undefined) return (config) => registerSaved(config, configFile)
+  if (witness === undefined) throw differs("has no witness, which `quorumbeat witness add INVITATION` adds")
+  const access = accessOf(wanted)
+  if (!isSameUrl(witness.url, access.url)) throw differs(`has the witness ${witness.url}`)
+  return async (config) => void succeeded(await registerCluster({ ...access, ...witness }, config))
+}
 
-async function atWitness<T>(step: () => Promise<Result<T, string>>): Promise<T> {
+/** Registers with the credential that this node keeps. Without one, the agents do it once they run. */
+export async function registerSaved(config: ClusterConfig, configFile: string): Promise<void> {
+  const saved = savedOnNode(config, configFile)
+  if (saved !== undefined) succeeded(await registerCluster(saved, config))
+}
+
+function checkAddresses(
+  { link, address }: Given,
+  config: ClusterConfig,
+  differs: (what: string) => Error,
+): void {
+  if (link !== undefined && !config.nodes.some(({ links }) => links.some(({ host }) => host === link)))
+    throw differs(`has no link ${link}`)
+  const ips = config.sites.flatMap(({ name }) => virtualIpsAt(config, name, kinds))
+  if (address !== undefined && !ips.some((ip) => ip.address.split("/")[0] === address.split("/")[0]))
+    throw differs(`has no virtual IP ${address}`)
+}
+
+/** Checks an invitation before any question is asked. It may already belong to a cluster. */
+async function withInvitedName(given: Given): Promise<Given> {
+  if (given.witness === undefined || !("invitation" in given.witness)) return given
+  const { clusters, invitation } = succeeded(await fetchReach(accessOf(given.witness)))
+  const cluster = clusters[0] ?? invitation?.cluster
+  if (cluster === undefined) return given
+  if ((given.cluster ?? cluster) !== cluster)
+    throw usageFailure(
+      `the invitation belongs to cluster ${cluster}; \`quorumbeat witness invite\` prints another`,
+    )
+  return { ...given, cluster }
+}
+
+async function create(
+  { cluster, site, link, address, witness }: Answers,
+  first: FirstNode,
+): Promise<Register> {
+  const { name, configFile, location } = first
+  const publicKey = prepareNodeKey(first.keyFile)
+  const access = witness && (await atWitness(() => reach(witness)))
+  const node = { name, site, links: [link], wan: undefined, publicKey }
+  const version =
+    access === undefined ? 1 : await atWitness(() => freeVersion({ ...access, cluster }, publicKey))
+  const text = withVersion(newClusterText({ name: cluster, node, address, witness: access }), version)
+  const config = succeeded(readEditedText(text))
+  refuseHazards(config)
+  await refuseOwnAddresses(name, virtualIpsAt(config, site, kinds))
+  if (access !== undefined)
+    warnOfPlace(await atWitness(async () => succeeded(await registerCluster(access, config, { location }))), {
+      location,
+    })
+  const authority = witness?.authorityFile && authorityText(witness.authorityFile)
+  if (authority) storeAuthority(authority)
+  if (access !== undefined && witness !== undefined && "invitation" in witness)
+    print(`${saveWitness({ ...access, cluster }, nodeFile(configFile))}: written`)
+  mkdirSync(dirname(configFile), { recursive: true })
+  createFileNow(configFile, text, 0o644)
+  print(`${configFile}: written`)
+  return async (next) => void (access && succeeded(await registerCluster(access, next)))
+}
+
+/** Also makes this process trust the witness's private CA. */
+function accessOf(witness: WitnessAnswers): WitnessAccess {
+  trustAuthority(witness.authorityFile)
+  if ("invitation" in witness) return witness.invitation
+  return { url: witness.url, credential: readSecretInput(witness.credentialFile) }
+}
+
+async function reach(witness: WitnessAnswers): Promise<WitnessAccess & { readonly publicKey: string }> {
+  const access = accessOf(witness)
+  return { ...access, publicKey: succeeded(await fetchWitnessKeys(access.url, access.publicKey)).newest }
+}
+
+const registeredSchema = v.object({
+  configuration: v.object({ version: v.number(), nodes: v.array(v.object({ public_key: v.string() })) }),
+})
+
+/** An interrupted run may have registered other answers, which only a higher version replaces. */
+async function freeVersion(access: WitnessAccess, nodeKey: string): Promise<number> {
+  const answer = await callWitness(access, { method: "GET", path: "" })
+  const known = v.safeParse(registeredSchema, answer.kind === "ok" ? answer.value : undefined)
+  // If the witness does have such a cluster, it refuses version 1.
+  if (!known.success) return 1
+  const { version, nodes } = known.output.configuration
+  if (nodes.every(({ public_key: key }) => key === nodeKey)) return version + 1
+  throw new CommandFailure(
+    exitStatus.failed,
+    `the witness already has a cluster of this name, with other nodes; to add this machine to it, run \`quorumbeat invite\` on one of them`,
+  )
+}
+
+async function atWitness<T>(step: () => Promise<T>): Promise<T> {
   try {
-    return needed(await step())
+    return await step()
   } catch (cause) {
     throw cause instanceof CommandFailure ? new WitnessFailure(cause.status, cause.message) : cause
   }
 }
 
-async function create(
-  { cluster, site, link, address, witness }: Answers,
-  { name, publicKey, configFile }: FirstNode,
-): Promise<Register> {
-  const node = { name, site, links: [link], wan: undefined, publicKey }
-  const register: Register = async (config) => {
-    if (witness === undefined) return
-    await atWitness(() =>
-      registerCluster({
-        config,
-        url: undefined,
-        credential: readSecretInput(witness.credentialFile),
-        place: {},
-      }),
-    )
-  }
-  const keys =
-    witness &&
-    (await atWitness(() => {
-      trustAuthority(witness.authorityFile)
-      return fetchWitnessKeys(witness.url)
-    }))
-  const text = newClusterText({
-    ...{ name: cluster, node, address },
-    witness: witness && keys && { url: witness.url, publicKey: keys.newest },
-  })
-  const config = needed(readEditedText(text))
-  refuseHazards(config)
-  await refuseOwnAddresses(name, virtualIpsAt(config, site, kinds))
-  await register(config)
-  const authority = witness?.authorityFile && authorityText(witness.authorityFile)
-  if (authority) storeAuthority(authority)
-  mkdirSync(dirname(configFile), { recursive: true })
-  createFileNow(configFile, text, 0o644)
-  print(`${configFile}: written`)
-  return register
+async function corrected(ask: Ask, answers: Answers, cause: CommandFailure): Promise<Answers> {
+  const { cluster: _, ...others } = answers
+  const { witness } = answers
+  if (!(cause instanceof WitnessFailure) || witness === undefined)
+    return askFor(ask, ownAddresses(), { witness }, answers)
+  const isAboutName = /cluster of this name|belongs to cluster|stored version/.test(cause.message)
+  const named = isAboutName ? await askFor(ask, ownAddresses(), others, answers) : answers
+  return named.cluster === answers.cluster ? { ...answers, witness: await askAgain(ask, witness) } : named
 }
 
-function needed<T>(result: Result<T, string>): T {
-  if (result.kind === "ok") return result.value
-  throw new CommandFailure(exitStatus.failed, result.error)
+/** Leaves out the invitation, which is a secret. */
+function optionsFor({ cluster, site, link, address = "none", witness }: Answers): string {
+  const quoted = (text: string): string =>
+    /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+  const source =
+    witness === undefined
+      ? ["--witness", "none"]
+      : "invitation" in witness
+        ? ["INVITATION"]
+        : ["--witness", witness.url, "--credential-file", witness.credentialFile]
+  const authority = witness?.authorityFile === undefined ? [] : ["--witness-ca", witness.authorityFile]
+  return [...source, ...authority, "--cluster", cluster, "--site", site, "--link", link, "--ip", address]
+    .map(quoted)
+    .join(" ")
 }

@@ -4,12 +4,11 @@ import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { callWitness } from "../../host/witness/api.ts"
-import { agentOption, fetchConfiguration } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 import { gatherHistory } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
-import { credentialOptions, findWitness, readCredential } from "../witness/client.ts"
+import { findSources, sourceOptions } from "../history/sources.ts"
 import { type ReportedIncident, reportText } from "./markdown.ts"
 
 /** The report covers this much time before and after the incident. */
@@ -20,13 +19,12 @@ export const report = command("report", {
   about: `Prints a report about an incident as Markdown: what happened before and during it, which alerts were sent, and why others
 were not. INCIDENT is its id, as \`quorumbeat alerts list\` shows it.`,
   words: ["INCIDENT"],
-  options: { ...credentialOptions, ...agentOption },
-  examples: ["report 3f2a --credential-file operator.credential >incident.md"],
+  options: sourceOptions,
+  examples: ["report 3f2a >incident.md"],
   exitStatus: "0 success; 1 failed, with the reason; 2 usage error; 3 agent unreachable.",
   async run({ words: [id], values }) {
-    const runtimeDirectory = values["runtime-dir"]
-    const credential = readCredential(values)
-    const api = findWitness(await fetchConfiguration(runtimeDirectory), values, credential)
+    const { runtimeDirectory, findWitness } = await findSources(values)
+    const api = await findWitness()
     const path = `/alerts/incidents/${encodeURIComponent(id)}`
     const answer = await callWitness(api, { method: "GET", path })
     if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)

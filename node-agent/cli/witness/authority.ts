@@ -27,10 +27,17 @@ export function authorityFile(file: string | undefined): string | undefined {
 /** Makes this process trust the private CA too. */
 export function trustAuthority(file: string | undefined): void {
   const path = authorityFile(file)
-  if (path === undefined) return
+  if (path !== undefined) trustCertificates(authoritiesIn(path))
+}
+
+/** Each text has one or more certificates as PEM. */
+export function trustCertificates(texts: readonly string[]): void {
+  const certificates = texts.flatMap(
+    (text) => text.match(/-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g) ?? [],
+  )
   // Most commands do not need this module, which is slow to load.
   const { getCACertificates, setDefaultCACertificates } = process.getBuiltinModule("node:tls")
-  setDefaultCACertificates([...getCACertificates("default"), ...authoritiesIn(path)])
+  setDefaultCACertificates([...getCACertificates("default"), ...certificates])
 }
 
 /** The certificates of the CA file as one text, without anything else that the file contains. */

@@ -2,14 +2,16 @@
  * Saved witnesses, so that commands need no URL and no credential file. A user's are in the home directory,
  * and a node's are next to its `cluster.toml`. Only the owner can read either file.
  */
-import { existsSync, mkdirSync, rmSync } from "node:fs"
+import { accessSync, constants, existsSync, mkdirSync, rmSync } from "node:fs"
 import { homedir } from "node:os"
 import { dirname, join } from "node:path"
 import * as v from "valibot"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { readSecret } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { credentialId } from "../../host/witness/invitation.ts"
+import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
 
@@ -58,6 +60,33 @@ export function readSaved(file: string = userFile()): readonly SavedWitness[] {
   return parsed.output.witnesses.map(({ public_key: publicKey, ...rest }) => ({ ...rest, publicKey }))
 }
 
+/** The user's, then the node's if this user may read them. */
+export function readAllSaved(configFile?: string): readonly SavedWitness[] {
+  const file = nodeFile(configFile)
+  return [...readSaved(), ...(allows(file, constants.R_OK) ? readSaved(file) : [])]
+}
+
+/** The credential that this node keeps for its cluster. It is never the operator's. */
+export function savedOnNode({ name, witness }: ClusterConfig, configFile: string): SavedWitness | undefined {
+  const found = readSaved(nodeFile(configFile)).find(
+    (each) => each.cluster === name && !isOperator(each) && isSameUrl(each.url, witness?.url ?? ""),
+  )
+  return found && { ...found, publicKey: witness?.publicKey }
+}
+
+export function isWritable(path: string): boolean {
+  return allows(path, constants.W_OK)
+}
+
+function allows(path: string, mode: number): boolean {
+  try {
+    accessSync(path, mode)
+    return true
+  } catch {
+    return false
+  }
+}
+
 /** Replaces an earlier credential for the same witness and purpose. Returns the path of the file. */
 export function saveWitness(witness: SavedWitness, file: string = userFile()): string {
   const isReplaced = (other: SavedWitness): boolean =>
@@ -65,6 +94,18 @@ export function saveWitness(witness: SavedWitness, file: string = userFile()): s
     (other.credential === witness.credential || purposeOf(other) === purposeOf(witness))
   writeSaved([witness, ...readSaved(file).filter((other) => !isReplaced(other))], file)
   return file
+}
+
+/** Saves the witness's next key, if the saved key vouches for it. The old key will not be there for long. */
+export async function followKeyRotation(url: string): Promise<void> {
+  const known = readSaved().find((each) => isSameUrl(each.url, url) && each.publicKey)?.publicKey
+  const keys = known === undefined ? undefined : await fetchWitnessKeys(url, known)
+  if (keys?.kind !== "ok" || keys.value.newest === known) return
+  const publicKey = keys.value.newest
+  writeSaved(
+    readSaved().map((each) => (isSameUrl(each.url, url) ? { ...each, publicKey } : each)),
+    userFile(),
+  )
 }
 
 export function writeSaved(all: readonly SavedWitness[], file: string): void {

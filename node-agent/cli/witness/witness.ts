@@ -1,37 +1,36 @@
 /** `quorumbeat witness`: runs a witness, registers a cluster with one, or trusts a new one. */
 
-import { locations } from "../../../protocol/witness/place.ts"
 import type { WitnessApi } from "../../host/witness/api.ts"
 import { fetchKeyUse } from "../../host/witness/keys.ts"
-import { moveCluster, placeNote, registerCluster } from "../../host/witness/registration.ts"
+import { moveCluster, registerCluster } from "../../host/witness/registration.ts"
 import { putRules, readRulesFile, withFileName } from "../alerts/rules-file.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
+import { CommandFailure, exitStatus, print, succeeded } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { coreAction } from "../operator/action.ts"
-import { findWitness, operatorCredentialOption, readCredential, witnessOptions } from "./client.ts"
+import { add } from "./add.ts"
+import { accessOptions, findOperator, findWitness, findWitnessHere, witnessOptions } from "./client.ts"
 import { deployAction } from "./deploy/deploy.ts"
+import { invitationActions } from "./invitations.ts"
+import { loginActions } from "./login.ts"
+import { locationOption, warnOfPlace } from "./place.ts"
+import { followKeyRotation } from "./saved.ts"
 import { plainOptions, serveAction, servePlain } from "./serve.ts"
 
-const requestOptions = { ...witnessOptions, ...operatorCredentialOption } as const satisfies Options
-
-const moveOptions = {
-  ...requestOptions,
-  location: {
-    value: "REGION",
-    about:
-      `where Cloudflare creates the cluster's witness (${Object.keys(locations).join(", ")}). Choose a region ` +
-      "that has no site. Default: near this computer",
-  },
+const placeOptions = {
+  ...locationOption,
   jurisdiction: {
     value: "NAME",
     about: "fail unless the cluster's data stays in this jurisdiction, for example eu",
   },
 } as const satisfies Options
 
+const moveOptions = { ...witnessOptions, ...placeOptions } as const satisfies Options
+
 const registerOptions = {
-  ...moveOptions,
+  ...accessOptions,
+  ...placeOptions,
   alerts: { value: "FILE", about: "also replace the alert rules, as `quorumbeat alerts apply FILE` does" },
 } as const satisfies Options
 
@@ -44,10 +43,16 @@ export const witness = command("witness", {
   actions: {
     deploy: deployAction,
     serve: serveAction,
+    ...invitationActions,
+    ...loginActions,
+    add,
     register: action({
       summary: "register a new or changed cluster with the witness",
       options: registerOptions,
-      examples: ["witness register --credential-file operator.credential"],
+      examples: [
+        "witness register",
+        "witness register --config new.toml --credential-file operator.credential",
+      ],
       run: ({ values }) => register(values),
     }),
     move: action({
@@ -58,7 +63,7 @@ export const witness = command("witness", {
     }),
     "key-status": action({
       summary: "show which clusters still need the old key of the witness, during a key rotation",
-      options: requestOptions,
+      options: accessOptions,
       exitStatus: "0 none does; 1 some do, or the request failed; 2 usage error.",
       run: ({ values }) => showKeyStatus(values),
     }),
@@ -81,32 +86,27 @@ export const witness = command("witness", {
 async function register(values: Values<typeof registerOptions>): Promise<number> {
   const place = { location: values.location, jurisdiction: values.jurisdiction }
   const config = readConfiguration(values.config)
-  const credential = readCredential(values)
+  const api = await findWitness(config, values)
   const rules =
     values.alerts === undefined ? undefined : { path: values.alerts, text: readRulesFile(values.alerts) }
-  const result = await registerCluster({ config, url: values.url, credential, place })
-  if (result.kind === "error") throw new CommandFailure(exitStatus.failed, result.error)
-  if (rules !== undefined) await applyRules(findWitness(config, values, credential), rules)
-  print(result.value)
-  const note = placeNote(result.value, place)
-  if (note?.kind === "failed") throw new CommandFailure(exitStatus.failed, note.text)
-  if (note !== undefined) process.stderr.write(`${note.text}\n`)
+  const answer = succeeded(await registerCluster(api, config, place))
+  if (rules !== undefined) await applyRules(api, rules)
+  print(answer)
+  warnOfPlace(answer, place)
   return exitStatus.done
 }
 
 async function move(values: Values<typeof moveOptions>): Promise<number> {
   const place = { location: values.location, jurisdiction: values.jurisdiction }
-  const moved = await moveCluster(findWitness(readConfiguration(values.config), values), place)
+  const moved = await moveCluster(await findWitnessHere(values), place)
   if (moved.kind === "error") throw new CommandFailure(exitStatus.failed, moved.error)
   print(JSON.stringify(moved.value))
   return exitStatus.done
 }
 
-async function showKeyStatus(values: Values<typeof requestOptions>): Promise<number> {
-  const credential = readCredential(values)
-  // The request is about all clusters, so with --url it needs no configuration.
-  const url = values.url ?? findWitness(readConfiguration(values.config), values, credential).url
-  const use = await fetchKeyUse(url, credential)
+async function showKeyStatus(values: Values<typeof accessOptions>): Promise<number> {
+  const operator = findOperator(values)
+  const use = await fetchKeyUse(operator.url, operator.credential)
   if (use.kind === "error") throw new CommandFailure(exitStatus.failed, use.error)
   const { keys, clusters } = use.value
   const [previous, next] = keys
@@ -114,6 +114,7 @@ async function showKeyStatus(values: Values<typeof requestOptions>): Promise<num
     print(`the witness has one key, ${previous}`)
     return exitStatus.done
   }
+  await followKeyRotation(operator.url)
   print(`old key  ${previous}\nnext key ${next}`)
   for (const { cluster, nodes, receivers } of clusters) {
     if (nodes.length > 0) print(`${cluster}: the old key is still needed for ${nodes.join(", ")}`)

@@ -41,6 +41,11 @@ export class Caller {
     return this.#ask("POST", "/path", { index, to })
   }
 
+  /** Whether the inviting node reaches the witness. */
+  witness(): Promise<Result<{ readonly isReached: boolean }, string>> {
+    return this.#ask("GET", "/witness")
+  }
+
   join(node: NewNode): Promise<Result<Admission, string>> {
     return this.#ask("POST", "/node", node, changeTimeout)
   }

@@ -51,6 +51,10 @@ export interface Welcome {
   readonly invitedTo?: string
   /** What the machine should test, apart from `links`. */
   readonly paths?: readonly Path[]
+  /** The witness as the new node's site reaches it, with its private CA. Nodes before 0.3.0 omit it. */
+  readonly witness?:
+    | { readonly url: string; readonly publicKey: string; readonly authority?: string | undefined }
+    | undefined
 }
 
 /** The way to a node of the cluster: over the WAN, or over the link with this index. */
@@ -68,6 +72,8 @@ export interface Admission {
   readonly companions?: Readonly<Record<string, string>>
   /** The certificates of the witness's private CA, as PEM. Nodes before 0.3.0 send none. */
   readonly witnessAuthority?: string | undefined
+  /** The cluster's credential for the witness, if the inviting node has one. */
+  readonly witnessCredential?: string | undefined
   /** The cluster has never run, so no vote can have been cast. */
   readonly isNew: boolean
   /** The node is alone at a site that is on no ticket, so it has cast no vote either. */
@@ -80,6 +86,7 @@ export interface Host {
   readonly arrived: () => Promise<number>
   /** Tests the path with this index. An error means that it cannot be tested. */
   readonly testPath: (index: number, to: Place) => Promise<Result<FarEnd, string>>
+  readonly reachesWitness: () => Promise<boolean>
   readonly admit: (node: NewNode) => Promise<Result<Admission, string>>
 }
 
@@ -151,6 +158,8 @@ export class JoinServer {
         return { ...this.#host.welcome(), now: wallNow(), versions: protocolVersions }
       case "GET /arrived":
         return { arrived: await this.#host.arrived() }
+      case "GET /witness":
+        return { isReached: await this.#host.reachesWitness() }
       case "POST /probe":
         await this.#probe(v.parse(probe, JSON.parse(body)), remoteAddress ?? "")
         return {}

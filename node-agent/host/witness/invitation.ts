@@ -94,6 +94,11 @@ export function fetchReach(
   return read(reachSchema, callWitness(access, { method: "GET", path: "/v1/clusters" }))
 }
 
+/** Like `fetchReach`, but an invitation for a cluster that exists first becomes its credential. */
+export function acceptInvitation(invitation: Invitation): ReturnType<typeof fetchReach> {
+  return read(reachSchema, callWitness(invitation, { method: "POST", path: "/v1/invitation/accept" }))
+}
+
 async function read<T>(
   schema: v.GenericSchema<unknown, T>,
   call: Promise<Result<unknown, string>>,

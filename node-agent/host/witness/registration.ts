@@ -6,15 +6,7 @@ import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import { askWitness, callWitness, refusalOf, type WitnessApi } from "./api.ts"
-
-export interface Registration {
-  readonly config: ClusterConfig
-  /** Used instead of the URL in the configuration. */
-  readonly url: string | undefined
-  readonly credential: string
-  readonly place: RequestedPlace
-}
+import { askWitness, callWitness, refusalOf, type WitnessAccess, type WitnessApi } from "./api.ts"
 
 /** The requested placement of the cluster's Durable Object, in the witness's terms. */
 export interface RequestedPlace {
@@ -23,12 +15,12 @@ export interface RequestedPlace {
 }
 
 /** Returns the witness's response, or a one-line error. */
-export async function registerCluster(registration: Registration): Promise<Result<string, string>> {
-  const { config, url, credential, place } = registration
-  const base = url ?? config.witness?.url
-  if (base === undefined)
-    return err(`cluster ${config.name} has no witness; add a [witness] table or pass --url`)
-  return putRegistration({ url: base, cluster: config.name, credential }, registrationOf(config), place)
+export function registerCluster(
+  access: WitnessAccess,
+  config: ClusterConfig,
+  place: RequestedPlace = {},
+): Promise<Result<string, string>> {
+  return putRegistration({ ...access, cluster: config.name }, registrationOf(config), place)
 }
 
 /** The registration has the form of `registrationOf`. */
@@ -75,12 +67,12 @@ export function placeNote(text: string, requested: RequestedPlace): PlaceNote | 
     }
   if (requested.location !== undefined && location !== requested.location)
     return advice(
-      `the cluster's witness stays where it was created; \`quorumbeat witness move --location ${requested.location} --credential-file FILE\` moves it`,
+      `the cluster's witness stays where it was created; \`quorumbeat witness move --location ${requested.location}\` moves it`,
     )
   if (created && location === undefined && near !== undefined)
     return advice(
       `the cluster's witness was created near ${near}. If one of the sites is near there too, move the witness ` +
-        "to another region, so that they do not fail together: `quorumbeat witness move --location REGION --credential-file FILE`",
+        "to another region, so that they do not fail together: `quorumbeat witness move --location REGION`",
     )
   return undefined
 }

@@ -211,6 +211,13 @@ export const named = {
   TakenRules,
 }
 
+const invitationEntries = { id: text, cluster: v.optional(text), created_at_ms: time, expires_at_ms: time }
+
+const reach = v.strictObject({
+  clusters: v.array(text),
+  invitation: v.optional(v.pipe(v.strictObject(invitationEntries), v.description("Only while it is unused"))),
+})
+
 const replayed = v.strictObject({ replayed: v.array(text) })
 
 /** By the id of the operation. */
@@ -237,6 +244,14 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
     ),
     next,
   }),
+  listClusters: reach,
+  acceptInvitation: reach,
+  createInvitation: v.strictObject({
+    ...invitationEntries,
+    credential: v.pipe(text, v.description("The secret, which is never shown again")),
+  }),
+  listInvitations: v.strictObject({ invitations: v.array(v.strictObject(invitationEntries)) }),
+  revokeInvitation: v.strictObject({ revoked: text, cluster: v.optional(text) }),
   postSummaries: v.strictObject({ replies: v.array(PostedReply) }),
   getCluster: Cluster,
   getMetrics: text,

@@ -6,6 +6,7 @@ import { toJsonSchema } from "@valibot/to-json-schema"
 import type * as v from "valibot"
 import { jurisdictions, locations } from "../../../protocol/witness/place.ts"
 import { documentsPerPostMax } from "../../../protocol/witness/summaries.ts"
+import { invitationSchema } from "../../../worker/common/admin-commands.ts"
 import { errorAnswer, requestReasons } from "../../../worker/common/errors.ts"
 import { type ApiRoute, apiRoutes, pageParameters, type QueryParameter } from "../../../worker/http/api.ts"
 import { answers, named } from "./answers.ts"
@@ -66,6 +67,47 @@ export const operations: readonly Operation[] = [
     scope: "operator",
     summary: "Lists the clusters that still need the old witness key: quorumbeat witness key-status",
     query: pageParameters(20, 20),
+    successes: [200],
+  },
+  {
+    id: "listClusters",
+    method: "get",
+    path: "/v1/clusters",
+    scope: "admin",
+    summary: "Lists the clusters that the operator's credential or an invitation gives access to",
+    successes: [200],
+  },
+  {
+    id: "createInvitation",
+    method: "post",
+    path: "/v1/invitations",
+    scope: "operator",
+    summary: "Issues the secret of an invitation: quorumbeat witness invite",
+    body: json(schemaOf(invitationSchema)),
+    successes: [201],
+  },
+  {
+    id: "listInvitations",
+    method: "get",
+    path: "/v1/invitations",
+    scope: "operator",
+    summary: "Lists the invitations that are neither used nor expired",
+    successes: [200],
+  },
+  {
+    id: "revokeInvitation",
+    method: "delete",
+    path: "/v1/invitations/{invitation}",
+    scope: "operator",
+    summary: "Revokes an invitation, and the credential that it has become",
+    successes: [200],
+  },
+  {
+    id: "acceptInvitation",
+    method: "post",
+    path: "/v1/invitation/accept",
+    scope: "admin",
+    summary: "Makes an invitation for an existing cluster its credential: quorumbeat witness login",
     successes: [200],
   },
   {

@@ -35,12 +35,16 @@ export function newClusterText({ name, node, witness, address }: NewCluster): st
     "# Quorumbeat cluster configuration, the same file on every node. docs/configuration.md describes every key.",
     `cluster = ${inline(name)}\nversion = 1`,
     timingsTable,
-    witness && `[witness]\nurl = ${inline(witness.url)}\npublic_key = ${inline(witness.publicKey)}`,
+    witness && witnessTable(witness),
     `[[site]]\nname = ${inline(node.site)}`,
     nodeTable(1, node),
     address && virtualIp("address", address),
   ]
   return `${parts.filter((part) => part !== undefined && part !== "").join("\n\n")}\n`
+}
+
+function witnessTable({ url, publicKey }: NonNullable<NewCluster["witness"]>): string {
+  return `[witness]\nurl = ${inline(url)}\npublic_key = ${inline(publicKey)}`
 }
 
 const { mandate_ttl_ms: mandate, wan_silent_ms: silent, voice_ttl_ms: voice } = timingsOfNewClusters
@@ -196,6 +200,19 @@ export function withoutTickets(
   if (tickets.some(({ name }) => !names.includes(name))) return file.text
   const all = inline(sites.map(({ name }) => name))
   return file.put("ticket", `[[ticket]]\nname = "changing"\nsites = ${all}\n`).text
+}
+
+/** The next version of a file that has no witness, with this one in place of the tie-breakers (SPEC V7). */
+export function withWitness(
+  text: string,
+  { sites, version }: ClusterConfig,
+  witness: NonNullable<NewCluster["witness"]>,
+): string {
+  const rest = withoutTieBreakers(
+    withVersion(text, version + 1),
+    sites.map(({ name }) => name),
+  )
+  return `${rest.trimEnd()}\n\n${witnessTable(witness)}\n`
 }
 
 /** The file without a witness. Sites with an even number of votes get a tie-breaker instead (SPEC V7). */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest"
-import { askFor } from "../../../../node-agent/cli/joining/questions.ts"
+import { askFor, isNewCluster } from "../../../../node-agent/cli/joining/questions.ts"
 
 const eth0 = { device: "eth0", address: "10.0.0.1", prefix: 24 }
 const eth1 = { device: "eth1", address: "10.1.0.1", prefix: 24 }
@@ -15,7 +15,7 @@ function answering(...answers: readonly string[]) {
 }
 
 test("a machine with one address is asked only what cannot be detected", async () => {
-  expect(await askFor(answering("", "", "", "", ""), [eth0])).toEqual({
+  expect(await askFor(answering("", "", "", ""), [eth0])).toEqual({
     cluster: "main",
     site: "main",
     link: "10.0.0.1",
@@ -26,7 +26,6 @@ test("a machine with one address is asked only what cannot be detected", async (
 
 test("wrong answers are asked again", async () => {
   const answers = answering(
-    "y",
     "My Office",
     "office",
     "north",
@@ -48,9 +47,9 @@ test("wrong answers are asked again", async () => {
 
 test("an IPv6 address can be written with brackets", async () => {
   const own = [eth0, { device: "eth0", address: "fd00::1", prefix: 64 }]
-  expect(await askFor(answering("", "", "", "[fd00::1]", "", ""), own)).toMatchObject({ link: "fd00::1" })
+  expect(await askFor(answering("", "", "[fd00::1]", "", ""), own)).toMatchObject({ link: "fd00::1" })
 })
 
 test("on other nodes than the first there are no more questions", async () => {
-  expect(await askFor(answering("n"), [eth0])).toBeUndefined()
+  expect(await isNewCluster(answering("n"))).toBe(false)
 })

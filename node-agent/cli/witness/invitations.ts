@@ -1,0 +1,77 @@
+/** The actions of `quorumbeat witness` with which its operator issues, lists and revokes invitations. */
+import { callWitness } from "../../host/witness/api.ts"
+import { credentialId, requestInvitation } from "../../host/witness/invitation.ts"
+import { exitStatus, succeeded } from "../command.ts"
+import { action } from "../command-line/description.ts"
+import { aligned } from "../table.ts"
+import { timeText } from "../time.ts"
+import { accessOptions, findOperator } from "./client.ts"
+import { readInvitation } from "./invitation-input.ts"
+
+interface Listed {
+  readonly id: string
+  readonly cluster?: string
+  readonly expires_at_ms: number
+}
+
+export const invitationActions = {
+  invite: action({
+    summary: "print an invitation, with which one cluster can use the witness",
+    about: `Prints an invitation: one word with the witness's URL and key, and a secret. The first cluster that registers with it
+becomes its cluster, and the secret is then that cluster's admin credential. With CLUSTER, it is valid only for that name,
+and also if the cluster exists.`,
+    words: ["[CLUSTER]"],
+    options: {
+      days: { value: "N", range: [1, 365], default: "7", about: "time until it expires, unless it is used" },
+      ...accessOptions,
+    },
+    json: "document",
+    examples: ["witness invite", "witness invite office"],
+    async run({ words: [cluster], values, show, isJson }) {
+      const invitation = succeeded(await requestInvitation(findOperator(values), cluster, values.days))
+      show({ invitation }, () => invitation)
+      if (!isJson && process.stdout.isTTY)
+        process.stderr.write(
+          `\nKeep it secret, and use it within ${values.days} d:\n${aligned(uses).join("\n")}\n`,
+        )
+      return exitStatus.done
+    },
+  }),
+  invitations: action({
+    summary: "list the invitations that have not been used",
+    options: accessOptions,
+    json: "document",
+    async run({ values, show }) {
+      const call = { method: "GET", path: "/v1/invitations" } as const
+      const answer = succeeded(await callWitness(findOperator(values), call))
+      const { invitations } = answer as { readonly invitations: readonly Listed[] }
+      const rows = invitations.map(({ id, cluster, expires_at_ms: at }) => [
+        id,
+        cluster ?? "(any new one)",
+        timeText(at),
+      ])
+      show(answer, () =>
+        rows.length === 0 ? "no unused invitations" : aligned([["ID", "CLUSTER", "EXPIRES"], ...rows]),
+      )
+      return exitStatus.done
+    },
+  }),
+  revoke: action({
+    summary: "revoke an invitation, used or not. Its cluster keeps the witness's vote",
+    words: ["ID|INVITATION"],
+    options: accessOptions,
+    json: "document",
+    async run({ words: [word], values, show }) {
+      const id = /^[0-9a-f]{8}$/.test(word) ? word : credentialId((await readInvitation(word)).credential)
+      const call = { method: "DELETE", path: `/v1/invitations/${id}` } as const
+      show(succeeded(await callWitness(findOperator(values), call)), () => `invitation ${id} is revoked`)
+      return exitStatus.done
+    },
+  }),
+}
+
+const uses = [
+  ["", "quorumbeat init INVITATION", "on the first node of a new cluster"],
+  ["", "quorumbeat witness add INVITATION", "on a node of a running cluster without a witness"],
+  ["", "quorumbeat witness login INVITATION", "on any computer, for commands such as `quorumbeat alerts`"],
+]
