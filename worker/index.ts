@@ -51,7 +51,7 @@ import { runCommand } from "./http/commands.ts"
 import { bearerOf, isClusterCredential, isOperator } from "./http/credential.ts"
 import { assetOf } from "./http/dashboard/assets.ts"
 import { createDashboard } from "./http/dashboard/routes.ts"
-import { claimInvitation, invitationRoutes, mayBeInvited, register } from "./http/invitations.ts"
+import { claimInvitation, doubtInvitation, invitationRoutes, register } from "./http/invitations.ts"
 import { describeKeyUse } from "./http/key-use.ts"
 import { metricsOf } from "./http/metrics.ts"
 import { allowOrigins } from "./http/origins.ts"
@@ -124,19 +124,21 @@ app.post("/v1/clusters/:cluster/summaries", async (context) => {
 
 // All routes below need a credential.
 app.use("/v1/clusters/:cluster/*", async (context, next) => {
-  const authorized = await authorize(
-    context.env,
-    context.req.param("cluster"),
-    bearerOf(context.req.header("authorization")),
-  )
-  if (authorized.kind === "error") {
-    const credential = bearerOf(context.req.header("authorization")) ?? ""
-    const isRegistration = context.req.method === "PUT" && context.req.path.split("/").length === 4
-    if (!isRegistration || !(await mayBeInvited(context.env, authorized.error, credential)))
-      return refusal(authorized.error)
-    context.set("invitation", credential)
-    return next()
+  const cluster = context.req.param("cluster")
+  const credential = bearerOf(context.req.header("authorization")) ?? ""
+  let authorized = await authorize(context.env, cluster, credential)
+  const isRegistration = context.req.method === "PUT" && context.req.path.split("/").length === 4
+  if (authorized.kind === "error" && isRegistration) {
+    const doubt = await doubtInvitation(context.env, authorized.error, credential)
+    if (doubt !== undefined) return refusal(doubt)
+    // Another isolate may just have made the invitation the cluster's credential.
+    if (await lookUp(context.env, cluster)) authorized = await authorize(context.env, cluster, credential)
+    if (authorized.kind === "error" && authorized.error === "credential-invalid") {
+      context.set("invitation", credential)
+      return next()
+    }
   }
+  if (authorized.kind === "error") return refusal(authorized.error)
   context.set("scope", authorized.value.scope)
   context.set("name", authorized.value.name)
   return next()

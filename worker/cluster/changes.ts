@@ -34,6 +34,11 @@ export class Changes {
     if (surplus !== undefined) this.#sql.run("DELETE FROM changes WHERE at_ms <= ?", Number(surplus.at_ms))
   }
 
+  /** An invited cluster must not read the log of a deleted one that had its name. */
+  clear(): void {
+    this.#sql.run("DELETE FROM changes")
+  }
+
   /** Newest first. */
   page({ after, limit }: PageQuery): object {
     const { time, id } = readTimeCursor(after) ?? { time: Number.MAX_SAFE_INTEGER, id: "" }

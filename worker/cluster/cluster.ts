@@ -149,6 +149,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     const { record } = this.#store.configure(cluster, keepingDocument(stored, parsed.value))
     // No `await` separates the two writes, so the platform commits both or neither.
     if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
+    if (invitation !== undefined && stored === undefined) this.#changes.clear()
     await this.#copyAccess("keep")
     return { kind: "configured", witness: record.witness, created: stored === undefined }
   }
@@ -276,6 +277,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     if (this.#store.known === undefined) return undefined
     const refused = this.#credentials.refuseInvitation(invitation)
     if (refused === undefined) this.#credentials.acceptInvitation(invitation, readClock())
+    await this.#copyAccess("keep")
     return refused ?? "accepted"
   }
 

@@ -86,6 +86,7 @@ export class Credentials {
     const replace = "INSERT OR REPLACE INTO settings (name, text) VALUES ('invitations', ?)"
     this.#sql.run(replace, JSON.stringify([...accepted, id]))
     this.#store({ id, name: `invitation-${id}`, scope: "admin", hash, createdAt: now, expiresAt: undefined })
+    this.load()
   }
 
   #accepted(): readonly string[] {

@@ -13,9 +13,10 @@ import type { RequestReason } from "../common/errors.ts"
 import type { Place } from "../common/place.ts"
 import { json, refusal } from "./answers.ts"
 import { readApiBody } from "./body.ts"
-import { askCluster, objectAt, registryOf } from "./clusters.ts"
+import { askCluster, lookUp, objectAt, registryOf } from "./clusters.ts"
 import { runCommand } from "./commands.ts"
 import { bearerOf, isGenuine, mintCredential } from "./credential.ts"
+import { RateLimiter, requestLimit } from "./rate-limit.ts"
 import { readWitnessKeys } from "./signing.ts"
 
 type Deployment = Environment<ClusterWitness>
@@ -30,20 +31,20 @@ export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings:
   const app = new Hono<{ Bindings: Deployment }>()
 
   app.get("/v1/clusters", async ({ req, env }) => {
-    const credential = bearerOf(req.header("authorization"))
+    const credential = bearerOf(req.header("authorization")) ?? ""
     const operator = await authorize(env, credential)
     if (operator.kind === "ok") return answer({ clusters: await registryOf(env).registeredClusters() })
-    if (credential === undefined || !(await mayBeInvited(env, operator.error, credential)))
-      return refusal(operator.error)
+    const doubt = await doubtInvitation(env, operator.error, credential)
+    if (doubt !== undefined) return refusal(doubt)
     return describeReach(env, credential)
   })
 
   app.post("/v1/invitation/accept", async ({ req, env }) => {
-    const credential = bearerOf(req.header("authorization"))
+    const credential = bearerOf(req.header("authorization")) ?? ""
     const operator = await authorize(env, credential)
     if (operator.kind === "ok") return refusal("credential-invalid", "it is not an invitation")
-    if (credential === undefined || !(await mayBeInvited(env, operator.error, credential)))
-      return refusal(operator.error)
+    const doubt = await doubtInvitation(env, operator.error, credential)
+    if (doubt !== undefined) return refusal(doubt)
     const refused = await accept(env, credential)
     return refused === undefined ? describeReach(env, credential) : refusal(refused)
   })
@@ -92,13 +93,16 @@ export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings:
   return app
 }
 
-/** Whether a credential that `authorize` refused for `reason` is worth a call to the registry. */
-export async function mayBeInvited(
+const attempts = new RateLimiter()
+
+/** For a credential that was refused for `reason`. Undefined if it is worth a call to the registry. */
+export async function doubtInvitation(
   deployment: Deployment,
   reason: RequestReason,
   credential: string,
-): Promise<boolean> {
-  return reason === "credential-invalid" && (await isGenuine(deployment, credential))
+): Promise<RequestReason | undefined> {
+  if (reason !== "credential-invalid" || !(await isGenuine(deployment, credential))) return reason
+  return attempts.allows(idOf(credential) ?? "", requestLimit, readClock()) ? undefined : "rate-limited"
 }
 
 /** Binds the invitation to this name. Must precede anything else that a registration stores. */
@@ -141,12 +145,9 @@ async function accept(deployment: Deployment, credential: string): Promise<Reque
 async function describeReach(deployment: Deployment, credential: string): Promise<Response> {
   const shown = await run(deployment, { kind: "show", ...(await holderOf(credential)) })
   if (shown.kind === "error") return refusal(shown.error.reason)
-  const { cluster, state } = shown.value
-  const access =
-    cluster === undefined
-      ? undefined
-      : await askCluster(deployment, cluster, async (object) => await object.authorize(credential))
-  if (access?.kind === "granted") return answer({ clusters: [cluster] })
+  const { cluster, state, hash } = shown.value
+  const listed = cluster === undefined ? undefined : await lookUp(deployment, cluster)
+  if (listed?.access?.credentials.includes(hash)) return answer({ clusters: [cluster] })
   if (state === "used") return refusal("invitation-invalid")
   return answer({ clusters: [], invitation: describe(shown.value) })
 }

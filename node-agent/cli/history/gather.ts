@@ -66,6 +66,9 @@ async function askPeer(
   return { name, entries, gap: is_cut ? `${name} sent only its latest entries` : undefined }
 }
 
+/** In ms. The history is often read while the witness is unreachable. */
+const witnessTimeout = 10_000
+
 interface WitnessEvent {
   readonly id: string
   readonly kind: string
@@ -76,7 +79,11 @@ interface WitnessEvent {
 }
 
 async function askWitness(api: WitnessApi, since: WallTime): Promise<Found> {
-  const answer = await callWitness(api, { method: "GET", path: "/events?limit=1000" })
+  const answer = await callWitness(api, {
+    method: "GET",
+    path: "/events?limit=1000",
+    timeout: witnessTimeout,
+  })
   if (answer.kind === "error")
     return { name: "witness", entries: [], gap: `the witness: ${answer.error}`, hasFailed: true }
   const { events, next } = answer.value as {

@@ -27,6 +27,8 @@ export interface ApiCall {
   readonly body?:
     | { readonly type: "json"; readonly value: object }
     | { readonly type: "toml"; readonly text: string }
+  /** In ms. */
+  readonly timeout?: number
 }
 
 /** In ms. Testing a receiver may take two attempts of 20 seconds each. */
@@ -58,7 +60,7 @@ export interface WitnessAnswer {
 /** Returns the response regardless of its status. An error means that there was no response. */
 export async function askWitness(
   { url: base, cluster = "", credential, publicKey }: WitnessAccess,
-  { method, path, body }: ApiCall,
+  { method, path, body, timeout = defaultTimeout }: ApiCall,
   redirect: "error" | "follow" = "error",
 ): Promise<Result<WitnessAnswer, string>> {
   const parent = path.startsWith("/v1/") ? "" : `/v1/clusters/${encodeURIComponent(cluster)}`
@@ -66,7 +68,7 @@ export async function askWitness(
   const type = body === undefined ? {} : { "content-type": `application/${body.type}` }
   const content = body === undefined ? null : body.type === "json" ? JSON.stringify(body.value) : body.text
   const headers = { authorization: bearer(credential), ...type }
-  return fetchWitness(url, { method, headers, body: content, redirect, publicKey })
+  return fetchWitness(url, { method, headers, body: content, redirect, publicKey, timeout })
 }
 
 /** Each character of a header is sent as one byte, and the witness reads them as UTF-8. */
