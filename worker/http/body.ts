@@ -34,7 +34,7 @@ export function readJsonBody(request: Request): Promise<Result<string, RequestRe
   return readTextBody(request, "application/json")
 }
 
-export async function readTextBody(
+async function readTextBody(
   request: Request,
   expected: "application/json" | "application/toml",
 ): Promise<Result<string, RequestReason>> {

@@ -60,7 +60,7 @@ async function tagOf(text: string, { privateKey }: WitnessKey): Promise<string> 
   const { d } = await exportJWK(privateKey)
   assert(d !== undefined, "a witness key is a private key")
   const material = await crypto.subtle.importKey("raw", encode(d), "HKDF", false, ["deriveBits"])
-  const [salt, info] = [encode("quorumbeat credential 1"), encode(text)]
+  const [salt, info] = [encode("quorumbeat-credential-1"), encode(text)]
   const tag = await crypto.subtle.deriveBits(
     { name: "HKDF", hash: "SHA-256", salt, info },
     material,

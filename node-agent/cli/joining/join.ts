@@ -215,7 +215,7 @@ async function testWitness(
   return undefined
 }
 
-/** Refuses only if the fault is this machine's, because a node must be able to join while the witness is down. */
+/** Refuses only if the fault is this machine's: a node must be able to join while the witness is down. */
 async function judgeWitnessFault(
   fault: string,
   caller: Caller,

@@ -53,6 +53,8 @@ type Register = (config: ClusterConfig) => Promise<void>
 
 /** A failure that other answers about the witness may correct. */
 class WitnessFailure extends CommandFailure {}
+/** The witness has answered, so the name of the cluster may be the cause. */
+class RegistrationFailure extends WitnessFailure {}
 
 /**
  * Writes `cluster.toml`. No answer is lost: after a failure, the questions that may have caused it are asked
@@ -139,18 +141,25 @@ async function create(
 ): Promise<Register> {
   const { name, configFile, location } = first
   const publicKey = prepareNodeKey(first.keyFile)
-  const access = witness && (await atWitness(() => reach(witness)))
+  const access = witness && (await failingAs(WitnessFailure, () => reach(witness)))
   const node = { name, site, links: [link], wan: undefined, publicKey }
   const version =
-    access === undefined ? 1 : await atWitness(() => freeVersion({ ...access, cluster }, publicKey))
+    access === undefined
+      ? 1
+      : await failingAs(RegistrationFailure, () => freeVersion({ ...access, cluster }, publicKey))
   const text = withVersion(newClusterText({ name: cluster, node, address, witness: access }), version)
   const config = succeeded(readEditedText(text))
   refuseHazards(config)
   await refuseOwnAddresses(name, virtualIpsAt(config, site, kinds))
   if (access !== undefined)
-    warnOfPlace(await atWitness(async () => succeeded(await registerCluster(access, config, { location }))), {
-      location,
-    })
+    warnOfPlace(
+      await failingAs(RegistrationFailure, async () =>
+        succeeded(await registerCluster(access, config, { location })),
+      ),
+      {
+        location,
+      },
+    )
   const authority = witness?.authorityFile && authorityText(witness.authorityFile)
   if (authority) storeAuthority(authority)
   if (access !== undefined && witness !== undefined && "invitation" in witness)
@@ -191,11 +200,11 @@ async function freeVersion(access: WitnessAccess, nodeKey: string): Promise<numb
   )
 }
 
-async function atWitness<T>(step: () => Promise<T>): Promise<T> {
+async function failingAs<T>(Failure: typeof WitnessFailure, step: () => Promise<T>): Promise<T> {
   try {
     return await step()
   } catch (cause) {
-    throw cause instanceof CommandFailure ? new WitnessFailure(cause.status, cause.message) : cause
+    throw cause instanceof CommandFailure ? new Failure(cause.status, cause.message) : cause
   }
 }
 
@@ -204,8 +213,8 @@ async function corrected(ask: Ask, answers: Answers, cause: CommandFailure): Pro
   const { witness } = answers
   if (!(cause instanceof WitnessFailure) || witness === undefined)
     return askFor(ask, ownAddresses(), { witness }, answers)
-  const isAboutName = /cluster of this name|belongs to cluster|stored version/.test(cause.message)
-  const named = isAboutName ? await askFor(ask, ownAddresses(), others, answers) : answers
+  const named =
+    cause instanceof RegistrationFailure ? await askFor(ask, ownAddresses(), others, answers) : answers
   return named.cluster === answers.cluster ? { ...answers, witness: await askAgain(ask, witness) } : named
 }
 

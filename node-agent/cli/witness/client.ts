@@ -51,7 +51,7 @@ export interface Cluster {
   readonly witness?: { readonly url: string; readonly publicKey?: string } | undefined
 }
 
-/** `here` is the cluster of this machine, if it has one. Asks a witness only if the cluster's name is unknown. */
+/** `here` is the cluster of this machine, if it has one. Asks the witness only to find the name. */
 export async function findWitness(here: Cluster | undefined, values: Wanted): Promise<WitnessApi> {
   const name = values.cluster ?? here?.name
   const own = here?.name === name ? here : undefined

@@ -6,7 +6,7 @@ import { action } from "../command-line/description.ts"
 import { aligned } from "../table.ts"
 import { timeText } from "../time.ts"
 import { accessOptions, findOperator } from "./client.ts"
-import { readInvitation } from "./invitation-input.ts"
+import { invitationNote, readInvitation } from "./invitation-input.ts"
 
 interface Listed {
   readonly id: string
@@ -58,7 +58,8 @@ and also if the cluster exists.`,
   }),
   revoke: action({
     summary: "revoke an invitation, used or not. Its cluster keeps the witness's vote",
-    words: ["ID|INVITATION"],
+    words: ["INVITATION"],
+    notes: `${invitationNote} Here it may also be the invitation's id.`,
     options: accessOptions,
     json: "document",
     async run({ words: [word], values, show }) {
@@ -73,5 +74,9 @@ and also if the cluster exists.`,
 const uses = [
   ["", "quorumbeat init INVITATION", "on the first node of a new cluster"],
   ["", "quorumbeat witness add INVITATION", "on a node of a running cluster without a witness"],
-  ["", "quorumbeat witness login INVITATION", "on any computer, for commands such as `quorumbeat alerts`"],
+  [
+    "",
+    "quorumbeat witness login INVITATION",
+    "on any computer, for commands such as `quorumbeat alerts list`",
+  ],
 ]

@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import { callWitness, type WitnessAccess } from "./api.ts"
+import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "./api.ts"
 import { fetchWitnessKeys } from "./keys.ts"
 
 export interface Invitation {
@@ -72,10 +72,7 @@ export async function requestInvitation(
   const keys = await fetchWitnessKeys(operator.url, operator.publicKey)
   if (keys.kind === "error") return keys
   const body = { type: "json", value: { cluster, expires_in_days: days } } as const
-  const issued = await read(
-    issuedSchema,
-    callWitness(operator, { method: "POST", path: "/v1/invitations", body }),
-  )
+  const issued = await read(issuedSchema, operator, { method: "POST", path: "/v1/invitations", body })
   if (issued.kind === "error") return issued
   const url = new URL(operator.url).href.replace(/\/+$/, "")
   return ok(formatInvitation({ url, publicKey: keys.value.newest, ...issued.value, cluster }))
@@ -91,23 +88,27 @@ const reachSchema = v.object({
 export function fetchReach(
   access: WitnessAccess,
 ): Promise<Result<v.InferOutput<typeof reachSchema>, string>> {
-  return read(reachSchema, callWitness(access, { method: "GET", path: "/v1/clusters" }))
+  return read(reachSchema, access, { method: "GET", path: "/v1/clusters" })
 }
 
 /** Like `fetchReach`, but an invitation for a cluster that exists first becomes its credential. */
 export function acceptInvitation(invitation: Invitation): ReturnType<typeof fetchReach> {
-  return read(reachSchema, callWitness(invitation, { method: "POST", path: "/v1/invitation/accept" }))
+  return read(reachSchema, invitation, { method: "POST", path: "/v1/invitation/accept" })
 }
 
 async function read<T>(
   schema: v.GenericSchema<unknown, T>,
-  call: Promise<Result<unknown, string>>,
+  access: WitnessAccess,
+  call: ApiCall,
 ): Promise<Result<T, string>> {
-  const answer = await call
-  if (answer.kind === "error")
-    return answer.error === "no such resource" ? err("the witness is too old for this; upgrade it") : answer
-  const parsed = v.safeParse(schema, answer.value)
-  return parsed.success ? ok(parsed.output) : err("the answer is not that of a witness")
+  const answer = await askWitness(access, call)
+  if (answer.kind === "error") return answer
+  const { isOk, status, text } = answer.value
+  if (status === 404)
+    return err(`${access.url} is no witness, or one before 0.3.0 that must be upgraded first`)
+  if (!isOk) return err(refusalOf(status, text))
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), text)
+  return parsed.success ? ok(parsed.output) : err(`${access.url}: the answer is not that of a witness`)
 }
 
 function checksumOf(content: Uint8Array): Buffer {

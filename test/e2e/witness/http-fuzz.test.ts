@@ -147,7 +147,13 @@ describe("damaged requests do no harm to", { timeout: 300_000 }, () => {
       ring: { host: "127.0.0.1", port: doorPort },
     })
     const joinServer = new JoinServer(
-      { welcome, arrived: async () => 0, testPath: async () => err("no"), admit: async () => err("no") },
+      {
+        welcome,
+        reachesWitness: async () => false,
+        arrived: async () => 0,
+        testPath: async () => err("no"),
+        admit: async () => err("no"),
+      },
       () => undefined,
     )
     const psk = Buffer.alloc(32, 1)

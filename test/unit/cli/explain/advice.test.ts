@@ -100,7 +100,7 @@ test("no exception is obsolete", () => {
 
 test.each([
   ['"Run quorumbeat statsu there."', "unknown command"],
-  ['"Run `quorumbeat init --witness-ca FILE`."', "unknown option"],
+  ['"Run `quorumbeat init --authority FILE`."', "unknown option"],
   ['"See `status --everything`."', "unknown option"],
   ['"On both nodes: quorumbeat doctor " + "--only spare-link"', "unknown check"],
   ['f(x ? "quorumbeat explain gate-gone" : "")', "no service or reason"],

@@ -8,7 +8,7 @@ async function registeredAt(answer: RequestListener) {
   const server = createServer(answer)
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const outcome = await registerCluster({ config: configOf("1x2"), url, credential: "worthless", place: {} })
+  const outcome = await registerCluster({ url, credential: "worthless" }, configOf("1x2"))
   server.close()
   return outcome
 }

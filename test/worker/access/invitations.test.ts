@@ -1,12 +1,12 @@
-/** [W22] An invitation registers one cluster, and is then that cluster's credential and nothing else. */
+/** An invitation registers one cluster, and is then that cluster's credential and nothing else. */
 import { createExecutionContext } from "cloudflare:test"
 import * as jose from "jose"
 import { afterEach, expect, it, vi } from "vitest"
-import { registryName } from "../../worker/cluster/cluster.ts"
-import { hashOf } from "../../worker/cluster/credentials.ts"
-import type { Environment } from "../../worker/common/environment.ts"
-import { isGenuine } from "../../worker/http/credential.ts"
-import worker from "../../worker/index.ts"
+import { registryName } from "../../../worker/cluster/cluster.ts"
+import { hashOf } from "../../../worker/cluster/credentials.ts"
+import type { Environment } from "../../../worker/common/environment.ts"
+import { isGenuine } from "../../../worker/http/credential.ts"
+import worker from "../../../worker/index.ts"
 import {
   environment,
   generateKey,
@@ -14,7 +14,7 @@ import {
   send,
   sendAsOperator,
   TestCluster,
-} from "./witness-client.ts"
+} from "../witness-client.ts"
 
 afterEach(() => void vi.useRealTimers())
 
@@ -67,7 +67,7 @@ async function unusedIds(): Promise<readonly string[]> {
   return invitations.map(({ id }) => id)
 }
 
-it("becomes the listed admin credential of the first cluster that it registers", async () => {
+it("[W22] becomes the listed admin credential of the first cluster that it registers", async () => {
   const [invited, cluster] = [await invite(), await TestCluster.unregistered()]
   expect(await unusedIds()).toContain(invited.id)
   expect(await (await invited.send("GET", "/v1/clusters")).json()).toMatchObject({ clusters: [] })
@@ -125,7 +125,7 @@ it("signs in to the dashboard of its own cluster only", async () => {
   expect(await (await browse("/dashboard/", { headers })).text()).not.toContain(other.name)
 })
 
-it("binds to one of several clusters that use it at the same time", async () => {
+it("[W22] binds to one of several clusters that use it at the same time", async () => {
   const invited = await invite()
   const clusters = await Promise.all([1, 2, 3, 4].map(() => TestCluster.unregistered()))
   const outcomes = await Promise.all(clusters.map((cluster) => invited.register(cluster)))
@@ -140,7 +140,7 @@ async function claim({ id, credential }: Invited, { name }: TestCluster) {
   return claimed.value
 }
 
-it("repeats an interrupted registration, for that name only", async () => {
+it("[W22] repeats an interrupted registration, for that name only", async () => {
   const [invited, cluster] = [await invite(), await TestCluster.unregistered()]
   const claimed = await claim(invited, cluster)
   expect(await invited.register(await TestCluster.unregistered())).toBe("credential-invalid")
@@ -149,7 +149,7 @@ it("repeats an interrupted registration, for that name only", async () => {
   expect(await invited.ask("GET", pathOf(cluster))).toBe(200)
 })
 
-it("does not take a cluster that another client registered during the interruption, and stays usable", async () => {
+it("[W22] does not take a cluster that another client registered during the interruption, and stays usable", async () => {
   const [invited, cluster] = [await invite(), await TestCluster.unregistered()]
   await claim(invited, cluster)
   expect((await cluster.configure()).status).toBe(201)
@@ -157,7 +157,7 @@ it("does not take a cluster that another client registered during the interrupti
   expect(await invited.register(await TestCluster.unregistered())).toBe(201)
 })
 
-it("stays revoked even if its registration never finished", async () => {
+it("[W22] stays revoked even if its registration never finished", async () => {
   const [invited, cluster] = [await invite(), await TestCluster.unregistered()]
   await cluster.stub.configure(
     cluster.name,
@@ -169,7 +169,7 @@ it("stays revoked even if its registration never finished", async () => {
   expect(await invited.register(cluster)).toBe("credential-invalid")
 })
 
-it("takes an existing cluster only if it was made for that name", async () => {
+it("[W22] takes an existing cluster only if it was made for that name", async () => {
   const cluster = await TestCluster.create()
   const [first, second] = [await invite({ cluster: cluster.name }), await invite({ cluster: cluster.name })]
   expect(await first.register(await TestCluster.unregistered())).toBe("credential-invalid")
@@ -181,7 +181,7 @@ it("takes an existing cluster only if it was made for that name", async () => {
   expect(await second.ask("GET", pathOf(cluster))).toBe(200)
 })
 
-it("expires only while it is unused", async () => {
+it("[W22] expires only while it is unused", async () => {
   const [used, cluster] = await invitedCluster()
   const [unused, longer] = [await invite(), await invite({ expires_in_days: 8 })]
   vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 7 * 86_400_000 })
@@ -245,7 +245,7 @@ it("is valid or revoked as before after a rotation of the witness key", async ()
   expect(await issuedDuring.register(await TestCluster.unregistered())).toBe(201)
 })
 
-it("is told from a made-up secret without any object", async () => {
+it("[W22] is told from a made-up secret without any object", async () => {
   const { credential } = await invite()
   const secrets = { WITNESS_KEY: environment.WITNESS_KEY } as Environment
   expect(await isGenuine(secrets, credential)).toBe(true)
