@@ -43,7 +43,7 @@ export async function placeForRegistration(
     near,
   })
   if (requested.jurisdiction === undefined || requested.jurisdiction === place.jurisdiction) return ok(place)
-  const detail = `it is ${describePlace(place) ?? "in none"}; move it with \`quorumbeat witness move --location REGION --credential-file FILE\``
+  const detail = `it is ${describePlace(place) ?? "in none"}; move it with \`quorumbeat witness move --location REGION\``
   return err({ reason: "jurisdiction-differs", detail })
 }
 

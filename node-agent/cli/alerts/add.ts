@@ -57,7 +57,7 @@ export const add = action({
   async run({ words: [kind, target, ...more], values, show }) {
     const read = Object.hasOwn(readers, kind) ? readers[kind] : undefined
     if (read === undefined) throw usageFailure(`KIND: expected one of ${kinds}`)
-    const api = findWitnessHere(values)
+    const api = await findWitnessHere(values)
     const text = target === "-" ? readFileSync(0, "utf8").trim() : target
     const value = { ...read(text), ...Object.fromEntries(more.map(readSetting)), kind, name: values.name }
     const added = await ask<Added>(api, {

@@ -25,8 +25,7 @@ type Words<Reason extends string> = Reason extends string
     : Reason
   : never
 
-const register =
-  "Run `quorumbeat witness register --credential-file FILE` with the cluster.toml that the nodes use."
+const register = "Run `quorumbeat witness register` with the cluster.toml that the nodes use."
 export const nothing = "No action is needed."
 const reclaim =
   "Make sure that no other copy of this machine runs, then run `quorumbeat witness reclaim --yes` here."

@@ -25,7 +25,7 @@ export class ReadmeCluster {
   /** All of README.md, in its order. */
   async setUp(): Promise<void> {
     const blocks = blocksOf("README.md")
-    const questions = blocks.find(({ text }) => text.startsWith("Create a new cluster"))?.text ?? ""
+    const questions = blocks.find(({ text }) => text.startsWith("Name of the cluster"))?.text ?? ""
     await this.#machines.start("*.example.workers.dev", {
       EDITOR: this.#makeEditor(),
       NODE_EXTRA_CA_CERTS: "",
@@ -39,7 +39,7 @@ export class ReadmeCluster {
       )
     for (const block of blocks) {
       if (block.text === "quorumbeat witness deploy\n") await this.#deploy(block)
-      else if (block.text === "quorumbeat init\n") await this.#initialise(questions)
+      else if (block.text === "quorumbeat init INVITATION\n") await this.#initialise(questions)
       else await this.run({ ...block, text: block.text.replace("TOKEN", this.#token) })
       // With systemd, the command returns when the agent is ready.
       if (block.text.startsWith("systemctl start"))
@@ -108,13 +108,11 @@ sed -i "s/^version = .*/version = $((version + 1))/; s/^voice_ttl_ms = .*/voice_
 
   /** Types the answers that follow the page's questions. */
   async #initialise(questions: string): Promise<void> {
-    const credential = await this.#machines.must("own", "cat ~/operator.credential")
-    await this.#machines.must("a1", `umask 077; echo '${credential.trim()}' >~/operator.credential`)
+    const command = /quorumbeat init qbw1\S+/.exec(this.#deployed)?.[0] ?? ""
     const answers = questions
-      .replace(/https:\S+/, /https:\S+workers.dev/.exec(this.#deployed)?.[0] ?? "")
       .trimEnd()
       .split("\n")
       .map((line) => (/:$/.test(line) ? "" : (line.split(" ").at(-1) ?? "")))
-    this.#token = await this.#machines.tokenFrom("a1", "quorumbeat init", answers)
+    this.#token = await this.#machines.tokenFrom("a1", command, answers)
   }
 }
