@@ -11,13 +11,16 @@ const pauseStep = 500
 const pauseMax = 25_000
 
 /** A repeated post would get the same answer, until an operator acts or the quota resets. */
-const lastingRefusal = /^(refused:(?!unavailable$)|cloudflare-|proxy-(password|refused)$|http-[34])/
+function isLasting(fault: string): boolean {
+  const prefixes = ["refused:", "cloudflare-", "proxy-password", "proxy-refused", "http-3", "http-4"]
+  return fault !== "refused:unavailable" && prefixes.some((prefix) => fault.startsWith(prefix))
+}
 
 /** The earliest time of the next regular post; undefined if there is no backoff. */
 export function backoffUntil(node: TicketsState, now: Instant): Instant | undefined {
   const { failures, failedAt, reason = "", interval } = node.witness
   const pause = Math.min(failures * pauseStep, pauseMax)
-  if (failedAt === undefined || pause <= interval || !lastingRefusal.test(reason)) return undefined
+  if (failedAt === undefined || pause <= interval || !isLasting(reason)) return undefined
   return isVoteNeeded(node, now) ? undefined : after(failedAt, millis(pause))
 }
 

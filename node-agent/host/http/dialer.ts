@@ -67,6 +67,8 @@ export class Dialer {
   #datacenter: { proxy?: ProxyServer | undefined; reading?: Promise<void> | undefined } = {}
   #trust: Trust
   #context: SecureContext | undefined
+  /** A list of our own costs 13 MB (measured), so it is built only if Node's authorities are not enough. */
+  #needsSystemAuthorities = false
   /** The subjectAltName of the last certificate that was refused. */
   refusedNames: string | undefined
 
@@ -100,6 +102,19 @@ export class Dialer {
 
   /** `signal` ends the attempt. It has no effect on a connection that was returned. */
   async open(url: URL, signal: AbortSignal): Promise<Opened> {
+    const hadAll = this.#usesOwnList()
+    const opened = await this.#open(url, signal)
+    if (hadAll || opened.kind === "ok" || opened.error !== "certificate-unknown-issuer") return opened
+    if (!this.#needsSystemAuthorities) this.#context = undefined
+    this.#needsSystemAuthorities = true
+    return await this.#open(url, signal)
+  }
+
+  #usesOwnList(): boolean {
+    return this.#needsSystemAuthorities || (this.#trust.authorities ?? []).length > 0
+  }
+
+  async #open(url: URL, signal: AbortSignal): Promise<Opened> {
     const proxy = proxyFor(url, this.#variables)
     if (typeof proxy === "object") return await this.#openVia(url, proxy, signal)
     if (proxy === "unset" && url.protocol === "https:") return await this.#openOnProxmox(url, signal)
@@ -183,7 +198,9 @@ export class Dialer {
 
   async #secure(inner: Socket, url: URL, isPinned: Trust["isPinned"], signal: AbortSignal): Promise<Step> {
     const host = hostOf(url)
-    this.#context ??= contextWith(this.#trust.authorities ?? [])
+    this.#context ??= this.#usesOwnList()
+      ? contextWith(this.#trust.authorities ?? [])
+      : tls.createSecureContext()
     const socket = tls.connect({
       socket: inner,
       host,

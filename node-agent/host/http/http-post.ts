@@ -51,6 +51,7 @@ type Outcome = Result<HttpAnswer, PostFault>
 export class HttpClient {
   readonly #dialer: Dialer
   readonly #pools = new Map<string, Pool>()
+  #isClosed = false
   /** The address that was last reached: the server, or a proxy. */
   remoteAddress: string | undefined
   /** The local address of the latest connection that succeeded. */
@@ -100,11 +101,12 @@ export class HttpClient {
     if (outcome.kind === "ok") return outcome
     pool.discardIdle(sentAt)
     const isStale = taken.value.wasIdle && !isAnswered && outcome.error === "connection-lost"
-    return isStale && mayRetry ? await this.ask(question, timeout, false) : outcome
+    return isStale && mayRetry && !this.#isClosed ? await this.ask(question, timeout, false) : outcome
   }
 
   /** Ends all requests and connections. */
   close(): void {
+    this.#isClosed = true
     for (const pool of this.#pools.values()) pool.close()
   }
 

@@ -91,6 +91,14 @@ describe("quorumbeat witness register", () => {
     expect(await register("--witness-ca", authority.file)).toContain(`"cluster":"${lab.plan.name}"`)
   })
 
+  it("trusts the system's authorities", async () => {
+    const { configFile, credentialFile } = lab.cluster.layout
+    const url = `https://localhost:${securePort(lab.cluster.layout)}`
+    const files = ["--config", configFile, "--credential-file", credentialFile, "--url", url]
+    const command = [process.execPath, lab.program, "witness", "register", ...files]
+    expect(await run(["env", `SSL_CERT_FILE=${authority.file}`, ...command])).toContain(lab.plan.name)
+  })
+
   it("says what to do about an unknown authority", async () => {
     await expect(register()).rejects.toThrow(
       /does not trust the authority that issued its certificate; copy .* to \/etc\/quorumbeat\/witness-ca\.pem/,

@@ -53,7 +53,13 @@ function startOutside({ cluster, machines }: Lab): void {
   const pem = join(directory, "front.pem")
   writeFileSync(pem, cert + key)
   const listen = `OPENSSL-LISTEN:443,bind=${outside.address},cert=${pem},verify=0,fork,reuseaddr,nodelay`
-  outside.startOnNetwork("front", ["socat", "-T1.5", listen, `UNIX-CONNECT:${join(directory, "a.relay")}`])
+  outside.startOnNetwork("front", [
+    "socat",
+    "-T",
+    "1.5",
+    listen,
+    `UNIX-CONNECT:${join(directory, "a.relay")}`,
+  ])
   setNameDelay(2_500)
   outside.startOnNetwork("names", [
     process.execPath,

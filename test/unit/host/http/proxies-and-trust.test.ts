@@ -55,7 +55,7 @@ describe("a certificate", () => {
     expect(await clientWith({ proxies, isPinned: pinnedBy(otherKey) }).get(url)).toBe(
       "certificate-unknown-issuer",
     )
-    expect(proxy.seen).toEqual(["CONNECT witness.test:443", "CONNECT witness.test:443"])
+    expect(new Set(proxy.seen)).toEqual(new Set(["CONNECT witness.test:443"]))
   })
 
   it("from a trusted authority must be for the host's name", async () => {
