@@ -246,6 +246,7 @@ export const needs: readonly Need[] = [
   program("sshd", "openssh-server", corosyncPages),
   program("pcs", "pcs", ["pcs-page"]),
   program("pacemakerd", "pacemaker", ["pcs-page"]),
+  program("cibadmin", "pacemaker-cli-utils", ["pcs-page"]),
   program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-setup", "qnetd-tls"]),
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),
   program("lintian", "lintian", ["debian-package"]),

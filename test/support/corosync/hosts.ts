@@ -46,6 +46,7 @@ export class CorosyncHosts {
       setup: `chmod 755 ${home} /etc /run /var/lib /var/log
         mkdir -p /etc/corosync /etc/pacemaker ${home}/.ssh /run/systemd/system /run/sshd /run/lock /run/corosync-qdevice
         mkdir -p /var/lib/corosync /var/lib/pcsd /var/log/pcsd /var/log/pacemaker /var/lib/pacemaker/cib
+        mkdir /var/lib/pacemaker/cores /var/lib/pacemaker/pengine
         ln -s "$0" /var/log/lab
         cp '${this.file("hosts")}' /etc/hosts
         : >/etc/resolv.conf
@@ -94,13 +95,22 @@ export class CorosyncHosts {
       await this.must(name, "chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker")
       await this.must(name, `pcs pcsd accept_token ${this.file("token")}`)
       await this.must(name, `pcs host auth ${nodes.join(" ")} --token ${this.file("token")}`)
-      this.of(name).start("pcsd-ruby", ["/usr/share/pcsd/pcsd"])
+      this.of(name).start("pcsd-ruby", ["env", "RACK_ENV=production", "/usr/share/pcsd/pcsd"])
       this.of(name).start("pcsd", ["/usr/sbin/pcsd"])
     }
     for (const name of founders) await this.must(name, "systemctl start pacemaker")
-    const isReady = async () =>
-      (await this.on("n1", `pcs status pcsd ${nodes.join(" ")} && pcs cluster cib`)).status
-    await waitFor({ what: "pcsd", limit, interval: 1_000 }, async () => (await isReady()) === 0 || undefined)
+    await this.#until("n1", `pcs status pcsd ${nodes.join(" ")}; pcs cluster cib`)
+  }
+
+  async #until(name: string, commands: string): Promise<void> {
+    let outcome: Outcome | undefined
+    await waitFor(
+      { what: commands, limit, interval: 1_000, instead: () => outcome?.output ?? "" },
+      async () => {
+        outcome = await this.on(name, commands)
+        return outcome.status === 0 || undefined
+      },
+    )
   }
 
   /** Runs `commands` as root, in a shell that exits at the first failure. */
