@@ -1,6 +1,6 @@
 // docs/proxmox.md, and what `qnetd setup` does when something is wrong. Cloudflare and Proxmox are mocks.
 
-import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs"
+import { mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, expect, it, vi } from "vitest"
 import { parseInvitation } from "../../../node-agent/host/witness/invitation.ts"
@@ -15,6 +15,8 @@ const hosts = new CorosyncHosts(workplace, "proxmox")
 const nodes = ["n1", "n2"]
 const blocks = blocksOf("docs/proxmox.md").filter(({ machines }) => machines.length > 0)
 const sharedFile = hosts.file("pve/corosync.conf")
+const lock = hosts.file("pve/priv/lock/file-corosync_conf")
+let firstInvitation: string
 const secrets: string[] = []
 
 beforeAll(async () => {
@@ -34,7 +36,8 @@ afterAll(async () => {
 
 it("five commands give the cluster its third vote, witness and installation included", async () => {
   const deployed = await hosts.follow(blocks.slice(0, 1))
-  const { url } = noted(deployed.join("\n"))
+  const { url, word } = noted(deployed.join("\n"))
+  firstInvitation = word
   for (const node of nodes)
     await hosts.must(node, `echo ${hosts.of("own").address} ${new URL(url).host} >>/etc/hosts`)
   const outputs = [...deployed, ...(await hosts.follow(blocks.slice(1), deployed.join("\n")))]
@@ -108,7 +111,6 @@ it("it refuses timeouts with which the vote would come too late", async () => {
 })
 
 it("the device is not changed while Proxmox's lock is held", async () => {
-  const lock = hosts.file("pve/priv/lock/file-corosync_conf")
   mkdirSync(lock)
   await refused("device remove", /another command is changing corosync.conf/)
   rmdirSync(lock)
@@ -123,6 +125,10 @@ it("the removal leaves no device in the status, and no service", async () => {
     await hosts.must(node, forget)
   }
   await refused("device remove", /has no quorum device/)
+})
+
+it("a used invitation does not replace a registration whose secret no node has", async () => {
+  await refused(`setup ${firstInvitation}`, /the witness knows a cluster office already/)
 })
 
 it("nothing is added if a node cannot be reached, lacks the package, or has two votes", async () => {
@@ -164,6 +170,8 @@ it("it continues after a failure or kill -9 at each step, and adds the device on
       `n${(index % 2) + 1}`,
       `: >out; quorumbeat qnetd ${setup} >out 2>&1 & ${wait}; kill -9 $! || :`,
     )
+    // Proxmox lets the lock of a dead process expire.
+    rmSync(lock, { recursive: true, force: true })
   }
   await hosts.must("n1", `echo ${setup.split(" ").at(-1)} | quorumbeat qnetd setup -`)
   await hosts.haveVotes(nodes, 3)
