@@ -26,7 +26,7 @@ import { unpackNpmPackage } from "./npm-package.ts"
 export const architectures = { amd64: "x64", arm64: "arm64" } as const
 export type Architecture = keyof typeof architectures
 
-const workerdPackages = {
+export const workerdPackages = {
   amd64: "@cloudflare/workerd-linux-64",
   arm64: "@cloudflare/workerd-linux-arm64",
 } as const

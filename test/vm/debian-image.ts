@@ -89,17 +89,18 @@ export interface SmallDebian {
   readonly contents: string
 }
 
-const commit = { author: "Maintainers <maintainers@quorumbeat.example>", time: 1_700_000_000 }
+export const commit = { author: "Maintainers <maintainers@quorumbeat.example>", time: 1_700_000_000 }
 const node = resolve(import.meta.dirname, `../../node_modules/node-linux-${process.arch}`)
 
-/** `compression` is that of the packages in it. */
+/** `compression` is that of the packages in it. `more` are further Debian packages of this machine. */
 export async function makeDebian(
   { directory, program }: Workplace,
   compression: "gzip" | "none",
+  more: readonly string[] = [],
 ): Promise<SmallDebian> {
   const root = join(directory, "debian")
   mkdirSync(root)
-  installPackages(root, dependenciesOf([...wanted, ...essential, ...libraries]))
+  installPackages(root, dependenciesOf([...wanted, ...essential, ...libraries, ...more]))
   const packages = join(root, "packages")
   mkdirSync(packages)
   const contents = join(directory, "contents")

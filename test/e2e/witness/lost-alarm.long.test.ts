@@ -1,0 +1,32 @@
+// workerd has no cron trigger, so the embedded witness must find lost alarms in another way. It looks once a minute.
+
+import { readdirSync, rmSync } from "node:fs"
+import { join } from "node:path"
+import { expect, it } from "vitest"
+import { waitFor } from "../../support/cluster/waiting.ts"
+import { useLab } from "../lab.ts"
+
+const limit = 240_000
+
+const lab = useLab({
+  name: "lost-alarm",
+  sites: [{ name: "a", nodes: ["a1"] }],
+  hasWitness: true,
+  alertRules: '[kind.site-silent]\nfor = "0s"\n',
+})
+
+it("a silent site is reported although the witness has lost its alarms", { timeout: 2 * limit }, async () => {
+  const { witness, layout, receiver } = lab.cluster
+  await witness.kill()
+  await lab.agent("a1").kill()
+  const objects = join(layout.witnessDirectory, "objects")
+  const alarms = readdirSync(objects, { recursive: true, encoding: "utf8" }).filter((path) =>
+    path.includes("metadata.sqlite"),
+  )
+  expect(alarms).not.toEqual([])
+  for (const path of alarms) rmSync(join(objects, path))
+  await witness.start()
+  await waitFor({ what: "the alert", limit, interval: 500 }, () =>
+    receiver.alerts.find(({ kind }) => kind === "site-silent"),
+  )
+})
