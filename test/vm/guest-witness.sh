@@ -55,7 +55,7 @@ tail -n 1 /run/exposure
 invitation=$(quorumbeat witness invite 2>/run/invite.log)
 say "invited $? $(cat /run/invite.log)"
 sed -i 's/^QUORUMBEAT_OPTIONS=.*/QUORUMBEAT_OPTIONS="--scheduling none"/' /etc/default/quorumbeat
-INIT
+quorumbeat init "$invitation" --cluster vm --link 192.0.2.7 --yes --no-wait
 say "initialised $?"
 await_node node-reaches-the-witness
 first=$(identity)
@@ -126,6 +126,8 @@ status=$(curl -s -o /dev/null -w '%{http_code}' --cacert $state/tls.crt --resolv
 say "settings $(shows ActiveState): $(shows StatusText), $status"
 quorumbeat witness invite 2>/run/invite.log
 say "invited-behind-nat $? $(cat /run/invite.log)"
+quorumbeat init "$(quorumbeat witness invite --public-url https://192.0.2.7)" --cluster vm --link 192.0.2.7 --yes --no-wait
+say "corrected-url $? $(grep url /etc/quorumbeat/cluster.toml)"
 
 sync
 systemctl poweroff --force --force

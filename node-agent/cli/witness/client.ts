@@ -82,7 +82,8 @@ export function findOperator(values: Wanted): WitnessAccess {
   if (first === undefined)
     throw usageFailure(
       "this needs the operator credential of the witness; run the command where the witness was set up, or " +
-        "pass --url URL and --credential-file FILE",
+        "pass --url URL and --credential-file FILE. On the witness's own machine, run it as root, once " +
+        "`systemctl status quorumbeat-witness` shows that it runs",
     )
   const urls = [first, ...others.filter(({ url }) => !isSameUrl(url, first.url))].map(({ url }) => url)
   if (urls.length > 1)

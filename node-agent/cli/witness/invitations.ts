@@ -7,6 +7,7 @@ import { aligned } from "../table.ts"
 import { timeText } from "../time.ts"
 import { accessOptions, findOperator } from "./client.ts"
 import { invitationNote, readInvitation } from "./invitation-input.ts"
+import { withPublicUrl } from "./own.ts"
 
 interface Listed {
   readonly id: string
@@ -23,12 +24,22 @@ and also if the cluster exists.`,
     words: ["[CLUSTER]"],
     options: {
       days: { value: "N", range: [1, 365], default: "7", about: "time until it expires, unless it is used" },
+      "public-url": {
+        value: "URL",
+        about:
+          "for a witness on this machine: the URL for the invitation, if nodes reach it under another one",
+      },
       ...accessOptions,
     },
     json: "document",
     examples: ["witness invite", "witness invite office"],
     async run({ words: [cluster], values, show, isJson }) {
-      const invitation = succeeded(await requestInvitation(findOperator(values), cluster, values.days))
+      const operator = withPublicUrl(findOperator(values), values["public-url"])
+      const invitation = succeeded(await requestInvitation(operator, cluster, values.days))
+      if (operator.localUrl !== undefined && values["public-url"] === undefined)
+        process.stderr.write(
+          `Nodes will use ${operator.url}. If they cannot reach that, pass --public-url URL.\n`,
+        )
       show({ invitation }, () => invitation)
       if (!isJson && process.stdout.isTTY)
         process.stderr.write(

@@ -1,16 +1,46 @@
 /** Lets commands find the witness that `quorumbeat witness serve` runs on this machine. */
+import { readFileSync } from "node:fs"
 import * as v from "valibot"
 import { reasonOf } from "../../../protocol/result.ts"
+import { readSecretLine } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import type { WitnessAccess } from "../../host/witness/api.ts"
+import { parsePublicUrl } from "../../host/witness/own/address.ts"
 import { filesIn } from "../../host/witness/own/directory.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
+import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { defaultPaths } from "../paths.ts"
+import type { SavedWitness } from "./saved.ts"
 
 const addressSchema = v.object({
   url: v.string(),
-  is_guessed: v.boolean(),
   local_url: v.string(),
   public_key: v.string(),
 })
+
+/** The operator's access. Empty if no witness has been started here, or this user may not read its files. */
+export function readOwnWitness(): readonly SavedWitness[] {
+  const files = filesIn(defaultPaths.ownWitness)
+  const credential = readSecretLine(files.credential)
+  if (credential.kind === "error") return []
+  try {
+    const address = v.parse(addressSchema, JSON.parse(readFileSync(files.address, "utf8")))
+    const { url, local_url: localUrl, public_key: publicKey } = address
+    return [{ url, localUrl, publicKey, credential: credential.value }]
+  } catch {
+    // Each start writes the file again.
+    return []
+  }
+}
+
+/** Applies `--public-url`, which changes only the URL that an invitation carries. */
+export function withPublicUrl(access: WitnessAccess, text: string | undefined): WitnessAccess {
+  if (text === undefined) return access
+  if (access.localUrl === undefined)
+    throw usageFailure("--public-url is for a witness on this machine; for another one, use --url")
+  const url = parsePublicUrl(text)
+  if (url.kind === "error") throw usageFailure(`--public-url ${text}: ${url.error}`)
+  return { ...access, url: url.value }
+}
 
 export function storeAddress(directory: string, address: v.InferOutput<typeof addressSchema>): void {
   const path = filesIn(directory).address

@@ -14,10 +14,13 @@ import { credentialId } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
+import { readOwnWitness } from "./own.ts"
 
 export interface SavedWitness {
   /** The credential is never sent anywhere else. */
   readonly url: string
+  /** As in `WitnessApi`. It is not saved. */
+  readonly localUrl?: string | undefined
   readonly publicKey?: string | undefined
   readonly credential: string
   /** Undefined for the operator's credential, and for an invitation whose cluster is not known yet. */
@@ -60,10 +63,10 @@ export function readSaved(file: string = userFile()): readonly SavedWitness[] {
   return parsed.output.witnesses.map(({ public_key: publicKey, ...rest }) => ({ ...rest, publicKey }))
 }
 
-/** The user's, then the node's if this user may read them. */
+/** The witness on this machine, the user's, then the node's, as far as this user may read them. */
 export function readAllSaved(configFile?: string): readonly SavedWitness[] {
   const file = nodeFile(configFile)
-  return [...readSaved(), ...(allows(file, constants.R_OK) ? readSaved(file) : [])]
+  return [...readOwnWitness(), ...readSaved(), ...(allows(file, constants.R_OK) ? readSaved(file) : [])]
 }
 
 /** The credential that this node keeps for its cluster. It is never the operator's. */

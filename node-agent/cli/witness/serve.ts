@@ -135,7 +135,6 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
   const tls = operatorCertificate ?? orFail(ensurePinnedCertificate(files, keys, hosts))
   storeAddress(stateDirectory, {
     url,
-    is_guessed: !givenUrl,
     // A CA vouches only for the public name.
     local_url: operatorCertificate === undefined ? localUrl(listener) : url,
     public_key: (keys[1] ?? keys[0]).publicKey,

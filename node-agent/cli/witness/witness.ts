@@ -106,7 +106,7 @@ async function move(values: Values<typeof moveOptions>): Promise<number> {
 
 async function showKeyStatus(values: Values<typeof accessOptions>): Promise<number> {
   const operator = findOperator(values)
-  const use = await fetchKeyUse(operator.url, operator.credential, operator.publicKey)
+  const use = await fetchKeyUse(operator.localUrl ?? operator.url, operator.credential, operator.publicKey)
   if (use.kind === "error") throw new CommandFailure(exitStatus.failed, use.error)
   const { keys, clusters } = use.value
   const [previous, next] = keys

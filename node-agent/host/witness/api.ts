@@ -11,6 +11,8 @@ import { edgeFault, pathAdvice } from "./path-advice.ts"
 export interface WitnessApi {
   /** URL of the deployment. */
   readonly url: string
+  /** For a witness on this machine: where requests go instead, because `url` may lead to a NAT. */
+  readonly localUrl?: string | undefined
   readonly cluster: string
   readonly credential: string
   /** The witness's key, which also vouches for a self-signed certificate. */
@@ -59,12 +61,12 @@ export interface WitnessAnswer {
 
 /** Returns the response regardless of its status. An error means that there was no response. */
 export async function askWitness(
-  { url: base, cluster = "", credential, publicKey }: WitnessAccess,
+  { url: publicUrl, localUrl, cluster = "", credential, publicKey }: WitnessAccess,
   { method, path, body, timeout = defaultTimeout }: ApiCall,
   redirect: "error" | "follow" = "error",
 ): Promise<Result<WitnessAnswer, string>> {
   const parent = path.startsWith("/v1/") ? "" : `/v1/clusters/${encodeURIComponent(cluster)}`
-  const url = `${base.replace(/\/+$/, "")}${parent}${path}`
+  const url = `${(localUrl ?? publicUrl).replace(/\/+$/, "")}${parent}${path}`
   const type = body === undefined ? {} : { "content-type": `application/${body.type}` }
   const content = body === undefined ? null : body.type === "json" ? JSON.stringify(body.value) : body.text
   const headers = { authorization: bearer(credential), ...type }

@@ -69,8 +69,9 @@ export async function requestInvitation(
   cluster?: string,
   days?: number,
 ): Promise<Result<string, string>> {
-  const keys = await fetchWitnessKeys(operator.url, operator.publicKey)
-  if (keys.kind === "error") return keys
+  const keys = await fetchWitnessKeys(operator.localUrl ?? operator.url, operator.publicKey)
+  const advice = operator.localUrl === undefined ? "" : "; see `systemctl status quorumbeat-witness`"
+  if (keys.kind === "error") return err(keys.error + advice)
   const body = { type: "json", value: { cluster, expires_in_days: days } } as const
   const issued = await read(issuedSchema, operator, { method: "POST", path: "/v1/invitations", body })
   if (issued.kind === "error") return issued

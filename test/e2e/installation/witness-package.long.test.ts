@@ -70,6 +70,7 @@ const steps = [
   `archive active: serving ${url}`,
   "settings active: serving https://witness.example, 200",
   "invited-behind-nat 0 .*https://witness.example",
+  'corrected-url 0 url = "https://192.0.2.7"',
 ]
 
 it("it is installed, invites a node, and survives crashes, an upgrade, a restore and a key rotation", {

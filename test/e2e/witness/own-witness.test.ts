@@ -43,7 +43,15 @@ function asOperator(): readonly string[] {
 }
 
 function serve(name: string, port: number, ...options: readonly string[]): readonly string[] {
-  return quorumbeat("witness", "serve", "--state-dir", fileOf(name), "--listen", `127.0.0.1:${port}`, ...options)
+  return quorumbeat(
+    "witness",
+    "serve",
+    "--state-dir",
+    fileOf(name),
+    "--listen",
+    `127.0.0.1:${port}`,
+    ...options,
+  )
 }
 
 async function started(name: string, port: number, ...options: readonly string[]): Promise<Child> {
@@ -53,7 +61,10 @@ async function started(name: string, port: number, ...options: readonly string[]
   const environment = { SSL_CERT_FILE: authority.file }
   const child = new Child({ name, program: serve(name, port, ...options), logFile, environment })
   const instead = (): string => child.lastWords()
-  await waitFor({ what: "it serves", limit: timeout, instead }, () => /^serving /m.test(instead()) || undefined)
+  await waitFor(
+    { what: "it serves", limit: timeout, instead },
+    () => /^serving /m.test(instead()) || undefined,
+  )
   return child
 }
 
@@ -93,7 +104,9 @@ secret = "${lab.cluster.receiver.secret}"\n`
   writeFileSync(fileOf("own.toml"), rules, { mode: 0o600 })
   await run(quorumbeat("alerts", "apply", fileOf("own.toml"), ...asOperator()))
   await lab.agent("a2").kill()
-  const body = await waitFor({ what: "an alert", limit: timeout }, () => bodies.find((each) => /"link"/.test(each)))
+  const body = await waitFor({ what: "an alert", limit: timeout }, () =>
+    bodies.find((each) => /"link"/.test(each)),
+  )
   const { link, kind } = JSON.parse(body).data
 
   const origin = urlOf(lab.cluster.layout)
@@ -102,7 +115,9 @@ secret = "${lab.cluster.receiver.secret}"\n`
   const credential = readFileSync(fileOf("own/operator.credential"), "utf8").trim()
   const form = new URLSearchParams({ cluster: lab.plan.name, name: "", credential })
   const request = { method: "POST", body: form, headers: { origin }, redirect: "manual" } as const
-  const [cookie = ""] = (await fetch(`${origin}/dashboard/sign-in`, { ...request, dispatcher })).headers.getSetCookie()
+  const [cookie = ""] = (
+    await fetch(`${origin}/dashboard/sign-in`, { ...request, dispatcher })
+  ).headers.getSetCookie()
   expect(cookie).toMatch(/; Secure/)
   const page = await fetch(link, { headers: { cookie: cookie.split(";")[0] ?? "" }, dispatcher })
   expect([page.status, await page.text()]).toEqual([200, expect.stringContaining(kind)])
@@ -137,7 +152,9 @@ it("it serves the operator's certificate, and refuses a key that does not belong
   const options = ["--tls-cert", fileOf("given.crt"), "--tls-key", fileOf("given.key"), "--url", url]
   writeFileSync(fileOf("given.crt"), cert)
   writeFileSync(fileOf("given.key"), authority.issue("localhost").key, { mode: 0o600 })
-  await expect(run(serve("given", port, ...options))).rejects.toThrow(/status 2: .*given.key is not the key of/)
+  await expect(run(serve("given", port, ...options))).rejects.toThrow(
+    /status 2: .*given.key is not the key of/,
+  )
   writeFileSync(fileOf("given.key"), key)
   await startedBeside("given", ...options)
   expect((await fetch(`${url}/v1/health`, { dispatcher: trusting(authority.file) })).status).toBe(200)
