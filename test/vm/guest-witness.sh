@@ -109,10 +109,12 @@ await_node node-reaches-it-with-the-next-key
 quorumbeat witness invite >/dev/null
 say "invited-after-the-rotation $?"
 
+journalctl --quiet --no-pager -u $unit | grep "timed out" || say every-stop-was-prompt
 dpkg -P $unit quorumbeat
 [ -e $state ] || [ -e /etc/default/$unit ] || systemctl is-enabled $unit || say purged
 sed -i '/^quorumbeat-witness:/d' /etc/passwd /etc/group /etc/shadow /etc/gshadow
 
+mkdir -p /usr/local
 tar -C /usr/local -xzf /packages/agent.tar.gz
 tar -C /usr/local -xzf /packages/witness.tar.gz
 hash -r

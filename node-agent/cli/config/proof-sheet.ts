@@ -104,6 +104,7 @@ function worst({ worst: wait, isBlocked }: FaultBound): string {
 
 function cost(config: ClusterConfig): readonly string[] {
   if (config.witness === undefined) return []
+  if (isOwnWitness(config.witness.url)) return ["on your own machine: no quota, and no charges"]
   const { healthy, degraded, healthyOnFreePlan, fitsFreePlan, fittingInterval } = witnessCost(config)
   const { healthyMonth, degradedMonth } = witnessCost(config)
   const { summaryInterval, voiceTtl } = config.timings
@@ -122,6 +123,13 @@ function cost(config: ClusterConfig): readonly string[] {
     `paid plan: ${dollars(healthyMonth)} a month for a healthy cluster, ${dollars(degradedMonth)} for one that is degraded all month; $5 for the account, which covers much of it`,
     `the free plan allows ${count(freePlan.requests)} requests and ${count(freePlan.rowsWritten)} rows written a day for the whole account; the cron trigger takes ${count(cronUse.objectRequests)} and ${count(cronUse.rowsWritten)}`,
   ]
+}
+
+/** Cloudflare serves neither an IP address nor this port. On loopback, a tunnel may lead to it. */
+function isOwnWitness(url: string): boolean {
+  const { hostname = "", port = "" } = URL.parse(url) ?? {}
+  if (/^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname)) return false
+  return port === "8787" || /^([\d.]+|\[.*\])$/.test(hostname)
 }
 
 function useLine(state: string, { posts, calls, rowsWritten }: WitnessUse): string {

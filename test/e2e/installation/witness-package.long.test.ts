@@ -1,11 +1,11 @@
 // The witness's Debian package and archive on a machine with systemd, which is a container here.
 
 import { execFileSync, spawnSync } from "node:child_process"
-import { copyFileSync, mkdtempSync, readFileSync, renameSync } from "node:fs"
+import { copyFileSync, cpSync, mkdtempSync, readFileSync, renameSync } from "node:fs"
 import { dirname, join, resolve } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { buildArchive } from "../../../node-agent/packaging/archive.ts"
-import { buildDebianPackage } from "../../../node-agent/packaging/debian.ts"
+import { buildDebianPackage, type DebianOptions } from "../../../node-agent/packaging/debian.ts"
 import { workerdPackages } from "../../../node-agent/packaging/installation.ts"
 import { agentPackage, witnessPackage } from "../../../node-agent/packaging/packages.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
@@ -18,7 +18,7 @@ const modules = resolve(import.meta.dirname, "../../../node_modules")
 const architecture = process.arch === "arm64" ? "arm64" : "amd64"
 let root: string
 
-function optionsFor(version: string) {
+function optionsFor(version: string): DebianOptions {
   return {
     ...{ package: witnessPackage, architecture, version, commit, compression: "none" },
     workplace: mkdtempSync(join(workplace.directory, "contents-")),
@@ -26,7 +26,7 @@ function optionsFor(version: string) {
     built: dirname(workplace.program),
     node: join(modules, `node-linux-${process.arch}`),
     workerd: join(modules, workerdPackages[architecture]),
-  } as const
+  }
 }
 
 beforeAll(async () => {
@@ -66,6 +66,7 @@ const steps = [
   "rotated 0",
   "node-reaches-it-with-the-next-key",
   "invited-after-the-rotation 0",
+  "every-stop-was-prompt",
   "purged",
   `archive active: serving ${url}`,
   "settings active: serving https://witness.example, 200",
@@ -83,8 +84,11 @@ it("it is installed, invites a node, and survives crashes, an upgrade, a restore
   expect({ error, missing }, lines.join("\n")).toEqual({ missing: [] })
 })
 
-it("lintian finds no errors", { timeout: limit }, () => {
-  const file = join(root, "packages/witness-new.deb")
+it("lintian finds no errors", { timeout: limit }, async () => {
+  // Lintian would spend a minute on workerd, which is as its makers publish it.
+  const workerd = join(workplace.directory, "stand-in")
+  cpSync("/bin/true", join(workerd, "bin/workerd"))
+  const file = await buildDebianPackage({ ...optionsFor("0.0.1"), workerd, compression: "gzip" })
   const found = execFileSync("lintian", ["--allow-root", "--fail-on", "none", file], {
     encoding: "utf8",
     env: { ...process.env, LC_ALL: "C.UTF-8" },

@@ -80,14 +80,8 @@ function trusting(file: string): Agent {
   return agent
 }
 
-it("nodes reach it without a CA, and it has no quota", async () => {
+it("nodes reach it without a CA", async () => {
   await lab.statusWhen(lab.agent("a1"), "reaches the witness", ({ witness }) => witness.state === "ok")
-  const credential = readFileSync(fileOf("own/operator.credential"), "utf8").trim()
-  const response = await fetch(`${urlOf(lab.cluster.layout)}/v1/clusters/${lab.plan.name}`, {
-    headers: { authorization: `Bearer ${credential}` },
-    dispatcher: trusting(fileOf("own/tls.crt")),
-  })
-  expect(await response.json()).toMatchObject({ quota: { plan: "none" } })
 })
 
 it("an alert reaches a receiver on the LAN that the system trusts, and its link opens after signing in", async () => {
