@@ -83,6 +83,8 @@ export interface MachineCheck {
   readonly warnings: readonly string[]
   /** What the agent would change on something that exists already. */
   readonly changes?: readonly string[]
+  /** One of `problems`, which `systemctl disable` solves. */
+  readonly enabled?: { readonly unit: string; readonly problem: string }
 }
 
 /** The reason why a verb failed, or `undefined` if it succeeded. */

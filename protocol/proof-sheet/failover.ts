@@ -71,15 +71,28 @@ const heartbeatsMissing = 3
 
 /** Every kind of fault that the service can encounter in this cluster. */
 export function faultBounds(config: ClusterConfig, service: ServiceConfig): readonly FaultBound[] {
-  const ticket = config.tickets.find(({ name }) => name === service.ticket)
-  const sites = config.sites.filter(({ name }) => ticket?.sites.includes(name))
-  const scene: Scene = { config, service, sites, times: timesOf(config, service) }
+  const scene = sceneOf(config, service)
   return [
-    ...sites.flatMap((site) => nodeFaults(scene, site)),
+    ...scene.sites.flatMap((site) => nodeFaults(scene, site)),
     ...siteFaults(scene),
     ...witnessFaults(scene),
     serviceFault(scene),
   ]
+}
+
+/** The deaths of single nodes, and the loss of the service's site if its ticket has another. */
+export function lossBounds(
+  config: ClusterConfig,
+  service: ServiceConfig,
+): { readonly nodes: readonly FaultBound[]; readonly site: FaultBound | undefined } {
+  const scene = sceneOf(config, service)
+  return { nodes: scene.sites.flatMap((site) => nodeFaults(scene, site)), site: siteFaults(scene)[0] }
+}
+
+function sceneOf(config: ClusterConfig, service: ServiceConfig): Scene {
+  const ticket = config.tickets.find(({ name }) => name === service.ticket)
+  const sites = config.sites.filter(({ name }) => ticket?.sites.includes(name))
+  return { config, service, sites, times: timesOf(config, service) }
 }
 
 export function takeoverBounds(config: ClusterConfig, service: ServiceConfig): TakeoverBounds {

@@ -1,5 +1,6 @@
 /** Successive configurations of one world: how a node is asked to change to one, and which node has which. */
 
+import { withService } from "../../node-agent/cli/config/text/service-text.ts"
 import { nodeId } from "../../protocol/units.ts"
 import { documentOf, readDocument } from "../simulation/faults/documents.ts"
 import { World } from "../simulation/world/world.ts"
@@ -74,4 +75,9 @@ export function tomlOf(plain: Plain, path = ""): string {
         : [`[${inner}]\n${tomlOf(value as Plain, `${inner}.`)}`]
     })
   return `${[...lines, ...tables].join("\n")}\n`
+}
+
+/** The text of a file after `quorumbeat service add ip`. */
+export function withAddress(text: string, name: string, address: string, version: number): string {
+  return withService(text, { name, keys: {}, resources: [{ kind: "ip", name: "address", address }] }, version)
 }

@@ -16,6 +16,8 @@ import { refuseAbsentOwners } from "./absent-owners.ts"
 import { makeSteps } from "./apply-steps.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
+import { outlookOf } from "./preview/next-failure.ts"
+import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
 import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { withVersion } from "./text/cluster-text.ts"
@@ -30,6 +32,8 @@ export interface Change {
   readonly runtimeDirectory: string
   /** An operator wrote the file, and not a command such as `service remove`. */
   readonly isByHand?: true
+  /** The result of `preflight`, if the command has already asked the nodes. */
+  readonly findings?: readonly NodeFindings[]
 }
 
 export interface Consent {
@@ -37,7 +41,7 @@ export interface Consent {
   /** Sites that the operator confirms as destroyed (SPEC LC21). */
   readonly destroyed?: readonly SiteId[]
   /** Called after the preview and all checks. It rejects to cancel the change. */
-  readonly confirm?: () => Promise<void>
+  readonly confirm?: ((findings: readonly NodeFindings[]) => Promise<void>) | undefined
   /** See `StepContext`. */
   readonly areReplicasUp?: boolean
 }
@@ -82,6 +86,11 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     print(same)
   }
   const here = stepsAt(steps, own)
+  const isPossible = steps.length > 0 && steps.every((step) => step.change.refusals.length === 0)
+  const next = isPossible ? read.value : active
+  const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
+  const outlook = outlookOf(active, next, findings)
+  for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {
     await showStep(step, runtimeDirectory, destroyed)
@@ -95,6 +104,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
         `warning: all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
       )
   for (const site of destroyed) print(planWithout(site, active))
+  for (const line of [...findingLines(findings), ...outlook.changes]) print(line)
   await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
   const stopping = here.flatMap((step) => stoppable(step, destroyed))
   await refuseAbsentOwners(runtimeDirectory, stopping)
@@ -104,7 +114,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     if (steps.length > 0) print("not applied yet; repeat the command with --yes to make the change")
     return exitStatus.done
   }
-  await consent.confirm?.()
+  await consent.confirm?.(findings)
   await makeSteps(steps, { runtimeDirectory, destroyed, checksum: read.value.checksum })
   const last = steps.at(-1)?.to
   const others = active.sites

@@ -7,9 +7,9 @@ import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { readSecrets } from "../../host/control/fence/agent.ts"
 import { fenceProblemsHere } from "../../host/control/fence/installed.ts"
+import { checkService } from "../../host/control/preflight/check.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
-import { anyDriverOf } from "../../resources/drivers.ts"
 import { agentOption, fetchConfigurationText } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { action } from "../command-line/description.ts"
@@ -61,8 +61,8 @@ errors, the command prints them all, with line and key.`,
     }),
     apply: action({
       summary: "change the configuration of the running cluster",
-      about: `Changes the configuration of the running cluster to FILE. Checks the file and shows the difference. With --yes it also
-submits the change to the ring of this node's site, and waits until it is active. FILE must have the next version number.
+      about: `Changes the configuration of the running cluster to FILE. Checks the file, also on every node that it affects, and shows the
+difference and its effect on failover. With --yes it also submits the change to the ring of this node's site, and waits until it is active. FILE must have the next version number.
 A change that cannot be made in one step uses several versions. If the command is interrupted, the cluster completes or
 abandons the change, and restarts the services. You can repeat the command at any time.`,
       words: ["FILE"],
@@ -128,21 +128,12 @@ async function checkResources(config: ClusterConfig): Promise<number> {
     for (const problem of problems) print(`fence device ${device.name}: ${problem}`)
     if (problems.length > 0) status = exitStatus.failed
   }
-  for (const service of [...services, ...clones]) {
-    for (const resource of withPointers(service)) {
-      const {
-        problems,
-        warnings,
-        changes = [],
-      } = await anyDriverOf(resource).checkMachine(resource, service, config)
-      const where = `service ${service.name}, resource ${resource.name}`
-      for (const problem of problems) print(`${where}: ${problem}`)
-      for (const change of changes) print(`note: ${where}: ${change}`)
-      for (const warning of warnings) print(`warning: ${where}: ${warning}`)
-      if (problems.length > 0) status = exitStatus.failed
-      if (warnings.length > 0) hasWarnings = true
+  for (const service of [...services, ...clones])
+    for (const { level, subject, text } of await checkService(config, service)) {
+      print(`${level === "problem" ? "" : `${level}: `}${subject}: ${text}`)
+      if (level === "problem") status = exitStatus.failed
+      if (level === "warning") hasWarnings = true
     }
-  }
   if (status === exitStatus.done)
     print(`this machine can run every resource${hasWarnings ? ", unless a warning above applies" : ""}`)
   return status

@@ -82,9 +82,13 @@ export const confirmation = { yes: { about: "do not ask for confirmation" } } as
 
 type CommonValues = Values<typeof agentOption & typeof confirmation>
 
+export function hasTerminal(): boolean {
+  return process.stdin.isTTY && process.stdout.isTTY
+}
+
 /** Prompts on a terminal. Without one, `--yes` is required. */
 export async function confirmed(risk: string): Promise<void> {
-  if (!process.stdin.isTTY || !process.stdout.isTTY) throw usageFailure(`${risk}; if you are sure, add --yes`)
+  if (!hasTerminal()) throw usageFailure(`${risk}; if you are sure, add --yes`)
   const answer = await onTerminal((ask) => ask(`${printable(risk)}. Continue? [y/N] `))
   if (!/^y(es)?$/i.test(answer)) throw new CommandFailure(exitStatus.failed, "nothing has changed")
 }

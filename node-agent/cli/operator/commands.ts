@@ -19,9 +19,10 @@ import { action, type Description } from "../command-line/description.ts"
 import { command } from "../command-line/parse.ts"
 import { extendTicket } from "../joining/extend-ticket.ts"
 import { agentAction, confirmation, coreAction } from "./action.ts"
+import { addService } from "./add-service.ts"
 import { Instances } from "./instances.ts"
 import { reinitReplica, restartInstances } from "./replicas.ts"
-import { addAddress, removeService } from "./services.ts"
+import { removeService } from "./services.ts"
 
 const untilAllMembers = "The command returns when all members of the site have received it."
 
@@ -39,7 +40,7 @@ function onService(kind: OnService["kind"], summary: string): Description {
 }
 
 export const service = command("service", {
-  summary: "start, stop or move a service, or change its mode",
+  summary: "add, start, stop, move or remove a service",
   about: "Starts, stops and moves services, and decides whether the cluster manages them automatically.",
   notes: untilAllMembers,
   actions: {
@@ -88,20 +89,7 @@ sync before the next. A PostgreSQL primary restarts in place. Any other primary 
       run: ({ words: [name, target], values }) =>
         reinitReplica(new Instances(name, values["runtime-dir"]), target, values.yes === true),
     }),
-    add: action({
-      summary: "add a virtual IP to the running cluster, for example 10.0.0.50/24",
-      about: `Adds a service that consists of a virtual IP. If the nodes are in different subnets, ADDRESS is a list with an
-address for each site or node, for example north=10.1.0.50/24,south=10.2.0.50/24.`,
-      words: ["ip", "ADDRESS", "[NAME]"],
-      options: {
-        device: {
-          value: "NAME",
-          about: "interface for the address (default: the one whose network contains it)",
-        },
-        ...agentOption,
-      },
-      run: ({ words, values }) => addAddress(words, values["runtime-dir"], values.device),
-    }),
+    add: addService,
     remove: agentAction({
       summary: "stop the service, then remove it from the configuration of the running cluster",
       about: `Stops the service, then removes it from the configuration of the running cluster. Its data stays. The primary of a

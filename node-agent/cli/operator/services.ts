@@ -5,50 +5,75 @@ import { appliesTo } from "../../../protocol/configuration/scope.ts"
 import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
-import { applyText } from "../config/apply.ts"
-import {
-  type PlacedAddress,
-  withAddress,
-  withAddresses,
-  withoutService,
-} from "../config/text/cluster-text.ts"
+import { applyText, type Consent } from "../config/apply.ts"
+import { unableNodes } from "../config/preview/preflight.ts"
+import { withoutService } from "../config/text/cluster-text.ts"
+import { type NewService, withService } from "../config/text/service-text.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
+import { confirmed, hasTerminal } from "./action.ts"
 import { Instances } from "./instances.ts"
 import { removeWithReplicas } from "./release.ts"
 
-/** `name` defaults to a name derived from the address. */
+/** `service add ip`. `name` defaults to a name derived from the address. */
 export async function addAddress(
-  [
-    kind = "",
-    address = "",
-    name = `ip-${address
-      .replace(/^[^=]*=/, "")
-      .replace(/[/,].*/, "")
-      .replaceAll(/[.:]+/g, "-")}`,
-  ]: readonly string[],
-  runtimeDirectory: string,
-  device?: string,
+  address: string,
+  given: string | undefined,
+  { device, yes, "runtime-dir": runtimeDirectory }: AddressOptions,
 ): Promise<number> {
-  if (kind !== "ip")
-    throw usageFailure(`service add ${kind}: expected ip; add other services in ${defaultPaths.config}`)
+  const host = address.replace(/^[^=]*=/, "").replace(/[/,].*/, "")
+  const name = given ?? `ip-${host.replaceAll(/[.:]+/g, "-")}`
   const { text, active } = await currentFile(runtimeDirectory)
   refuseUnfinished(active)
   if (hasService(active, name)) throw usageFailure(`service ${name} already exists`)
-  const version = active.version + 1
-  const next = address.includes("=")
-    ? withAddresses(text, name, placedAddresses(address, active), version, device)
-    : withAddress(text, name, address, version, device)
-  return applyFile(next, runtimeDirectory)
+  const service = { name, keys: {}, resources: addressResources([address], device, active) }
+  return applyFile(withService(text, service, active.version + 1), runtimeDirectory, async (findings) => {
+    // Scripts may add an address before its network.
+    const unable = unableNodes(findings, [name])
+    if (unable.length > 0 && !yes && hasTerminal())
+      await confirmed(`${unable.map((node) => node.name).join(", ")} cannot run ${name}`)
+  })
+}
+
+interface AddressOptions {
+  readonly device: string | undefined
+  readonly yes: boolean
+  readonly "runtime-dir": string
+}
+
+/** The resources for these arguments, each an address or a list for `placedAddresses`. */
+export function addressResources(
+  asked: readonly string[],
+  device: string | undefined,
+  active: ClusterConfig,
+): NewService["resources"] {
+  const addresses = asked.flatMap((address) =>
+    address.includes("=")
+      ? placedAddresses(address, active).map(({ key, names, ...placed }) => ({ ...placed, [key]: names }))
+      : [{ address }],
+  )
+  const isNumbered = asked.length > 1 || asked.some((address) => address.includes("="))
+  return addresses.map((address, index) => ({
+    kind: "ip",
+    name: isNumbered ? `address-${index + 1}` : "address",
+    ...address,
+    device,
+  }))
+}
+
+interface PlacedAddress {
+  readonly address: string
+  readonly key: "sites" | "nodes"
+  readonly names: readonly string[]
 }
 
 /** Reads `PLACE=ADDRESS,...`. Each node needs an address, its own or that of its site. */
-export function placedAddresses(list: string, { sites, nodes }: ClusterConfig): readonly PlacedAddress[] {
+function placedAddresses(list: string, { sites, nodes }: ClusterConfig): readonly PlacedAddress[] {
   const placed = new Map<string, PlacedAddress>()
   for (const entry of list.split(",")) {
     const [, place, address] = /^([^=]+)=([^=]+)$/.exec(entry) ?? []
     if (place === undefined || address === undefined)
-      throw usageFailure(`service add ip: found "${entry}", expected SITE=ADDRESS or NODE=ADDRESS`)
+      throw usageFailure(`found "${entry}", expected SITE=ADDRESS or NODE=ADDRESS`)
     const known: readonly string[] = [...sites, ...nodes].map(({ name }) => name)
     if (!known.includes(place))
       throw usageFailure(`there is no site or node ${place}: expected one of ${known.join(", ")}`)
@@ -108,10 +133,14 @@ export function refuseUnfinished({ nextStep }: ClusterConfig): void {
 }
 
 /** Applies a changed text of this node's `cluster.toml`. */
-export function applyFile(text: string, runtimeDirectory: string): Promise<number> {
+export function applyFile(
+  text: string,
+  runtimeDirectory: string,
+  confirm?: Consent["confirm"],
+): Promise<number> {
   const read = readEditedText(text)
   if (read.kind === "error") throw usageFailure(read.error)
-  return applyText({ text, file: defaultPaths.config, runtimeDirectory }, { yes: true })
+  return applyText({ text, file: defaultPaths.config, runtimeDirectory }, { yes: true, confirm })
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The kernel's own watchdog timer, for machines that have no other (SPEC WD1). */
 import { execFile } from "node:child_process"
-import { existsSync } from "node:fs"
+import { existsSync, readFileSync } from "node:fs"
+import { basename } from "node:path"
 import { promisify } from "node:util"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { reasonOf } from "../../../protocol/result.ts"
@@ -19,4 +20,28 @@ export async function loadSoftdog(): Promise<string | undefined> {
     return `${missing}, and softdog cannot be loaded: ${reasonOf(cause).trim().split("\n").at(-1)}`
   }
   return existsSync(defaults.watchdogDevice) ? undefined : `${missing}, although softdog is loaded`
+}
+
+/** Why the agent could not arm this device, which it does not have open. Opening it would start it. */
+export async function watchdogProblem(device: string): Promise<string | undefined> {
+  if (existsSync(device))
+    return isRunning(device)
+      ? `${device} is in use, perhaps by systemd (RuntimeWatchdogSec) or a watchdog daemon`
+      : undefined
+  if (!lacksWatchdog(device)) return `there is no ${device}`
+  if (existsSync("/run/systemd/container"))
+    return `there is no ${device}, and a container cannot load softdog`
+  const isLoadable = await promisify(execFile)("modprobe", ["--dry-run", "softdog"], {
+    timeout: 10_000,
+  }).then(
+    () => true,
+    () => false,
+  )
+  return isLoadable ? undefined : `there is no ${device}, and modprobe does not find softdog`
+}
+
+function isRunning(device: string): boolean {
+  const name = basename(device) === "watchdog" ? "watchdog0" : basename(device)
+  const state = `/sys/class/watchdog/${name}/state`
+  return existsSync(state) && readFileSync(state, "utf8").trim() === "active"
 }

@@ -52,6 +52,11 @@ export const systemdDriver: Driver<SystemdConfig> = {
   },
 }
 
+/** systemd no longer starts the unit at boot. A running unit keeps running. */
+export async function disableUnit(unit: string): Promise<void> {
+  outputOf(await ask({ program: [systemctl, "disable", "--", unit], timeLimit: millis(12_000) }))
+}
+
 /** An empty line separates the units. Returns an empty text if systemd does not answer. */
 function show(properties: readonly string[], units: readonly string[]): Promise<string> {
   const program = [systemctl, "show", `--property=${properties.join(",")}`, "--", ...units]

@@ -46,10 +46,8 @@ export function checkUnit(
   const state = of("UnitFileState")
   const problems: string[] = []
   if (state === "") problems.push(`${unit}: systemd has no such unit, or does not run on this machine`)
-  if (state === "enabled")
-    problems.push(
-      `${unit} is enabled: systemd would start it at boot without asking the cluster; run \`systemctl disable ${unit}\``,
-    )
+  const problem = `${unit} is enabled: systemd would start it at boot without asking the cluster; run \`systemctl disable ${unit}\``
+  if (state === "enabled") problems.push(problem)
   if (state.startsWith("masked"))
     problems.push(`${unit} is masked, so it cannot be started; run \`systemctl unmask ${unit}\``)
   // systemd generates such units from init scripts and /etc/fstab. `systemctl disable` does not affect them.
@@ -66,7 +64,7 @@ export function checkUnit(
     ...otherStarts(unit, properties, starters),
     ...slowStop(unit, stopTimeout, of("TimeoutStopUSec")),
   ]
-  return { problems, warnings }
+  return { problems, warnings, ...(state === "enabled" && { enabled: { unit, problem } }) }
 }
 
 /** Debian's postgresql.service runs /bin/true and is only an umbrella for the units of the servers. */

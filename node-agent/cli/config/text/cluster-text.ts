@@ -113,41 +113,6 @@ function withTieBreaker(file: TomlEditor, { witness, nodes }: ClusterConfig, sit
   return siteNodes.length % 2 === 1 ? file.set(key, first.name) : file.remove(key)
 }
 
-/** The file with one more service, a virtual IP, and this version. */
-export function withAddress(
-  text: string,
-  name: string,
-  address: string,
-  version: number,
-  device?: string,
-): string {
-  const file = versioned(text, version)
-  if (file.find("service", name) !== undefined) throw new EditFailure(`service ${name}, which exists,`)
-  return file.put("service", `${virtualIp(name, address, device)}\n`).text
-}
-
-export interface PlacedAddress {
-  readonly address: string
-  readonly key: "sites" | "nodes"
-  readonly names: readonly string[]
-}
-
-/** The file with one more service, a virtual IP for each site or group of nodes, and this version. */
-export function withAddresses(
-  text: string,
-  name: string,
-  addresses: readonly PlacedAddress[],
-  version: number,
-  device?: string,
-): string {
-  const resources = addresses.map(({ address, key, names }, index) => {
-    const table = ipTable(`address-${index + 1}`, address, device)
-    return `${table}\n${key} = ${inline(names)}\n`
-  })
-  const service = [`[[service]]\nname = ${inline(name)}\n`, ...resources].join("\n")
-  return versioned(text, version).put("service", service).text
-}
-
 /** The file without a service, with this version. */
 export function withoutService(text: string, name: string, version: number): string {
   return withoutTables(versioned(text, version), "service", [name]).text

@@ -8,6 +8,7 @@ import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 import { placementsIn } from "../api/rehearsal.ts"
+import { type PreflightAnswer, type PreflightQuestion, preflightQuestions } from "../preflight/questions.ts"
 import type { HistoryEntry } from "./history.ts"
 
 /** The queries that a node answers. */
@@ -30,6 +31,7 @@ export type Question =
   /** Ends the rehearsal of a site: the operator `by` orders `ticket move` to the site of the asking node. */
   | { readonly kind: "ticket-return"; readonly ticket: string; readonly by: string }
   | InstanceRequest
+  | PreflightQuestion
 
 export interface NodeReport extends StatusAnswer {
   readonly is_rehearsing: boolean
@@ -45,6 +47,7 @@ export interface Answerer {
   /** Undefined before the first status. Also asks for a new one. */
   readonly status: () => StatusAnswer | undefined
   readonly instance: (request: InstanceRequest) => InstanceAnswer
+  readonly preflight: (question: PreflightQuestion) => Promise<PreflightAnswer>
   readonly isRehearsing: () => Promise<boolean>
   /** Undefined if the core does not answer. */
   readonly returnTicket: (ticket: Ticket, by: string) => Promise<CommandResult | undefined>
@@ -65,6 +68,7 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("ticket-return"), ticket: v.string(), by: v.string() }),
   probeQuestion,
   instanceRequestSchema,
+  ...preflightQuestions,
   v.object({ kind: v.literal("reach"), link: v.number() }),
   v.object({
     kind: v.literal("addresses"),
@@ -82,6 +86,8 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "doctor")
     return asciiJson(parsed(await doctor(question.output.only)) ?? noAnswer)
   if (question.output.kind === "instance") return asciiJson(answerer.instance(question.output))
+  if (question.output.kind === "preflight" || question.output.kind === "disable-unit")
+    return asciiJson(await answerer.preflight(question.output))
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
   if (question.output.kind === "ticket") return asciiJson(ticketObstacles(question.output.ticket) ?? starting)
   if (question.output.kind === "status" || question.output.kind === "placements") {

@@ -1,4 +1,5 @@
 /** Every edit of `cluster.toml` has the same effect in each valid form of the file, and keeps its comments. */
+
 import { describe, expect, test } from "vitest"
 import * as edit from "../../../../node-agent/cli/config/text/cluster-text.ts"
 import { EditFailure } from "../../../../node-agent/cli/config/text/edit-failure.ts"
@@ -6,6 +7,7 @@ import { TomlEditor } from "../../../../node-agent/cli/config/text/toml-editor.t
 import { plainOfText, readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { accepted, key, type Plain } from "../../../support/config-builder.ts"
+import { withAddress } from "../../../support/configurations.ts"
 import { inlineToml } from "../../../support/largest-config.ts"
 
 const read = (text: string) => accepted(readConfigText(text, sha256Hex))
@@ -95,7 +97,7 @@ const edits: readonly Case[] = [
   ["add a node", (text, config) => edit.withNode(text, config, newNode, 2), { nodes: [{}, {}, { id: 3 }] }],
   [
     "add a service",
-    (text) => edit.withAddress(text, "web", "10.0.0.53/24", 2),
+    (text) => withAddress(text, "web", "10.0.0.53/24", 2),
     { services: [{}, {}, { name: "web" }] },
   ],
   [
@@ -107,12 +109,7 @@ const edits: readonly Case[] = [
   [
     "remove all services and add one",
     (text) =>
-      edit.withAddress(
-        edit.withoutService(edit.withoutService(text, "one", 2), "two", 3),
-        "web",
-        "fd00::5/64",
-        4,
-      ),
+      withAddress(edit.withoutService(edit.withoutService(text, "one", 2), "two", 3), "web", "fd00::5/64", 4),
     { version: 4, services: [{ name: "web" }] },
   ],
   [

@@ -1,10 +1,10 @@
 /** SPEC C23, LC8.9: resources with `sites` or `nodes`. */
 import { describe, expect, test } from "vitest"
 import { stepsTo } from "../../../../node-agent/cli/config/steps.ts"
-import { withAddresses } from "../../../../node-agent/cli/config/text/cluster-text.ts"
+import { withService } from "../../../../node-agent/cli/config/text/service-text.ts"
 import { inline } from "../../../../node-agent/cli/config/text/toml-editor.ts"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
-import { placedAddresses } from "../../../../node-agent/cli/operator/services.ts"
+import { addressResources } from "../../../../node-agent/cli/operator/services.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { gatedServices } from "../../../../node-agent/host/gated-services.ts"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
@@ -179,8 +179,14 @@ describe("service add ip", () => {
   const before = twoSites()
 
   test("takes an address for each site or node", () => {
-    const placed = placedAddresses("north=10.1.0.50/24,n3=10.2.0.50/24,n4=10.2.0.50/24", config(before))
-    const after = accepted(readConfigText(withAddresses(stringify(before), "web", placed, 2), sha256Hex))
+    const resources = addressResources(
+      ["north=10.1.0.50/24,n3=10.2.0.50/24,n4=10.2.0.50/24"],
+      undefined,
+      config(before),
+    )
+    const after = accepted(
+      readConfigText(withService(stringify(before), { name: "web", keys: {}, resources }, 2), sha256Hex),
+    )
     expect(after.services.find(({ name }) => name === "web")).toMatchObject({
       proof: { kind: "gate" },
       resources: [
@@ -195,6 +201,6 @@ describe("service add ip", () => {
     ["west=10.1.0.50/24", "there is no site or node west"],
     ["north=10.1.0.50/24,10.2.0.50/24", "expected SITE=ADDRESS"],
   ])("refuses %s", (list, error) => {
-    expect(() => placedAddresses(list, config(before))).toThrow(error)
+    expect(() => addressResources([list], undefined, config(before))).toThrow(error)
   })
 })

@@ -1,0 +1,108 @@
+/** Asks every node that a change affects whether it could do its part (SPEC LC25). Changes nothing. */
+import { isSameData } from "../../../../protocol/canonical.ts"
+import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import { viewOf } from "../../../../protocol/configuration/scope.ts"
+import { ok, type Result } from "../../../../protocol/result.ts"
+import type { NodeId } from "../../../../protocol/units.ts"
+import { type Checklist, checkMachine, type MachineFinding } from "../../../host/control/preflight/check.ts"
+import { questionsFor } from "../../../host/control/preflight/questions.ts"
+import { fetchStatus } from "../../agent-client.ts"
+import { askNode } from "../../questions.ts"
+
+export interface NodeFindings {
+  readonly node: NodeConfig
+  readonly checklist: Checklist
+  /** An error says why the node could not be checked. */
+  readonly answer: Result<readonly MachineFinding[], string>
+}
+
+export interface Proposal {
+  readonly active: ClusterConfig
+  readonly next: ClusterConfig
+  /** The file of `next`. */
+  readonly text: string
+  /** Services to check although they do not change. */
+  readonly also?: readonly string[]
+}
+
+/** Leaves out nodes for which nothing changes, and new ones, which have no agent yet. */
+export async function preflight(
+  proposal: Proposal,
+  runtimeDirectory: string,
+): Promise<readonly NodeFindings[]> {
+  const { active, next, text } = proposal
+  const { node: own, peers } = (await fetchStatus(runtimeDirectory)).status
+  const checks = next.nodes
+    .filter(({ id }) => active.nodes.some((node) => node.id === id))
+    .map((node) => ({ node, checklist: checklistOf(proposal, node) }))
+    .filter(
+      ({ checklist: { services, fences, watchdog } }) => watchdog || services.length + fences.length > 0,
+    )
+    .map(async ({ node, checklist }): Promise<NodeFindings> => {
+      if (node.id === own.id)
+        return { node, checklist, answer: ok(await checkMachine(next, node, checklist)) }
+      const peer = peers.find(({ id }) => id === node.id) ?? { ...node, state: "down" as const }
+      let findings: readonly MachineFinding[] = []
+      for (const question of questionsFor(text, checklist)) {
+        const answer = await askNode<{ findings?: readonly MachineFinding[] }>(
+          runtimeDirectory,
+          peer,
+          question,
+        )
+        if (answer.kind === "error") return { node, checklist, answer }
+        findings = answer.value.findings ?? []
+      }
+      return { node, checklist, answer: ok(findings) }
+    })
+  return Promise.all(checks)
+}
+
+function checklistOf({ active, next, also = [] }: Proposal, { id, watchdog }: NodeConfig): Checklist {
+  const before = workOf(active, id)
+  const changed = [...workOf(next, id)].filter(
+    ([name, work]) => also.includes(name) || !isSameData(work, before.get(name) ?? {}),
+  )
+  const fences = (next.fences ?? []).filter(
+    (device) => !active.fences?.some((old) => isSameData(old, device)),
+  )
+  const device = active.nodes.find((node) => node.id === id)?.watchdog?.device
+  return {
+    services: changed.map(([name]) => name),
+    fences: fences.map(({ name }) => name),
+    watchdog: watchdog !== undefined && watchdog.device !== device,
+  }
+}
+
+/** What the node runs for each service and clone. */
+function workOf(config: ClusterConfig, node: NodeId): ReadonlyMap<string, object> {
+  const { services, clones } = viewOf(config, node)
+  return new Map<string, object>([
+    ...services.map(({ name, resources, pointers }) => [name, { resources, pointers }] as const),
+    ...clones.map(({ name, resources }) => [name, { resources }] as const),
+  ])
+}
+
+/** The nodes that have found that they cannot run one of these services or clones. */
+export function unableNodes(all: readonly NodeFindings[], names: readonly string[]): readonly NodeConfig[] {
+  const prevents = (finding: MachineFinding): boolean => finding.prevents.some((name) => names.includes(name))
+  return all
+    .filter(({ answer }) => answer.kind === "ok" && answer.value.some(prevents))
+    .map(({ node }) => node)
+}
+
+/** One line for each finding, with all nodes that have it. */
+export function findingLines(all: readonly NodeFindings[]): readonly string[] {
+  const found = all.flatMap(({ node, answer }) =>
+    answer.kind === "ok" ? answer.value.map((finding) => ({ node, finding })) : [],
+  )
+  const alike = Map.groupBy(found, ({ finding: { subject, text } }) => `${subject}: ${text}`)
+  return [
+    ...[...alike].map(([text, same]) => {
+      const label = same[0]?.finding.level === "note" ? "note" : "warning"
+      return `${label}: on ${same.map(({ node }) => node.name).join(", ")}: ${text}`
+    }),
+    ...all.flatMap(({ node, answer }) =>
+      answer.kind === "error" ? [`warning: ${node.name} was not checked: ${answer.error}`] : [],
+    ),
+  ]
+}

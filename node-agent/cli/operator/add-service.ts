@@ -1,0 +1,229 @@
+/** `quorumbeat service add`: a virtual IP, alone or in front of systemd units or PostgreSQL. */
+import { isSameData } from "../../../protocol/canonical.ts"
+import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
+import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
+import { readEditedText } from "../../host/files/toml-file.ts"
+import { agentOption } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { action, type Options, type Values } from "../command-line/description.ts"
+import { applyText } from "../config/apply.ts"
+import { type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
+import { withoutService } from "../config/text/cluster-text.ts"
+import { type NewService, withService } from "../config/text/service-text.ts"
+import { onTerminal } from "../interruption.ts"
+import { defaultPaths } from "../paths.ts"
+import { duration } from "../status/words.ts"
+import { confirmation, confirmed, hasTerminal } from "./action.ts"
+import { disableAtBoot, enabledUnits, mayDisable, withoutEnabled } from "./enabled-units.ts"
+import { awaitStart } from "./first-start.ts"
+import { addAddress, addressResources, currentFile, refuseUnfinished } from "./services.ts"
+
+const options = {
+  ip: {
+    value: "ADDRESS",
+    multiple: true,
+    about:
+      "virtual IP with its prefix length. For different subnets, a list with an address for each site or " +
+      "node, for example north=10.1.0.50/24,south=10.2.0.50/24. Can be repeated",
+  },
+  device: { value: "NAME", about: "interface for the address (default: the one whose network contains it)" },
+  unit: {
+    value: "UNIT",
+    multiple: true,
+    about: "systemd unit, started after the addresses. Can be repeated",
+  },
+  "shared-data": {
+    value: ["yes", "no"],
+    about:
+      "whether the unit writes to anything that another node also uses, such as a shared disk, NFS or a " +
+      "remote database. Asked on a terminal",
+  },
+  postgresql: { value: "DIR", about: "data directory of PostgreSQL, which gets a replica on each node" },
+  force: { about: "add the service although a node cannot run it" },
+  ...confirmation,
+  ...agentOption,
+} as const satisfies Options
+
+type Asked = Values<typeof options>
+
+export const addService = action({
+  summary: "add a virtual IP, a systemd unit or PostgreSQL to the running cluster",
+  about: `Adds a service to the running cluster, after checking that every node can run it. If its units write nothing that
+another node uses, a lost node's virtual IP is blocked in its own kernel (the gate). Otherwise a watchdog resets a node
+that cannot stop them, unless every node has a fence device. Repeating the command changes nothing.
+
+\`quorumbeat service add ip ADDRESS [NAME]\` adds a virtual IP alone.`,
+  words: ["NAME", "[ADDRESS]", "[NAME]"],
+  options,
+  examples: [
+    "service add web --ip 10.0.0.50/24 --unit nginx",
+    "service add web --ip 10.0.0.50/24 --unit nginx --shared-data no --yes",
+    "service add accounts --ip 10.0.0.62/24 --postgresql /var/lib/postgresql/15/main",
+    "service add ip 10.0.0.50/24 web",
+  ],
+  run({ words: [name, address, other], values }) {
+    const hasParts = values.ip.length + values.unit.length > 0 || values.postgresql !== undefined
+    if (hasParts && address === undefined) return add(name, values)
+    if (hasParts) throw usageFailure(`unexpected \`${address}\`; see \`quorumbeat service add --help\``)
+    if (name === "ip" && address !== undefined) return addAddress(address, other, values)
+    throw usageFailure(
+      name === "ip"
+        ? "ADDRESS is missing; see `quorumbeat service add --help`"
+        : `service add ${name}: expected --ip, --unit or --postgresql; add other services in ${defaultPaths.config}`,
+    )
+  },
+})
+
+async function add(name: string, asked: Asked): Promise<number> {
+  const runtimeDirectory = asked["runtime-dir"]
+  const { text: current, active } = await currentFile(runtimeDirectory)
+  refuseUnfinished(active)
+  const existing = active.services.find((each) => each.name === name)
+  const rest = existing === undefined ? current : withoutService(current, name, active.version)
+  const parts = partsOf(name, asked, active)
+  const planned = (keys: NewService["keys"]): Plan =>
+    planOf(withService(rest, { ...parts, keys: { ...parts.keys, ...keys } }, active.version + 1), name)
+  const plain = planned({})
+  refuseUsedParts(active, plain.service)
+  const isShared = asked.unit.length > 0 && (await writesSharedData(asked, existing))
+  const plan = asked.unit.length === 0 ? plain : fenced(plain, planned, isShared)
+  if (existing !== undefined && !isSameData(existing, plan.service))
+    throw usageFailure(
+      `service ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
+    )
+  const findings = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
+  const enabled = enabledUnits(findings)
+  let disables = false
+  const confirm = async (): Promise<void> => {
+    if (existing === undefined && !asked.force) refuseUnable(name, findings)
+    const risk = existing === undefined ? riskOf(plan) : undefined
+    if (risk !== undefined) await accept(risk, asked.yes)
+    disables = await mayDisable(enabled, asked.yes)
+  }
+  if (existing === undefined) {
+    const change = {
+      text: plan.text,
+      file: defaultPaths.config,
+      runtimeDirectory,
+      findings: withoutEnabled(findings),
+    }
+    await applyText(change, { yes: true, confirm })
+  } else {
+    print(`service ${name} already exists with these settings`)
+    await confirm()
+  }
+  if (disables) await disableAtBoot(enabled, runtimeDirectory)
+  return existing === undefined ? awaitStart(name, runtimeDirectory) : exitStatus.done
+}
+
+interface Plan {
+  readonly text: string
+  readonly next: ClusterConfig
+  readonly service: ServiceConfig
+}
+
+function planOf(text: string, name: string): Plan {
+  const read = readEditedText(text)
+  if (read.kind === "error") throw usageFailure(read.error)
+  const service = read.value.services.find((each) => each.name === name)
+  if (service === undefined) throw usageFailure(`${name} cannot be the name of a service`)
+  return { text, next: read.value, service }
+}
+
+/** The addresses come before the units, which may listen on them. A database always comes first. */
+function partsOf(
+  name: string,
+  { ip, device, unit, postgresql, ...asked }: Asked,
+  active: ClusterConfig,
+): NewService {
+  if (unit.length === 0 && asked["shared-data"] !== undefined)
+    throw usageFailure("--shared-data needs --unit")
+  if (ip.length === 0 && device !== undefined) throw usageFailure("--device needs --ip")
+  if (ip.length === 0 && postgresql !== undefined)
+    throw usageFailure("--postgresql needs --ip, the address at which clients reach the primary")
+  const units = unit.map((each, index) => ({
+    kind: "systemd",
+    name: unit.length === 1 ? "unit" : `unit-${index + 1}`,
+    unit: unitTypes.test(each) ? each : `${each}.service`,
+  }))
+  const database = postgresql === undefined ? [] : [{ kind: "postgresql", name: "data", data: postgresql }]
+  return {
+    name,
+    keys: postgresql === undefined ? {} : { replicas: true },
+    resources: [...database, ...addressResources(ip, device, active), ...units],
+  }
+}
+
+/** Other dots belong to the name, as in `php8.2-fpm`. */
+const unitTypes = /\.(service|socket|target|mount|automount|swap|timer|path|slice|scope|device)$/
+
+/** Two services with one unit would stop it for each other. */
+function refuseUsedParts({ services, clones = [] }: ClusterConfig, added: ServiceConfig): void {
+  const unitsOf = ({ resources }: Pick<ServiceConfig, "resources">): readonly unknown[] =>
+    resources.flatMap((resource) => ("unit" in resource ? [resource.unit] : []))
+  for (const other of [...services, ...clones]) {
+    const unit = unitsOf(other).find((each) => unitsOf(added).includes(each))
+    if (other.name !== added.name && unit !== undefined)
+      throw usageFailure(`${unit} already belongs to service ${other.name}`)
+  }
+}
+
+async function writesSharedData(asked: Asked, existing: ServiceConfig | undefined): Promise<boolean> {
+  const given = asked["shared-data"]
+  if (given !== undefined) return given === "yes"
+  if (existing !== undefined) return existing.proof.kind === "watchdog" || existing.proof.kind === "operator"
+  const subject = asked.unit.join(" or ")
+  const question = `Does ${subject} write to anything that another node also uses, such as a shared disk, NFS or a remote database?`
+  if (!hasTerminal()) throw usageFailure(`${question} Answer with --shared-data yes or --shared-data no`)
+  return onTerminal(async (ask) => {
+    // There is no default, because a wrong "no" can cost data.
+    for (;;) {
+      const answer = await ask(`${question} [y/n] `)
+      if (/^(y|yes|n|no)$/i.test(answer)) return /^y/i.test(answer)
+    }
+  })
+}
+
+/** The gate fences addresses only, so a program without one needs more, whatever it writes. */
+function fenced(plain: Plan, planned: (keys: NewService["keys"]) => Plan, isShared: boolean): Plan {
+  const hasAddress = plain.service.resources.some(({ kind }) => kind === "ip")
+  if (!isShared && hasAddress) return planned({ proof: "gate" })
+  const byDevice = planned({ proof: "operator" })
+  return gradeOf(byDevice.next, byDevice.service).word === "fence-device"
+    ? byDevice
+    : planned({ proof: "watchdog" })
+}
+
+function refuseUnable(name: string, findings: readonly NodeFindings[]): void {
+  const unable = unableNodes(findings, [name]).map((node) => node.name)
+  if (unable.length > 0)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `${name} was not added, because ${unable.join(", ")} cannot run it. Fix that and repeat the command, or add --force`,
+    )
+}
+
+/** What the operator has to know before agreeing: an explanation, and the risk in one sentence. */
+function riskOf({ next, service }: Plan): readonly [explanation: string, risk: string] | undefined {
+  if (service.proof.kind === "watchdog") {
+    const seconds = Math.min(...next.nodes.map(({ watchdog }) => watchdog?.timeout ?? Infinity)) / 1000
+    const { node } = takeoverBounds(next, service)
+    return [
+      `A watchdog fences ${service.name}. The node that runs it is reset if its agent is killed or hangs, or if it ` +
+        `loses quorum and cannot stop the service within ${seconds} s. The agent loads softdog on a node without a device.` +
+        (node === undefined ? "" : ` After a node fails, the failover takes up to ${duration(node)}.`),
+      "a node can be reset without a shutdown",
+    ]
+  }
+  if (service.replicas !== true) return undefined
+  return [
+    "The cluster takes over the server that has data, and copies it to the nodes whose data directory is empty.",
+    "PostgreSQL may be restarted",
+  ]
+}
+
+async function accept([explanation, risk]: readonly [string, string], yes: boolean): Promise<void> {
+  print(explanation)
+  if (!yes) await confirmed(risk)
+}

@@ -1,0 +1,37 @@
+/** Waits until a service that was just added runs, and says where. */
+import { setTimeout as sleep } from "node:timers/promises"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { freshStatus } from "../config/ordering.ts"
+import { whereaboutsIn } from "../status/whereabouts.ts"
+
+/** In ms. It covers the stop of a unit that was running on several nodes, and the start on one. */
+const timeout = 60_000
+/** In ms. Reasons that pass sooner are not worth a line. */
+const patience = 3_000
+
+export async function awaitStart(name: string, runtimeDirectory: string): Promise<number> {
+  const from = performance.now()
+  const shown = new Set<string>()
+  for (;;) {
+    const status = await freshStatus(runtimeDirectory)
+    const service = status.services.find((each) => each.name === name)
+    const { runs, site } = whereaboutsIn(status).find((each) => each.name === name) ?? {}
+    const where = runs === "here" ? `on ${service?.owner}` : `at site ${site}`
+    if (runs === "here" || runs === "elsewhere") print(`${name} runs ${where}`)
+    else if (runs === "maintenance") print(`${name} starts when maintenance mode ends`)
+    else {
+      const state = [service?.state ?? "unknown", service?.reason].filter(Boolean).join(": ")
+      const waited = performance.now() - from
+      if (waited > timeout || service?.state === "failed")
+        throw new CommandFailure(
+          exitStatus.failed,
+          `${name} was added, but is not running (${state}); see quorumbeat explain ${name}`,
+        )
+      if (waited > patience && !shown.has(state)) print(`waiting for ${name} (${state})`)
+      if (waited > patience) shown.add(state)
+      await sleep(200)
+      continue
+    }
+    return exitStatus.done
+  }
+}

@@ -1,0 +1,82 @@
+/** Checks whether this machine could do its part of a configuration. Changes nothing. */
+import type { CloneConfig, ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import { withPointers } from "../../../../protocol/configuration/kind.ts"
+import { viewOf } from "../../../../protocol/configuration/scope.ts"
+import { reasonOf } from "../../../../protocol/result.ts"
+import { anyDriverOf } from "../../../resources/drivers.ts"
+import type { MachineCheck } from "../../../resources/resource.ts"
+import { watchdogProblem } from "../../kernel/softdog.ts"
+import { fenceProblemsHere } from "../fence/installed.ts"
+
+/** The parts of a configuration that a node is asked to check. */
+export interface Checklist {
+  /** Services and clones. */
+  readonly services: readonly string[]
+  readonly fences: readonly string[]
+  /** The node's watchdog is new, so the agent does not have it open. */
+  readonly watchdog: boolean
+}
+
+export interface MachineFinding {
+  /** `problem`: the node cannot do its part. `note`: something that the agent would change. */
+  readonly level: "problem" | "warning" | "note"
+  /** For example `service web, resource address`. */
+  readonly subject: string
+  readonly text: string
+  /** The services that cannot run on the node because of this. */
+  readonly prevents: readonly string[]
+  /** The finding is that systemd starts this unit at boot. */
+  readonly enabledUnit?: string | undefined
+}
+
+export async function checkMachine(
+  config: ClusterConfig,
+  self: NodeConfig,
+  checklist: Checklist,
+): Promise<readonly MachineFinding[]> {
+  const { services, clones } = viewOf(config, self.id)
+  const wanted = [...services, ...clones].filter(({ name }) => checklist.services.includes(name))
+  const fences = (config.fences ?? []).filter(({ name }) => checklist.fences.includes(name))
+  const found = await Promise.all([
+    ...wanted.map((service) => checkService(config, service)),
+    ...fences.map(async (device) =>
+      (await fenceProblemsHere(device)).map(
+        (text): MachineFinding => ({
+          level: "problem",
+          subject: `fence device ${device.name}`,
+          text,
+          prevents: [],
+        }),
+      ),
+    ),
+  ])
+  const device = checklist.watchdog ? self.watchdog?.device : undefined
+  const text = device === undefined ? undefined : await watchdogProblem(device)
+  if (text === undefined) return found.flat()
+  const prevents = services.filter(({ proof }) => proof.kind === "watchdog").map(({ name }) => name)
+  return [{ level: "problem", subject: "watchdog", text, prevents }, ...found.flat()]
+}
+
+export async function checkService(
+  config: ClusterConfig,
+  service: CloneConfig,
+): Promise<readonly MachineFinding[]> {
+  const findings: MachineFinding[] = []
+  for (const resource of withPointers(service)) {
+    const subject = `service ${service.name}, resource ${resource.name}`
+    const { problems, warnings, changes, enabled } = await anyDriverOf(resource)
+      .checkMachine(resource, service, config)
+      .catch((cause): MachineCheck => ({ problems: [`the check failed: ${reasonOf(cause)}`], warnings: [] }))
+    // A service runs without its pointers.
+    const prevents = service.resources.includes(resource) ? [service.name] : []
+    for (const text of problems)
+      findings.push(
+        text === enabled?.problem
+          ? { level: "problem", subject, text, prevents: [], enabledUnit: enabled.unit }
+          : { level: "problem", subject, text, prevents },
+      )
+    for (const text of changes ?? []) findings.push({ level: "note", subject, text, prevents: [] })
+    for (const text of warnings) findings.push({ level: "warning", subject, text, prevents: [] })
+  }
+  return findings
+}
