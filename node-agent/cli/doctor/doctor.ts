@@ -1,12 +1,15 @@
 /** `quorumbeat doctor`: finds problems that delay heartbeats, lose frames or endanger the next failover. */
 
 import { existsSync } from "node:fs"
+import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import type { Show } from "../command-line/description.ts"
 import { command, unknownWord } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { defaultPaths } from "../paths.ts"
+import { corosyncFile } from "../qnetd/corosync-file.ts"
+import { hopsTo, partsOf, routeWarnings } from "../qnetd/route.ts"
 import { askService, serviceOption, serviceSocketHere } from "../qnetd/status.ts"
 import { aligned, definitions } from "../table.ts"
 import { type Check, type Finding, resultOf } from "./check.ts"
@@ -95,7 +98,12 @@ async function corosyncRows(chosen: readonly Check[], socket: string): Promise<r
   const applying = chosen.filter(
     (check) => corosyncChecks.includes(check) || sharedWithCorosync.includes(check.id),
   )
-  return rowsOf(applying, machineAt("/", known))
+  return rowsOf(applying, machineAt("/", { ...known, witnessRoute }))
+}
+
+async function witnessRoute(url: string): Promise<readonly string[] | undefined> {
+  const hops = await hopsTo(url, undefined)
+  return hops && routeWarnings(hops, partsOf(corosyncConfAt(corosyncFile)))
 }
 
 /** A node that does not answer is treated as a failed check. */

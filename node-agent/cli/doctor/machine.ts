@@ -70,6 +70,8 @@ export interface Machine {
   readonly isForbidden?: boolean
   /** The answer of `quorumbeat qnetd`, or why there is none. Undefined except on a Corosync node. */
   readonly corosync?: readonly ClusterReport[] | CommandFailure | undefined
+  /** On a Corosync node: warnings about the way to this witness. Undefined if the route cannot be found. */
+  readonly witnessRoute?: (url: string) => Promise<readonly string[] | undefined>
 }
 
 /** In ms. */
@@ -80,7 +82,7 @@ const defaultPort = 5405
 
 export function machineAt(
   root: string,
-  known: Pick<Machine, "node" | "agent" | "isForbidden" | "stateDirectory" | "corosync">,
+  known: Pick<Machine, "node" | "agent" | "isForbidden" | "stateDirectory" | "corosync" | "witnessRoute">,
   runtimeDirectory: string = defaultPaths.runtime,
 ): Machine {
   let probed: Promise<readonly ProbedPath[]> | undefined

@@ -10,7 +10,7 @@ import { readInput } from "../input.ts"
 import { authorityFile, trustAuthority } from "../witness/authority.ts"
 import { corosyncFileOf, ownNodeId, runningValues } from "./corosync-file.ts"
 import { failure, needed } from "./failure.ts"
-import { hopsTo, proxmoxGuests, routeWarnings } from "./route.ts"
+import { hopsTo, partsOf, routeWarnings } from "./route.ts"
 import { deviceService, hasSystemd, ownService, systemctl } from "./services.ts"
 
 interface InstallValues {
@@ -41,12 +41,7 @@ export async function install(token: string, values: InstallValues): Promise<num
   }
   const { milliseconds, address } = await postOnce(enrolment, node)
   print(`the witness answered a post of node ${node} in ${milliseconds} ms`)
-  const nodes = corosync.nodes.map((each) => ({
-    title: `the node ${each.name}`,
-    addresses: [each.address ?? ""],
-  }))
-  for (const warning of routeWarnings(await hopsTo(enrolment.url, address), [...nodes, ...proxmoxGuests()]))
-    warn(warning)
+  for (const warning of routeWarnings(await hopsTo(enrolment.url, address), partsOf(corosync))) warn(warning)
   return exitStatus.done
 }
 

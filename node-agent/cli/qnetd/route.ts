@@ -7,6 +7,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs"
 import { isIP } from "node:net"
 import { basename, join } from "node:path"
 import * as v from "valibot"
+import type { CorosyncConfiguration } from "../../qnetd/host/corosync-conf.ts"
 import { outputOf } from "./corosync-file.ts"
 
 export const hopSchema = v.object({
@@ -78,6 +79,15 @@ export interface ClusterPart {
   readonly title: string
   /** IP and MAC addresses, in lower case. */
   readonly addresses: readonly string[]
+}
+
+/** The nodes by their ring addresses, and the guests. */
+export function partsOf(corosync: CorosyncConfiguration | undefined): readonly ClusterPart[] {
+  const nodes = corosync?.nodes.map(({ name, address = "" }) => ({
+    title: `the node ${name}`,
+    addresses: [address],
+  }))
+  return [...(nodes ?? []), ...proxmoxGuests()]
 }
 
 /** Empty except on Proxmox. */

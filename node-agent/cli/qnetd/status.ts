@@ -25,7 +25,7 @@ export const serviceOption = {
   },
 } as const satisfies Options
 
-/** The socket of the service if this is a Corosync node and no node of an agent, even if the service is down. */
+/** The socket of the service on a Corosync node without an agent, even if the service is down. */
 export function serviceSocketHere(
   values: { readonly "qnetd-socket"?: string | undefined; readonly "runtime-dir": string },
   paths: Readonly<Record<"runtime" | "config" | "qnetd" | "qnetdStatusSocket", string>> = defaultPaths,

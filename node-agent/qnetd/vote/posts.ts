@@ -106,11 +106,12 @@ export function noteFailure(state: VoteState, failed: number, reason: string, no
   // A repetition is on its way. If it has overtaken this post, nothing is wrong.
   const isOvertaken = reason === "counter-not-rising" || reason === "refused:counter-not-rising"
   if (state.outstanding?.post !== failed) return isOvertaken ? state : { ...state, trouble: reason }
-  const isNeeded = state.partition !== undefined && needsLease(state, state.partition)
+  const isUnregistered = state.isUnregistered || reason === "refused:unknown-key"
+  // A deleted node that is left running must not use up the quota.
+  const isNeeded = !isUnregistered && state.partition !== undefined && needsLease(state, state.partition)
   const backoff = Math.min(retryFirst * 2 ** state.failures, intervalOf(state, now))
   const wait = isNeeded ? Math.min(backoff, retryMaxWhenNeeded) : backoff
   const nextPost = after(now, millis(wait))
-  const isUnregistered = state.isUnregistered || reason === "refused:unknown-key"
   const failures = state.failures + 1
   return { ...state, outstanding: undefined, failures, trouble: reason, nextPost, isUnregistered }
 }

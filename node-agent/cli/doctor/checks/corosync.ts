@@ -23,6 +23,23 @@ export const corosyncChecks: readonly Check[] = [
     },
   },
   {
+    id: "witness-route",
+    why: "A node needs the witness just when the other node, with all its guests, has failed.",
+    find: async ({ corosync, witnessRoute }) => {
+      if (corosync === undefined || corosync instanceof CommandFailure) return []
+      const findingsOf = async (url: string) => {
+        const warnings = await witnessRoute?.(url)
+        if (warnings === undefined)
+          return [unknown(`found no route to ${url}`, "check the name servers and `ip route`")]
+        const findings = warnings.map((text) =>
+          warn(text, "use a route and a name server outside the cluster"),
+        )
+        return faultsOr(findings, `found no node or guest of the cluster on the way to ${url}`)
+      }
+      return (await Promise.all([...new Set(corosync.map(({ url }) => url))].map(findingsOf))).flat()
+    },
+  },
+  {
     id: "third-vote-at-boot",
     why: "A node that boots alone gets quorum only if both services start with it.",
     find: async ({ corosync, ask }) => {

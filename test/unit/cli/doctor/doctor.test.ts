@@ -717,6 +717,18 @@ const cases: readonly Case[] = [
   ),
   { id: "third-vote", finds: "pass", says: /the witness answers/, more: corosyncNode() },
   { id: "third-vote", finds: "fail", says: /does not answer: timeout/, more: corosyncNode("timeout") },
+  ...(
+    [
+      ["pass", /found no node or guest/, []],
+      ["warn", /the guest 100/, ["the gateway 192.0.2.1 is the guest 100 on pve1"]],
+      ["unknown", /found no route/, undefined],
+    ] as const
+  ).map(
+    ([finds, says, warnings]): Case => ({
+      ...{ id: "witness-route", finds, says },
+      more: { ...corosyncNode(), witnessRoute: async () => warnings },
+    }),
+  ),
   ...(["enabled", "disabled"] as const).map(
     (state): Case => ({
       id: "third-vote-at-boot",

@@ -186,12 +186,10 @@ test("[QD7] a node posts when its ring changes, and repeats a post that failed",
 
 test("[W17] refused posts slow down, but not while the vote is needed", () => {
   const node = new OneNode().report(partition([1, 2], 2))
-  const postsWhileRefused = (seconds: number): number => {
+  const postsWhileRefused = (seconds: number, reason = "cloudflare-quota"): number => {
     const before = node.posts.length
     for (let passed = 0; passed < seconds; passed += 0.5)
-      node
-        .tell({ kind: "witness-failed", post: node.posts.at(-1)?.post ?? 0, reason: "cloudflare-quota" })
-        .pass(500)
+      node.tell({ kind: "witness-failed", post: node.posts.at(-1)?.post ?? 0, reason }).pass(500)
     return node.posts.length - before
   }
   postsWhileRefused(300)
@@ -199,6 +197,7 @@ test("[W17] refused posts slow down, but not while the vote is needed", () => {
   node.report(partition([1], 2, 12))
   postsWhileRefused(120)
   expect(postsWhileRefused(20)).toBeGreaterThanOrEqual(9)
+  expect(postsWhileRefused(60, "refused:unknown-key")).toBeLessThanOrEqual(7)
 })
 
 test("[QD7] a service that was started again gets a lease of its own immediately", () => {
