@@ -14,11 +14,12 @@
  * incidents that it announced. A cluster without a witness always pages from its nodes.
  */
 import { type WallTime, wallTime } from "../../protocol/units.ts"
-import type { Circumstances } from "../../worker/alerts/groups.ts"
+import type { Circumstances, Group } from "../../worker/alerts/groups.ts"
 import type { PlacedEvent } from "../../worker/alerts/incidents.ts"
 import { newEvent } from "../../worker/alerts/new-event.ts"
 import type { Notification, Outcome } from "../../worker/alerts/notification.ts"
 import { replaceReceivers } from "../../worker/alerts/outbox/failures.ts"
+import { closeAt, isInUse, movedAway } from "../../worker/alerts/outbox/former.ts"
 import {
   type Attempt,
   type AttemptResult,
@@ -33,11 +34,12 @@ import {
   type Changed,
   conversationOf,
   emptyOutbox,
+  formerName,
   type Outbox,
   openConversations,
 } from "../../worker/alerts/outbox/state.ts"
 import { type Receiver, traitsOf } from "../../worker/alerts/receivers/receiver.ts"
-import { type AlertState, advance, nextAdvance, noAlerts } from "../../worker/alerts/router.ts"
+import { type AlertState, advance, nextAdvance, noAlerts, reroute } from "../../worker/alerts/router.ts"
 
 export interface Pager {
   readonly mode: "reachable" | "waiting" | "paging"
@@ -51,8 +53,10 @@ export interface Pager {
   readonly outbox: Outbox
   /** By conversation: the id that the receiving service assigned. */
   readonly references: ReadonlyMap<string, string>
-  /** Conversations whose first notification was sent from here. */
-  readonly announced: ReadonlySet<string>
+  /** Conversations whose first notification was sent from here, each with its latest one. */
+  readonly announced: ReadonlyMap<string, Notification>
+  /** Old settings that still have resolutions to deliver. */
+  readonly former: readonly Receiver[]
 }
 
 interface Seen {
@@ -94,7 +98,8 @@ export const idlePager: Pager = {
   alerts: noAlerts,
   outbox: emptyOutbox,
   references: new Map(),
-  announced: new Set(),
+  announced: new Map(),
+  former: [],
 }
 
 /** The rules of this node, and the cluster's name. */
@@ -146,14 +151,50 @@ export function observe(
   return withAlerts({ ...pager, seen: taken(pager.seen, [...old, ...fresh]) }, state, notifications, now)
 }
 
-/** Switches to new receivers after the rules file has changed. */
+/** Switches to new receivers after the rules file has changed, and resolves what is open at the old ones. */
 export function withReceivers(
   pager: Pager,
   previous: readonly Receiver[],
   receivers: readonly Receiver[],
   { setting, now }: { readonly setting: Setting; readonly now: WallTime },
 ): Pager {
-  return changed(pager, replaceReceivers(pager.outbox, previous, receivers, now), setting, now)
+  const replaced = changed(pager, replaceReceivers(pager.outbox, previous, receivers, now), setting, now)
+  return movedAway(previous, receivers).reduce((each, old) => withFormer(each, old, setting, now), replaced)
+}
+
+function withFormer(pager: Pager, old: Receiver, { rules, cluster }: Setting, now: WallTime): Pager {
+  const groups = [...pager.alerts.groups.values()]
+  if (!isInUse(pager.outbox, groups, old.name)) return pager
+  const name = formerName(old.name, now)
+  const { outbox, closed } = closeAt(pager.outbox, {
+    ...{ receiver: old.name, former: name, groups, cluster, now },
+    lastDelivered: (key) => pager.announced.get(`${old.name} ${key}`),
+    reference: () => undefined,
+  })
+  const renamed = <Value>(all: ReadonlyMap<string, Value>): ReadonlyMap<string, Value> =>
+    new Map(
+      [...all].map(([key, value]) => [
+        key.startsWith(`${old.name} `) ? key.replace(old.name, name) : key,
+        value,
+      ]),
+    )
+  const former = [...pager.former, { ...old, name }]
+  const next = {
+    ...pager,
+    outbox,
+    former,
+    announced: renamed(pager.announced),
+    references: renamed(pager.references),
+  }
+  const circumstances: Circumstances = { cluster, rules, silences: [], publicUrl: undefined }
+  const carried = (group: Group): Group | undefined => (closed.includes(group) ? undefined : group)
+  // Unless the node is paging, the witness reports what is still open.
+  if (pager.mode !== "paging") {
+    const kept = new Map([...pager.alerts.groups].filter(([, group]) => carried(group) !== undefined))
+    return { ...next, alerts: { ...pager.alerts, groups: kept } }
+  }
+  const { state, notifications } = reroute(pager.alerts, circumstances, now, carried)
+  return withAlerts(next, state, notifications, now)
 }
 
 /** When `observe` or `takeDue` next has work to do, even without new events. */
@@ -184,10 +225,13 @@ export function takeDue(
   const context = sendContext(pager, receivers, setting.cluster, now)
   const begun = begin(pager.outbox, context, Number.POSITIVE_INFINITY)
   const due = begun.attempts.flatMap((attempt) => {
-    const receiver = receivers.find(({ name }) => name === attempt.queued.notification.receiver)
+    const receiver = [...receivers, ...pager.former].find(
+      ({ name }) => name === attempt.queued.notification.receiver,
+    )
     return receiver === undefined ? [] : [{ ...attempt, receiver }]
   })
-  return { pager: changed(pager, begun, setting, now), due }
+  const former = pager.former.filter(({ name }) => isInUse(begun.outbox, [], name))
+  return { pager: changed({ ...pager, former }, begun, setting, now), due }
 }
 
 /** `outcome` is undefined if the service has no request for this notification. */
@@ -221,13 +265,13 @@ export function referenceOf(pager: Pager, notification: Notification): string | 
 }
 
 function sendContext(
-  { mode, alerts }: Pager,
+  { mode, alerts, former }: Pager,
   receivers: readonly Receiver[],
   cluster: string,
   now: WallTime,
 ): SendContext {
   return {
-    receivers: new Map(receivers.map((receiver) => [receiver.name, traitsOf(receiver)])),
+    receivers: new Map([...receivers, ...former].map((receiver) => [receiver.name, traitsOf(receiver)])),
     // The witness sends reminders itself.
     open: mode === "paging" ? openConversations(alerts.groups.values(), cluster) : new Set(),
     // A node has no connection limit, and each receiver gets one attempt at a time.
@@ -324,7 +368,7 @@ function handedOver(pager: Pager, cluster: string): Pager {
     return sending.includes(id) || isOwnEnd(pager, notification)
   })
   const waiting = pending.map(([, { notification }]) => conversationOf(notification))
-  const own = new Set([...pager.announced, ...waiting])
+  const own = new Set([...pager.announced.keys(), ...waiting])
   const kept = [...groups].filter(([, { receiver, lead }]) => own.has(`${receiver} ${cluster}:${lead}`))
   const limits = [...pager.outbox.limits].map(([name, limit]) => {
     return [name, { ...limit, isReported: false }] as const
@@ -348,8 +392,9 @@ function isOwnEnd({ announced }: Pager, notification: Notification): boolean {
 
 function remembered(pager: Pager, notification: Notification): Pager {
   const key = conversationOf(notification)
-  if (notification.action !== "resolve") return { ...pager, announced: new Set(pager.announced).add(key) }
-  const announced = new Set([...pager.announced].filter((each) => each !== key))
+  if (notification.action !== "resolve")
+    return { ...pager, announced: new Map(pager.announced).set(key, notification) }
+  const announced = new Map([...pager.announced].filter(([each]) => each !== key))
   const references = new Map([...pager.references].filter(([each]) => each !== key))
   return { ...pager, announced, references }
 }

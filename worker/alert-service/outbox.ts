@@ -18,7 +18,7 @@ import type { Group } from "../alerts/groups.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import type { Notification, Outcome, RequestContext } from "../alerts/notification.ts"
 import { failureOf, replaceReceivers, tested } from "../alerts/outbox/failures.ts"
-import { closing, isFormer } from "../alerts/outbox/former.ts"
+import { closeAt, isInUse } from "../alerts/outbox/former.ts"
 import {
   type Attempt,
   begin,
@@ -33,10 +33,10 @@ import {
 import {
   type Changed,
   emptyOutbox,
+  isFormer,
   type Outbox,
   openConversations,
   type QueuedNotification,
-  withChanges,
 } from "../alerts/outbox/state.ts"
 import { restoredLimit } from "../alerts/rate-limit.ts"
 import type { Traits } from "../alerts/receivers/kind.ts"
@@ -128,10 +128,7 @@ export class StoredOutbox {
 
   /** Whether a receiver has an open group or a notification that waits. */
   isInUse(receiver: string): boolean {
-    const isOpen = this.#dependencies
-      .groups()
-      .some((group) => group.receiver === receiver && group.toldAt !== undefined)
-    return isOpen || this.#pendingOf(receiver).length > 0
+    return isInUse(this.#outbox, this.#dependencies.groups(), receiver)
   }
 
   /** The former receivers that have nothing left to deliver. */
@@ -145,38 +142,17 @@ export class StoredOutbox {
     this.#tables.storeSetting("traits", JSON.stringify(Object.fromEntries(this.#receivers)))
   }
 
-  /**
-   * Resolves at `former` what was delivered to `receiver`, within the transaction that replaces its settings.
-   * Returns the groups that must be routed again. What is waiting for its first delivery uses the new settings.
-   */
+  /** Applies `closeAt` within the transaction that replaces a receiver. Returns the groups that it closed. */
   close(receiver: string, former: string, now: WallTime): readonly Group[] {
-    const keyOf = ({ lead }: Group): string => `${this.#dependencies.cluster()}:${lead}`
-    const groups = this.#dependencies
-      .groups()
-      .filter((group) => group.receiver === receiver && group.toldAt !== undefined)
-    const pending = this.#pendingOf(receiver)
-    const waiting = new Set(pending.map(({ notification }) => notification.dedupKey))
-    for (const key of new Set([...groups.map(keyOf), ...waiting])) {
-      const last = this.#tables.lastDelivered(receiver, key)?.notification
-      if (last === undefined || last.action === "resolve") continue
-      waiting.delete(key)
-      const dropped = pending
-        .filter(({ notification }) => notification.dedupKey === key)
-        .map((queued) => ({
-          ...queued,
-          state: "dropped" as const,
-          reason: "the receiver was replaced or removed",
-        }))
-      const reference = this.#tables.reference(receiver, key)
-      const posted = post(this.#outbox, closing(last, former, now), now).changed
-      this.#store(withChanges(this.#outbox, [...dropped, ...posted.map((each) => ({ ...each, reference }))]))
-    }
+    const { groups, cluster } = this.#dependencies
+    const { closed, ...change } = closeAt(this.#outbox, {
+      ...{ receiver, former, now, groups: groups(), cluster: cluster() },
+      lastDelivered: (key) => this.#tables.lastDelivered(receiver, key)?.notification,
+      reference: (key) => this.#tables.reference(receiver, key),
+    })
+    this.#store(change)
     this.#wake()
-    return groups.filter((group) => !waiting.has(keyOf(group)))
-  }
-
-  #pendingOf(receiver: string): readonly QueuedNotification[] {
-    return [...this.#outbox.pending.values()].filter(({ notification }) => notification.receiver === receiver)
+    return closed
   }
 
   /** Why a receiver is failing; `undefined` if it works. */

@@ -6,7 +6,8 @@
 import type { WallTime } from "../../protocol/units.ts"
 import type { Group } from "../alerts/groups.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
-import { formerName, movedAway } from "../alerts/outbox/former.ts"
+import { movedAway } from "../alerts/outbox/former.ts"
+import { formerName } from "../alerts/outbox/state.ts"
 import { addReceiver, behindNewRoute } from "../alerts/rules/addition.ts"
 import { adviceOnReceiver, type KnownNames } from "../alerts/rules/advice.ts"
 import {

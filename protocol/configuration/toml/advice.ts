@@ -23,3 +23,37 @@ export function adviceOn(text: string, line: number, column: number): string | u
 function codePoint(character: string): string {
   return `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`
 }
+
+/** By the start of the parser's message, which is the only sign of the kind of error. */
+const reasons: readonly (readonly [RegExp, string])[] = [
+  [/^Unterminated string/, "the string has no closing quote"],
+  [/^Unterminated table/, "the name of the table has no closing ] or ]]"],
+  [/^Unterminated array/, "the array has no closing ]"],
+  [/^Unterminated inline/, "the inline table has no closing }"],
+  [
+    /^Empty bare keys|^Consecutive dots|^Keys cannot/,
+    "expected a key, with a name on both sides of each dot",
+  ],
+  [/^Must be a newline/, "expected the end of the line; put a value with spaces in quotes"],
+  [/^Expected equal/, "expected = after the key"],
+  [/^Unspecified values|^The key, equals/, "expected a value after =, on the same line"],
+  [/^Expected comma/, "expected a comma between the entries"],
+  [/^Defining a key/, "this key is set twice; remove one, or start a new table before it"],
+  [/^Control characters|within comments$/, "found a control character; remove it"],
+  [/^No newlines|^Trailing comma/, "an inline table must be on one line, without a comma before }"],
+  [/^Underscores/, "an underscore in a number must be between two digits"],
+  [/^Unexpected spaces/, "found a space where none is allowed; remove it"],
+  [/^Three or more/, "found three quotes within a string; escape one with a backslash"],
+  [/^Unexpected invalid/, "not a date or time; put the value in quotes if it is text"],
+  [/^Leading zeros/, "a number cannot start with 0; put the value in quotes if it is text"],
+  [
+    /escape sequence$|^Invalid code point/,
+    "unknown escape after a backslash; double it, or use single quotes",
+  ],
+]
+
+/** Replaces the parser's own message. */
+export function reasonFor(message: string): string {
+  const found = reasons.find(([start]) => start.test(message))
+  return found?.[1] ?? "unexpected text; expected KEY = VALUE or [TABLE], with text and durations in quotes"
+}

@@ -5,7 +5,7 @@
 import { type AST, ParseError, parseTOML } from "toml-eslint-parser"
 import { err, ok, type Result } from "../../result.ts"
 import type { ConfigPath } from "../errors.ts"
-import { adviceOn } from "./advice.ts"
+import { adviceOn, reasonFor } from "./advice.ts"
 import { findBrokenLimit } from "./limits.ts"
 
 /** Line and column start at 1. */
@@ -41,7 +41,7 @@ export function readToml(
   } catch (cause) {
     if (cause instanceof ParseError) {
       const [line, column] = [cause.lineNumber, cause.column + 1]
-      const reason = `${cause.message.charAt(0).toLowerCase()}${cause.message.slice(1)}`
+      const reason = reasonFor(cause.message)
       return err({ line, column, message: `not TOML: ${adviceOn(text, line, column) ?? reason}` })
     }
     if (cause instanceof RangeError) {

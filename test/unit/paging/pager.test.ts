@@ -14,6 +14,7 @@ import {
   type Setting,
   settled,
   takeDue,
+  withReceivers,
 } from "../../../node-agent/paging/pager.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { incidentId } from "../../../worker/alerts/identity.ts"
@@ -77,7 +78,7 @@ class Desk {
   answer: Outcome = { kind: "delivered", reason: "status 204", reference: undefined }
   /** By receiver, instead of `answer`. */
   answers: Readonly<Record<string, Outcome>> = {}
-  readonly #file: ReturnType<typeof file>
+  #file: ReturnType<typeof file>
 
   constructor(alertFile = one) {
     this.#file = alertFile
@@ -99,6 +100,12 @@ class Desk {
       if (this.now >= until) return this
       this.now = wallTime(Math.max(next, this.now + 50))
     }
+  }
+
+  /** Replaces the receivers by others with the same names. */
+  reload(next: ReturnType<typeof file>): void {
+    this.pager = withReceivers(this.pager, this.#file.receivers, next.receivers, this)
+    this.#file = next
   }
 
   look(): void {
@@ -228,6 +235,27 @@ describe("[A14] handing over", () => {
     expect(desk.run(600_000).sent).toHaveLength(before)
   })
 
+  it.each(["away", "reachable"] as const)(
+    "[A19] a replaced URL gets the resolution, with the witness %s",
+    (witness) => {
+      const desk = new Desk()
+      Object.assign(desk, { witness: "away", events: [event("node-down")] })
+      desk.run(heldGraceMs + groupWaitMs + 5_000)
+      desk.witness = witness
+      desk.run(1_000).reload(file(webhook("ops").replace("/hook", "/new")))
+      desk.run(60_000)
+      const sent = desk.attempts.map(({ queued, receiver }) => {
+        return `${queued.notification.action} ${"url" in receiver ? new URL(receiver.url).pathname : ""}`
+      })
+      expect(sent).toEqual([
+        "trigger /hook",
+        "resolve /hook",
+        ...(witness === "away" ? ["trigger /new"] : []),
+      ])
+      expect(desk.pager.former).toEqual([])
+    },
+  )
+
   it("incidents announced here are resolved here, whatever the witness does, and nothing else is sent", () => {
     const desk = new Desk()
     Object.assign(desk, { witness: "away", events: [event("node-down")] })
@@ -240,7 +268,7 @@ describe("[A14] handing over", () => {
     desk.events = [...desk.events, event("node-up")]
     desk.run(300_000)
     expect(desk.sent.slice(1)).toEqual(["ops resolve node a2 is down told"])
-    expect([waiting(desk.pager), desk.pager.announced]).toEqual([[], new Set()])
+    expect([waiting(desk.pager), desk.pager.announced]).toEqual([[], new Map()])
   })
 
   it.each([

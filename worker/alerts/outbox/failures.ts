@@ -13,8 +13,7 @@ import type { PlacedEvent } from "../incidents.ts"
 import { newEvent } from "../new-event.ts"
 import { conditionOf, freshLimit } from "../rate-limit.ts"
 import type { Receiver } from "../receivers/receiver.ts"
-import { isFormer } from "./former.ts"
-import { type Changed, limitOf, type Outbox, withChanges, withLimit } from "./state.ts"
+import { type Changed, isFormer, limitOf, type Outbox, withChanges, withLimit } from "./state.ts"
 
 /** Longer than a restart of the service, or the pause that a busy service requests. */
 export const undeliveredMs = 180_000

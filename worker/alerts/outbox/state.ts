@@ -103,3 +103,15 @@ export function limitOf({ limits }: Outbox, receiver: string): RateLimit {
 export function withLimit(outbox: Outbox, receiver: string, limit: RateLimit): Outbox {
   return { ...outbox, limits: new Map(outbox.limits).set(receiver, limit) }
 }
+
+/** Operators cannot use an underscore in a name. */
+const formerMark = "_old_"
+
+/** The name for a receiver's old settings (`former.ts`). */
+export function formerName(name: string, now: WallTime): string {
+  return `${name}${formerMark}${now.toString(36)}`
+}
+
+export function isFormer(name: string): boolean {
+  return name.includes(formerMark)
+}

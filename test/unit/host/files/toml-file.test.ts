@@ -136,11 +136,11 @@ describe("places", () => {
 
 describe("text that is not TOML", () => {
   test.each([
-    ["cluster = ", "1:11: not TOML: unspecified values are invalid"],
-    ['cluster = "a"\ncluster = "b"\n', "2:1: not TOML: defining a key multiple times is invalid"],
-    ['cluster = "a\n', "1:13: not TOML: unterminated string constant"],
+    ["cluster = ", "1:11: not TOML: expected a value after ="],
+    ['cluster = "a"\ncluster = "b"\n', "2:1: not TOML: this key is set twice"],
+    ['cluster = "a\n', "1:13: not TOML: the string has no closing quote"],
     ["[[node]\n", "not TOML: "],
-    ["version = 07\n", "1:11: not TOML: leading zeros are not allowed"],
+    ["version = 07\n", "1:11: not TOML: a number cannot start with 0"],
     [`a = ${"[".repeat(100_000)}`, ":1:"],
   ])("%.20j", (text, expected) => {
     const printed = lines(text)

@@ -215,7 +215,18 @@ it("every error about a complete file with one wrong line is in our words, and q
     const keys = Object.keys(entries).filter((key) => key !== "name" && key !== "kind")
     return `[[receiver]]\nname = "r${index}"\nkind = "${entries.kind.literal}"\n${keys.map((key) => `${key} = ""\n`).join("")}`
   })
-  const values = ['"S3CRET !"', '""', "-7.5", "true", "[[7]]", "{ a = 7 }", `"${"x".repeat(3_000)}"`]
+  const values = [
+    '"S3CRET !"',
+    '""',
+    "-7.5",
+    "true",
+    "5m",
+    '"open',
+    "[1 2]",
+    "[[7]]",
+    "{ a = 7 }",
+    `"${"x".repeat(3_000)}"`,
+  ]
   const messages = new Set<string>()
   for (const text of [rules, ...receivers]) {
     const lines = text.split("\n")
@@ -228,7 +239,8 @@ it("every error about a complete file with one wrong line is in our words, and q
     }
   }
   expect(messages.size).toBeGreaterThan(40)
-  const foreign = /Invalid |Expected |received|undefined|Object|not a valid value|S3CRET|missing; add \w+$/
+  const foreign =
+    /[Ii]nvalid|Expected |[Uu]nterminated|token$|received|undefined|Object|not a valid value|S3CRET|missing; add \w+$/
   expect([...messages].filter((message) => foreign.test(message))).toEqual([])
 })
 
