@@ -47,7 +47,7 @@ interface Alert<Kind> extends Display {
   readonly explainedBy?: readonly Kind[]
   /** A silent site inhibits its other incidents, except these, because they may mean split brain. */
   readonly despiteSilentSite?: true
-  /** A node reports a planned start of the condition with severity `info`. It is sent only if it lasts this long. */
+  /** A node reports a planned start with severity `info`. It is then sent only if it lasts this long. */
   readonly plannedMs?: Millis
 }
 

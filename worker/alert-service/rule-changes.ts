@@ -70,7 +70,7 @@ export async function takeReceiver(
 ): Promise<AlertAnswer> {
   const { previous, isCurrent } = await readSecrets(parts)
   if (previous === undefined) {
-    const advice = "restore RECEIVER_KEY, or replace all rules with `quorumbeat alerts apply`"
+    const advice = "restore RECEIVER_KEY, or apply a file with all rules"
     return refused("rules-malformed", `the stored receivers cannot be decrypted; ${advice}`)
   }
   const policy = parts.policy()
@@ -104,7 +104,7 @@ export async function forgetFormer(parts: RuleParts): Promise<void> {
   })
 }
 
-/** `previous` is `undefined` if the secrets cannot be decrypted. `isCurrent` is false after another change. */
+/** `previous` is `undefined` if decryption fails. `isCurrent` is false after another change. */
 async function readSecrets({ secrets, tables }: RuleParts) {
   const sealed = tables.setting("secrets")
   const previous = await secrets.read().catch(() => undefined)

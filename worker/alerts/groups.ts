@@ -6,8 +6,8 @@
  * incidents are sent immediately.
  *
  * Unlike in Alertmanager, an incident never joins a group that was already notified. A pager would add it to
- * an alert that a person may have acknowledged there, and a chat would silently edit an old message. It starts
- * the next group instead, which has a dedup key of its own (`succession.ts`).
+ * an alert that a person may have acknowledged there, and a chat would silently edit an old message. It
+ * starts the next group instead, which has a dedup key of its own (`succession.ts`).
  *
  * Each escalation step is a separate group that waits for the step's delay. If the incident is acknowledged
  * before then, the step sends nothing. A group exists until all its incidents have ended. If any of them was
@@ -97,8 +97,8 @@ export function groupKey(target: Target, incident: Incident, rules: AlertRules):
 }
 
 /**
- * Checks one group at `now`: what has to be sent, why the rest is not sent, and when to check again. The group
- * must have been through `separated`.
+ * Checks one group at `now`: what has to be sent, why the rest is not sent, and when to check again. The
+ * group must have been through `separated`.
  */
 export function checkGroup(
   group: Group,

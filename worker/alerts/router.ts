@@ -139,8 +139,8 @@ function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
 }
 
 /**
- * Adds firing incidents to their groups, then checks all groups that are due or have changed. No new group gets
- * a lead in `closing`.
+ * Adds firing incidents to their groups, then checks all groups that are due or have changed. No new group
+ * gets a lead in `closing`.
  */
 function settle(
   state: AlertState,

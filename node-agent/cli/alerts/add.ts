@@ -1,7 +1,7 @@
 /** `quorumbeat alerts add`: makes a receiver from one URL or key, stores it at the witness and tests it. */
 import { readFileSync } from "node:fs"
 import { printable, withOneLineTexts } from "../../../protocol/printable.ts"
-import { type ApiCall, callWitness, type WitnessAccess } from "../../host/witness/api.ts"
+import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "../../host/witness/api.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { readSecretInput } from "../input.ts"
@@ -79,13 +79,22 @@ export const add = action({
 })
 
 async function ask<Answer>(api: WitnessAccess, call: ApiCall, prefix = ""): Promise<Answer> {
-  const answer = await callWitness(api, call)
-  if (answer.kind === "ok") return answer.value as Answer
-  const isOld = answer.error.startsWith("no such resource")
-  const reason = isOld
-    ? "the witness is older than 0.3.0; upgrade it, or use `quorumbeat alerts apply`"
-    : answer.error
-  throw new CommandFailure(exitStatus.failed, prefix + reason)
+  const failure = (reason: string) => new CommandFailure(exitStatus.failed, prefix + reason)
+  const answer = await askWitness(api, call)
+  if (answer.kind === "error") throw failure(answer.error)
+  const { isOk, status, text } = answer.value
+  const body = parsed(text)
+  if (isOk && body !== undefined) return body as Answer
+  if (body?.error?.reason !== "not-found") throw failure(refusalOf(status, text))
+  throw failure("the witness is older than 0.3.0; upgrade it, or apply a file with the rules")
+}
+
+function parsed(text: string): { readonly error?: { readonly reason?: string } } | undefined {
+  try {
+    return JSON.parse(text) ?? undefined
+  } catch {
+    return undefined
+  }
 }
 
 function linesOf({ name, kind, change, routed, warnings }: Added): readonly string[] {

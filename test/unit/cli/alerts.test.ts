@@ -169,3 +169,19 @@ it("warnings of the witness are shown, and an older witness has none", async () 
     "warning: 7:10: route[0].match[0]: never matches\nstored: 1 receivers: ops (slack); 1 routes\n",
   )
 })
+
+it("add names a witness that is too old for it, and quotes no word that may be a secret", async () => {
+  const { run } = await witness({ error: { reason: "not-found", message: "no such resource" } })
+  expect(await run("add", "ntfy", "topic")).toMatchObject({
+    message: expect.stringContaining("older than 0.3.0"),
+  })
+  for (const words of [
+    ["s3cret", "ntfy"],
+    ["ntfy", "topic", "s3cret"],
+    ["ntfy", "https://a.example/t?s3cret"],
+  ]) {
+    const failure = await run("add", ...words)
+    expect(failure).toBeInstanceOf(CommandFailure)
+    expect(String(failure)).toMatch(/expected(?!.*s3cret)/)
+  }
+})

@@ -54,7 +54,7 @@ describe.each(commands.flatMap(([, each]) => entriesOf(each)))("$path", ({ path,
     for (const [name] of [...options, ["help"]])
       await expectRefusal([`--${name}q`], `unknown option \`--${name}q\` (did you mean \`--${name}\`?)`)
     for (const [index, word] of mandatory.entries())
-      await expectRefusal(Array(index).fill("x"), `${/\w[\w=]*/.exec(word)} is missing`)
+      await expectRefusal(Array(index).fill("x"), `${/\w[\w=-]*/.exec(word)} is missing`)
     if (description.run === undefined) {
       const list = actions.join(", ").replace(/, (?=[^,]*$)/, " or ")
       await expectRefusal([], `ACTION is missing (expected ${list})`)

@@ -77,7 +77,7 @@ function resolution(last: Notification, former: string, now: WallTime): Notifica
           phase: "resolved",
           resolvedAt: now,
           title: `no longer reported here: ${incident.title}`,
-          detail: "This receiver was replaced or removed. `quorumbeat alerts list` shows what is still open.",
+          detail: "This receiver was replaced or removed. The incident may still be open at the witness.",
         }
   const [lead, ...others] = last.incidents
   return {

@@ -15,8 +15,9 @@ export interface Addition {
 }
 
 /**
- * `settings` are those of a `[[receiver]]`. Without a name, they update the receiver with the same destination,
- * or else become a new receiver that is named after its kind. An update keeps the settings that are not given.
+ * `settings` are those of a `[[receiver]]`. Without a name, they update the receiver with the same
+ * destination, or else become a new receiver that is named after its kind. An update keeps the settings that
+ * are not given.
  */
 export function addReceiver(
   { rules, receivers }: Pick<Addition, "rules" | "receivers">,

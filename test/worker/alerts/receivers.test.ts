@@ -1,9 +1,9 @@
 /** [A19] Adding, replacing and removing receivers in the real runtime. Requests are intercepted at `fetch`. */
 import { evictDurableObject, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test"
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest"
-import { wallTime } from "../../protocol/units.ts"
-import { dump } from "./stored.ts"
-import { TestCluster } from "./witness-client.ts"
+import { wallTime } from "../../../protocol/units.ts"
+import { dump } from "../stored.ts"
+import { TestCluster } from "../witness-client.ts"
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2040, 0, 1) })

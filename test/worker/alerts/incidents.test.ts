@@ -12,9 +12,9 @@ import {
   serviceName,
   siteId,
   wallTime,
-} from "../../protocol/units.ts"
-import type { ReportedEvent, Summary } from "../../protocol/witness/summaries.ts"
-import { TestCluster } from "./witness-client.ts"
+} from "../../../protocol/units.ts"
+import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries.ts"
+import { TestCluster } from "../witness-client.ts"
 
 const start = Date.UTC(2040, 0, 1)
 beforeEach(() => {
