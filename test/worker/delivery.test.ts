@@ -415,7 +415,7 @@ describe("targets", () => {
     const caught = answering(200)
     const cluster = await TestCluster.create({ dead_man_ms: 3_600_000 })
     const inside = webhook("inside", "http://192.168.1.20:8080/hook")
-    expect(await cluster.rules(atOnce + inside, 400)).toContain("4:1: receiver[0]: blocked")
+    expect(await cluster.rules(atOnce + inside, 400)).toContain("7:1: receiver[0].url: blocked")
     const bindings: { ALLOW_PRIVATE_RECEIVERS?: string } = env as object
     bindings.ALLOW_PRIVATE_RECEIVERS = "1"
     try {

@@ -212,6 +212,24 @@ describe("[A6] an incident lasts as long as its cause", () => {
     }
   })
 
+  it("two failovers under one ticket epoch, hours apart, are two incidents in the history", async () => {
+    const cluster = await clusterWith()
+    for (const owner of [1, 2, 1]) {
+      const services = [{ name: serviceName("web"), state: "running", owner: nodeId(owner), epoch: epoch(1) }]
+      await cluster.node(1).post([], report({ 1: 1, 2: 1 }, { services }))
+      for (const seconds of [1_000, 4_000]) {
+        advance(seconds)
+        await cluster.node(1).post([], report({ 1: 1, 2: 1 }, { services }))
+        await runDurableObjectAlarm(cluster.stub)
+      }
+    }
+    const { incidents } = await cluster.ask<{ incidents: { kind: string }[] }>(
+      "GET",
+      "/alerts/incidents?state=all",
+    )
+    expect(incidents.filter(({ kind }) => kind === "takeover")).toHaveLength(2)
+  })
+
   it("a service that was down only between two posts is not down", async () => {
     const cluster = await clusterWith()
     await cluster.node(1).post([], web("running"))

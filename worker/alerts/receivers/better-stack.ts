@@ -63,7 +63,7 @@ export const betterStack: ReceiverKind<Settings> = {
       return jsonPost(joined(incidentsUrl, path), JSON.stringify(body), headers)
     }
     // A repeated trigger would create a second incident. Better Stack escalates open incidents automatically.
-    if ((notification.repeat > 0 || action === "update") && reference !== undefined) return undefined
+    if (notification.repeat > 0 && reference !== undefined) return undefined
     const head = headline(notification)
     const incident = {
       requester_email,

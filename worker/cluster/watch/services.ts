@@ -152,7 +152,6 @@ function startEvents(
   const takeover = newEvent("takeover", id, {
     ...event,
     detail: `from ${name(ranOn.node)} to ${name(owner)}`,
-    cause: `e${epoch}`,
     // The previous node, because an incident there can explain the takeover.
     site: ranOn.site,
     node: name(ranOn.node),

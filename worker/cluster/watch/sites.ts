@@ -291,7 +291,6 @@ function noteQuorum(
       subject: site,
       at: now,
       detail: `ring sequence ${sequence}`,
-      cause: `r${sequence}`,
       site,
     })
   if (reportsQuorum(summary)) {

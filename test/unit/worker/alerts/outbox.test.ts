@@ -38,6 +38,7 @@ class Desk {
   readonly stored = new Map<string, QueuedNotification>()
   #storedLimits: Outbox["limits"] = new Map()
   readonly events: string[] = []
+  readonly eventIds = new Set<string>()
   readonly tried: string[] = []
   surroundings: Omit<SendContext, "now"> = {
     receivers: new Map([["ops", traits]]),
@@ -50,6 +51,7 @@ class Desk {
     this.outbox = outbox
     for (const queued of changed) this.stored.set(queued.id, queued)
     if (events.length > 0) this.#storedLimits = outbox.limits
+    for (const { id } of events) this.eventIds.add(id)
     this.events.push(...events.map(({ kind, subject, detail }) => `${kind} ${subject} ${detail}`.trim()))
   }
 
@@ -141,6 +143,13 @@ describe("[A8] a receiver that gets nothing for minutes is reported", () => {
 
 describe("an address that is gone", () => {
   const gone: Outcome = { kind: "endpoint-rejected", reason: "status 404", gone: true }
+
+  it("is a new event when a replayed notification fails again", () => {
+    const desk = new Desk().post().run(1_000, gone)
+    desk.take(replay(desk.outbox, desk.stored.get("n-1") as QueuedNotification, desk.now))
+    desk.run(3_600_000, gone)
+    expect([...desk.eventIds].filter((id) => id.startsWith("delivery-failed"))).toHaveLength(2)
+  })
 
   it("is not called again, except for an operator who sends a notification again", () => {
     const desk = new Desk().post().run(1, gone)
