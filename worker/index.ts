@@ -5,6 +5,7 @@
  *   GET    /v1/health                        public; calls no object
  *   GET    /v1/witness                       public: the witness's public keys
  *   GET    /v1/witness/clusters              clusters that still need the old witness key
+ *   GET    /v1/witness/usage                 the account's use of the daily quota
  *   ...    /v1/invitations, /v1/clusters     invitations, and what a credential opens: `http/invitations.ts`
  *   POST   /v1/clusters/:cluster/summaries   for nodes: takes signed documents, returns signed replies
  *   PUT    /v1/clusters/:cluster             creates the cluster or replaces its configuration
@@ -28,7 +29,8 @@ import { wallTime } from "../protocol/units.ts"
 import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
 import { parseConfiguration } from "./arbiter/configuration.ts"
 import { ClusterWitness } from "./cluster/cluster.ts"
-import { hashOf } from "./cluster/credentials.ts"
+import { type Authorization, hashOf } from "./cluster/credentials.ts"
+import type { Meter } from "./cluster/meter.ts"
 import type { Listed, OverdueCluster } from "./cluster/registry.ts"
 import { readClock } from "./common/clock.ts"
 import type { Environment } from "./common/environment.ts"
@@ -40,6 +42,7 @@ import { apiRoutes, pageOf } from "./http/api.ts"
 import { limitBody, readApiBody, readJsonBody } from "./http/body.ts"
 import {
   askCluster,
+  type ClusterStub,
   checkAccess,
   clusterNamePattern,
   lookUp,
@@ -93,6 +96,13 @@ app.get("/v1/witness/clusters", async (context) => {
   return context.json(await describeKeyUse(context.env, keys.value, page))
 })
 
+app.get("/v1/witness/usage", async (context) => {
+  const operator = await authorize(context.env, "", bearerOf(context.req.header("authorization")))
+  return operator.kind === "error"
+    ? refusal(operator.error)
+    : json(await registryOf(context.env).describeUsage())
+})
+
 app.route(
   "/",
   invitationRoutes((environment, credential) => authorize(environment, "", credential)),
@@ -120,6 +130,22 @@ app.post("/v1/clusters/:cluster/summaries", async (context) => {
   const location = place && describePlace(place)
   if (location !== undefined) answer.headers.set("witness-location", location)
   return answer
+})
+
+// The object checks the credential in the call that reads the metrics, which halves the cost of a scrape.
+app.get("/v1/clusters/:cluster/metrics", async (context) => {
+  const cluster = context.req.param("cluster")
+  let described: string | undefined
+  const bearer = bearerOf(context.req.header("authorization"))
+  const authorized = await authorize(context.env, cluster, bearer, async (object, credential) => {
+    const answer = await object.scrape(credential)
+    described = answer?.described
+    return answer
+  })
+  if (authorized.kind === "error") return refusal(authorized.error)
+  described ??= await askCluster(context.env, cluster, async (object) => await object.describe("live"))
+  if (described === undefined) return refusal("unknown-cluster")
+  return new Response(metricsOf(described), { headers: { "content-type": expositionType } })
 })
 
 // All routes below need a credential.
@@ -212,13 +238,6 @@ app.get("/v1/clusters/:cluster", async (context) => {
   return described === undefined ? refusal("unknown-cluster") : json(described)
 })
 
-app.get("/v1/clusters/:cluster/metrics", async (context) => {
-  const cluster = context.req.param("cluster")
-  const described = await askCluster(context.env, cluster, async (object) => await object.describe())
-  if (described === undefined) return refusal("unknown-cluster")
-  return new Response(metricsOf(described), { headers: { "content-type": expositionType } })
-})
-
 app.get("/v1/clusters/:cluster/events", async (context) => {
   const page = pageOf(context.req.query(), eventsPerPageMax)
   const described = await askCluster(
@@ -269,6 +288,8 @@ async function authorize(
   environment: Environment<ClusterWitness>,
   cluster: string,
   credential: string | undefined,
+  check = async (object: ClusterStub, own: string): Promise<Authorization | undefined> =>
+    await object.authorize(own),
 ): Promise<Result<Granted, RequestReason>> {
   if (credential === undefined || credential === "") return err("credential-missing")
   const operator = await isOperator(credential, environment.OPERATOR_CREDENTIAL_SHA256)
@@ -276,7 +297,7 @@ async function authorize(
   if (!operator.value && !(await isListed(environment, cluster, credential))) return err("credential-invalid")
   if (!requests.allows(cluster, requestLimit, readClock())) return err("rate-limited")
   if (operator.value) return ok({ scope: "admin", name: "operator" })
-  const granted = await askCluster(environment, cluster, async (object) => await object.authorize(credential))
+  const granted = await askCluster(environment, cluster, (object) => check(object, credential))
   if (granted?.kind === "granted") return ok(granted)
   // The credential has expired or was revoked since this isolate read it.
   await lookUp(environment, cluster)
@@ -314,17 +335,17 @@ async function pokeClusters(environment: Environment<ClusterWitness>): Promise<v
   const registry = registryOf(environment)
   for (let isMore = true; isMore; ) {
     const overdue: readonly OverdueCluster[] = await registry.overdueClusters(calledAtOnce)
-    const calls = overdue.map(async ({ name, place }) => {
+    const meters: Record<string, Meter> = {}
+    const calls = overdue.map(async ({ name, place, shortage }) => {
       const later = wallTime(readClock() + calledAgainMs)
-      return [
-        name,
-        await objectAt(environment, place)
-          .poke()
-          .catch(() => later),
-      ] as const
+      const visited = await objectAt(environment, place)
+        .visit(shortage)
+        .catch(() => undefined)
+      if (visited?.meter !== undefined) meters[name] = visited.meter
+      return [name, visited?.next ?? later] as const
     })
     const next = Object.fromEntries(await Promise.all(calls))
-    if (overdue.length > 0) await registry.noteCalled(next)
+    if (overdue.length > 0) await registry.noteCalled(next, meters)
     isMore = overdue.length === calledAtOnce
   }
 }

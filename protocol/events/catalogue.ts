@@ -346,7 +346,8 @@ export const catalogue = catalogueOf({
     advice: "No action is needed.",
   }),
   "quota-near": happens("warning", "witness", "has used most of the free plan's daily quota", {
-    advice: "Use a paid plan, or fewer clusters per account.",
+    advice:
+      "Use a paid plan, fewer clusters per account, or fewer scrapes. On a paid plan, set the Worker's variable `WORKERS_PLAN` to `paid`.",
   }),
   "incidents-overflow": happens("warning", "witness", "has more incidents than it can keep", {
     advice: "Fix or silence recurring incidents.",

@@ -12,7 +12,12 @@ import { siteLayout } from "../configuration/votes.ts"
  * Daily limits of the free plan, for the whole account. Anything beyond them fails until midnight UTC.
  * `requests` applies separately to the Worker and to its objects.
  */
-export const freePlan = { rowsWritten: 100_000, requests: 100_000, gigabyteSeconds: 13_000 } as const
+export const freePlan = {
+  rowsRead: 5_000_000,
+  rowsWritten: 100_000,
+  requests: 100_000,
+  gigabyteSeconds: 13_000,
+} as const
 
 /** A month of the paid plan: the usage included in the base price, and dollars per additional million. */
 const paidPlan = {
@@ -31,10 +36,15 @@ const paidPlan = {
 type Charged = Exclude<keyof typeof paidPlan, "base">
 
 /**
- * CPU time, including the object's, and rows that an object reads when it wakes: both measured in the
- * local runtime. The time that an object is awake is assumed.
+ * CPU time, including the object's, as measured in the local runtime. The time that an object is awake is
+ * assumed.
  */
-const perPost = { workerMillis: 2.1, objectSeconds: 0.01, rowsRead: 40 } as const
+const perPost = { workerMillis: 2.1, objectSeconds: 0.01 } as const
+/**
+ * Rows that a request reads, whatever the size of the history. `waking`: in a healthy cluster with alert
+ * rules and a few credentials, including the registry's share. `awake`: a post that renews a lease.
+ */
+export const rowsReadPerRequest = { waking: 25, awake: 5 } as const
 /** How long an object waits until its replicas confirm a write. A local witness has no replicas. */
 const secondsPerWrite = 0.1
 /** An object has 128 MB. */
@@ -45,20 +55,30 @@ const logShare = 0.01
 
 const dayMs = 86_400_000
 const monthDays = 30
+const hibernatesAfterMs = 10_000
 /**
  * The witness's default `dead_man_ms`. A site with nothing to report posts three times in it (SPEC W16).
  */
 const deadManDefault = 90_000
 /** Fraction of its keepalives that a site still sends if another site reports for it. */
 const unheardShare = 0.1
+export const startsPerRequest = 0.1
 /** The cron trigger calls a cluster when its alarm is overdue by a minute, as far as the trigger knows. */
 const overdueMs = 60_000
 
 /**
  * Daily usage of the cron trigger, for all clusters of the account together: the trigger itself, and two
- * calls to the cluster registry, one of which writes a row.
+ * calls to the cluster registry, one of which writes two rows.
  */
-export const cronUse = { workerRequests: 1_440, objectRequests: 2_880, rowsWritten: 1_440 } as const
+export const cronUse = {
+  workerRequests: 1_440,
+  objectRequests: 2_880,
+  rowsRead: 30_000,
+  rowsWritten: 2_880,
+} as const
+
+/** What an alert `[heartbeat]` adds each day at the default of one ping a minute. */
+export const heartbeatUse = { calls: 1_440, rowsWritten: 4_800 } as const
 
 /** Daily usage of one cluster. */
 export interface WitnessUse {
@@ -68,6 +88,7 @@ export interface WitnessUse {
   readonly calls: number
   /** Posts that renew a lease, because these are written (SPEC W2), and settings of the alarm. */
   readonly rowsWritten: number
+  readonly rowsRead: number
 }
 
 export interface WitnessCost {
@@ -91,17 +112,18 @@ export interface WitnessCost {
  * alarm once per `dead_man_ms`, and store nothing else.
  */
 export function signsOfLife(sites: number, deadMan: number = deadManDefault): WitnessUse {
-  if (sites === 0) return { posts: 0, calls: 0, rowsWritten: 0 }
+  if (sites === 0) return { posts: 0, calls: 0, rowsWritten: 0, rowsRead: 0 }
   const posts = (3 * dayMs * (1 + unheardShare * (sites - 1))) / deadMan
-  return { posts, calls: dayMs / (deadMan + overdueMs), rowsWritten: dayMs / deadMan }
+  const calls = dayMs / (deadMan + overdueMs)
+  return { posts, calls, rowsWritten: dayMs / deadMan, rowsRead: rowsReadPerRequest.waking * (posts + calls) }
 }
 
 /**
- * A Worker that has just started asks where the cluster's object is, and for the nodes' keys. The platform
- * does not say how long a Worker lives, so one post in ten is assumed to meet a new one.
+ * A Worker that has just started asks the registry for the cluster's object and keys. The platform does not
+ * say how long a Worker lives, so one post in ten is assumed to meet a new one.
  */
 export function withStarts(use: WitnessUse): WitnessUse {
-  return { ...use, calls: use.calls + 0.1 * 2 * use.posts }
+  return { ...use, calls: use.calls + startsPerRequest * use.posts }
 }
 
 /**
@@ -129,20 +151,24 @@ function degradedUse(config: ClusterConfig, interval: number): WitnessUse {
   const writers = Math.max(Math.min(config.sites.length, renewing), spokenFor)
   const { calls, rowsWritten } = signsOfLife(config.sites.length)
   const postsOf = (sites: number): number => Math.ceil((sites * dayMs) / interval)
-  return { posts: postsOf(config.sites.length), calls, rowsWritten: postsOf(writers) + rowsWritten }
+  const posts = postsOf(config.sites.length)
+  const perRequest = interval < hibernatesAfterMs ? rowsReadPerRequest.awake : rowsReadPerRequest.waking
+  return { posts, calls, rowsWritten: postsOf(writers) + rowsWritten, rowsRead: perRequest * (posts + calls) }
 }
 
 /** How many clusters with this usage fit one free account. */
-function clustersOnFreePlan({ posts, calls, rowsWritten }: WitnessUse): number {
+function clustersOnFreePlan(use: WitnessUse): number {
+  const { posts, calls, rowsWritten, rowsRead } = use
   return Math.min(
     (freePlan.requests - cronUse.workerRequests) / posts,
     (freePlan.requests - cronUse.objectRequests) / (posts + calls),
     (freePlan.rowsWritten - cronUse.rowsWritten) / rowsWritten,
-    freePlan.gigabyteSeconds / gigabyteSeconds({ posts, calls, rowsWritten }),
+    (freePlan.rowsRead - cronUse.rowsRead) / rowsRead,
+    freePlan.gigabyteSeconds / gigabyteSeconds(use),
   )
 }
 
-function gigabyteSeconds({ posts, calls, rowsWritten }: WitnessUse): number {
+export function gigabyteSeconds({ posts, calls, rowsWritten }: WitnessUse): number {
   return gigabytes * (perPost.objectSeconds * (posts + calls) + secondsPerWrite * rowsWritten)
 }
 
@@ -155,7 +181,7 @@ function fittingInterval(config: ClusterConfig): number {
 
 /** The cost of one more cluster on the paid plan, once the included usage is exhausted. */
 export function monthlyDollars(use: WitnessUse): number {
-  const { posts, calls, rowsWritten } = use
+  const { posts, calls, rowsWritten, rowsRead } = use
   const requests = posts + calls
   const daily: Readonly<Record<Charged, number>> = {
     workerRequests: posts,
@@ -163,7 +189,7 @@ export function monthlyDollars(use: WitnessUse): number {
     objectRequests: requests,
     gigabyteSeconds: gigabyteSeconds(use),
     rowsWritten,
-    rowsRead: perPost.rowsRead * requests,
+    rowsRead,
     logBytes: logShare * logBytesPerPost * posts,
   }
   const dollars = (Object.keys(daily) as Charged[]).map(

@@ -26,6 +26,7 @@ const sections: readonly Section[] = [
   qnetd,
 ]
 const repeatsDefault = 30
+const clustersDefault = 1_000
 
 const usage = `Usage: npm run bench -- [options] [section ...]
 
@@ -33,6 +34,7 @@ Measures on this machine, with nothing else running, and prints min / median / p
 ${sections.map(({ name, title }) => `  ${name.padEnd(20)} ${title}`).join("\n")}
 
   --repeats=N   kills per failover section (${repeatsDefault})
+  --clusters=N  clusters of the witness section, at least 20 (${clustersDefault})
   --keep        keep the directory with logs and traces (always kept after a failure)`
 
 async function main(): Promise<number> {
@@ -40,26 +42,29 @@ async function main(): Promise<number> {
     allowPositionals: true,
     options: {
       repeats: { type: "string", default: String(repeatsDefault) },
+      clusters: { type: "string", default: String(clustersDefault) },
       keep: { type: "boolean", default: false },
       help: { type: "boolean", short: "h", default: false },
     },
   })
   const unknown = positionals.find((name) => !sections.some((section) => section.name === name))
   const repeats = Number(values.repeats)
-  if (values.help || unknown !== undefined || !(Number.isInteger(repeats) && repeats > 0)) {
+  const clusters = Number(values.clusters)
+  const areCounts = Number.isInteger(repeats) && repeats > 0 && Number.isInteger(clusters) && clusters >= 20
+  if (values.help || unknown !== undefined || !areCounts) {
     say(unknown === undefined ? usage : `unknown section ${unknown}\n\n${usage}`)
     return values.help ? 0 : 2
   }
   endEverythingAtExit()
   return run(
     sections.filter(({ name }) => positionals.length === 0 || positionals.includes(name)),
-    { repeats, keep: values.keep },
+    { repeats, clusters, keep: values.keep },
   )
 }
 
 async function run(
   chosen: readonly Section[],
-  { repeats, keep }: { repeats: number; keep: boolean },
+  { repeats, clusters, keep }: { repeats: number; clusters: number; keep: boolean },
 ): Promise<number> {
   for (const line of describeMachine()) say(line)
   const workplace = await createWorkplace("bench")
@@ -67,7 +72,7 @@ async function run(
   for (const { name, title, measure } of chosen) {
     say(`\n${name}: ${title}`)
     try {
-      await measure({ workplace, repeats, say })
+      await measure({ workplace, repeats, clusters, say })
     } catch (cause) {
       failures += 1
       say(`  FAILED: ${cause instanceof Error ? cause.message : String(cause)}`)

@@ -15,6 +15,8 @@ export interface Bench {
   readonly workplace: Workplace
   /** Repeats of what is quick enough for many. */
   readonly repeats: number
+  /** Clusters of the `witness` section. */
+  readonly clusters: number
   readonly say: (line: string) => void
 }
 

@@ -1,9 +1,12 @@
 /**
  * One embedded witness with a thousand clusters of two sites, of which one in a hundred is in a split. The sites of a
  * healthy cluster only send heartbeats. The sites of a split one renew a lease each second, and each renewal writes a row.
+ * Every cluster has a full history, and a healthy one sleeps between its posts.
  */
-import { readFileSync } from "node:fs"
+import { globSync, readFileSync, statSync } from "node:fs"
+import { join } from "node:path"
 import { monitorEventLoopDelay } from "node:perf_hooks"
+import { DatabaseSync } from "node:sqlite"
 import { setTimeout as sleep } from "node:timers/promises"
 import { Pool } from "undici"
 import { readNodeKey } from "../../node-agent/host/files/key.ts"
@@ -11,35 +14,40 @@ import { loadConfigFile } from "../../node-agent/host/files/toml-file.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { registrationOf } from "../../protocol/configuration/registration.ts"
 import { Cluster } from "../support/cluster/cluster.ts"
+import { fullHistorySql } from "../support/cluster/full-history.ts"
 import { Poster, unwrap } from "../support/cluster/poster.ts"
 import { now } from "../support/cluster/waiting.ts"
 import { workerdOf } from "./processes.ts"
 import { type Bench, type Section, verdictLine } from "./section.ts"
 import { type Statistics, statisticsOf } from "./statistics.ts"
 
-const clusters = 1_000
-const inSplit = clusters / 100
 /** As the witness asks for: a third of `dead_man_ms`. */
 const signOfLifeEvery = 30_000
 const renewalEvery = 1_000
 const duration = 60_000
 const delayResolution = 10
 
-const posts = 100_000
+const postsPerCluster = 100
 /** Posts under way at the same time, while as many are sent as the witness takes. */
 const senders = 20
 const targets = { p99: 50, growthPercent: 10 }
 
 export const witnessLoad: Section = {
   name: "witness",
-  title: `one embedded witness with ${clusters} clusters, ${inSplit} of them in a split, for ${duration / 1000} s; then ${posts} renewals`,
+  title: `one embedded witness with clusters that have full histories, 1 % of them in a split, for ${duration / 1000} s; then ${postsPerCluster} renewals for each`,
   measure: async (bench) => {
     const cluster = await Cluster.prepare(planFor(bench))
     const pool = new Pool(cluster.layout.witnessUrl, { connections: 64 })
     try {
       await cluster.startWitness()
-      const fleet = await registerFleet(cluster, pool)
-      bench.say(`  memory with ${clusters} clusters        ${workerdOf(cluster).residentMiB()} MiB`)
+      const fleet = await registerFleet(cluster, pool, bench.clusters)
+      await cluster.witness.kill()
+      const bytes = fillHistories(cluster, bench.clusters)
+      await cluster.witness.start()
+      // After the restart, each object first has to learn that its sites are still there.
+      for (const [a, b] of fleet) await Promise.all([a.post(), b.post()])
+      bench.say(`  storage                           ${Math.round(bytes / 2 ** 20)} MiB`)
+      bench.say(`  memory with ${fleet.length} clusters        ${workerdOf(cluster).residentMiB()} MiB`)
       await steady(bench, cluster, fleet)
       await flood(bench, cluster, fleet)
     } finally {
@@ -53,7 +61,7 @@ export const witnessLoad: Section = {
 type Fleet = readonly (readonly [Poster, Poster])[]
 
 /** All clusters have the nodes and keys of the first. They only differ in their names. */
-async function registerFleet({ layout }: Cluster, pool: Pool): Promise<Fleet> {
+async function registerFleet({ layout }: Cluster, pool: Pool, clusters: number): Promise<Fleet> {
   const config = unwrap(loadConfigFile(layout.configFile))
   const credential = readFileSync(layout.credentialFile, "utf8").trim()
   const keys = layout.nodes.map(({ keyFile }) => unwrap(readNodeKey(keyFile)))
@@ -80,9 +88,28 @@ async function registerFleet({ layout }: Cluster, pool: Pool): Promise<Fleet> {
   return fleet
 }
 
+/** Writes to the files of the stopped witness, because posting so many events would take days. Returns their size. */
+function fillHistories({ layout }: Cluster, clusters: number): number {
+  const statements = fullHistorySql(Date.now() - 7_200_000).join(";\n")
+  const sizes = globSync(join(layout.witnessDirectory, "objects/*/*.sqlite")).flatMap((file) => {
+    if (file.endsWith("metadata.sqlite")) return []
+    const database = new DatabaseSync(file)
+    const isLoad =
+      database.prepare("SELECT 1 FROM configuration WHERE cluster LIKE 'load-%'").get() !== undefined
+    if (isLoad) database.exec(`BEGIN; ${statements}; COMMIT`)
+    database.close()
+    return isLoad ? [statSync(file).size] : []
+  })
+  if (sizes.length !== clusters)
+    throw new Error(`found the storage of ${sizes.length} of ${clusters} clusters`)
+  return sizes.reduce((sum, size) => sum + size, 0)
+}
+
 /** The figures that matter: latency of the renewals, and the CPU time of the witness. */
 async function steady({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<void> {
   const renewals: number[] = []
+  const keepalives: number[] = []
+  const inSplit = Math.ceil(fleet.length / 100)
   const workerd = workerdOf(cluster)
   const [from, before, ownBefore] = [now(), workerd.cpuMilliseconds(), process.cpuUsage()]
   const waitedBefore = workerd.waitedMilliseconds()
@@ -91,8 +118,10 @@ async function steady({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<v
   await Promise.all(
     fleet.flatMap(([a, b], index) =>
       index < inSplit
-        ? [a, b].map((poster) => repeat(renewalEvery, index / inSplit, () => timed(poster, renewals)))
-        : [repeat(signOfLifeEvery, index / fleet.length, () => a.signOfLife())],
+        ? [a, b].map((poster) =>
+            repeat(renewalEvery, index / inSplit, () => timed(() => poster.post(), renewals)),
+          )
+        : [repeat(signOfLifeEvery, index / fleet.length, () => timed(() => a.signOfLife(), keepalives))],
     ),
   )
   delay.disable()
@@ -102,9 +131,9 @@ async function steady({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<v
   const waited = percent(workerd.waitedMilliseconds() - waitedBefore)
   const ownShare = percent((own.user + own.system) / 1_000)
   const late = delay.percentile(99) / 1e6 - delayResolution
-  const { count, median, p99, max }: Statistics = statisticsOf(renewals)
-  const figures = [median, p99, max].map((value) => value.toFixed(1)).join(" / ")
-  say(`  renewals of a lease               ${figures} ms (median / p99 / max of ${count})`)
+  const [renewal, keepalive] = [statisticsOf(renewals), statisticsOf(keepalives)]
+  say(`  renewals of a lease               ${figuresOf(renewal)}`)
+  say(`  keepalives that wake an object    ${figuresOf(keepalive)}`)
   say(
     `  CPU time of the witness           ${share.toFixed(1)} % of a core, ${(share / fleet.length).toFixed(4)} % per cluster`,
   )
@@ -114,7 +143,11 @@ async function steady({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<v
     `  this program                      ${ownShare.toFixed(1)} % of a core, late by ${late.toFixed(1)} ms (p99)`,
   )
   say(`  memory                            ${workerd.residentMiB()} MiB`)
-  say(verdictLine(`p99 below ${targets.p99} ms`, p99 < targets.p99))
+  say(verdictLine(`p99 below ${targets.p99} ms`, Math.max(renewal.p99, keepalive.p99) < targets.p99))
+}
+
+function figuresOf({ count, median, p99, max }: Statistics): string {
+  return `${[median, p99, max].map((value) => value.toFixed(1)).join(" / ")} ms (median / p99 / max of ${count})`
 }
 
 /** Calls `work` every `interval` ms, first after the share `phase` of it. */
@@ -126,15 +159,16 @@ async function repeat(interval: number, phase: number, work: () => Promise<void>
   }
 }
 
-async function timed(poster: Poster, latencies: number[]): Promise<void> {
+async function timed(post: () => Promise<unknown>, latencies: number[]): Promise<void> {
   const from = now()
-  await poster.post()
+  await post()
   latencies.push(now() - from)
 }
 
 /** As many renewals as the witness takes, by all clusters in turn: its memory must not grow with them. */
 async function flood({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<void> {
   const workerd = workerdOf(cluster)
+  const posts = postsPerCluster * fleet.length
   const part = posts / 5
   const sizes: number[] = []
   const from = now()

@@ -49,10 +49,9 @@ it("[A18] an alert stays open at Alertmanager as long as its incident, but only 
     expect(isFiring(), `after ${past + 1} minutes`).toBe(true)
     if (past === 5) await evictDurableObject(cluster.stub)
   }
-  // The first notification, one reminder per minute, and one more after the restart, because reminders are in
-  // memory only.
+  // The first notification, and one reminder per minute.
   expect(sent.length).toBeGreaterThanOrEqual(12)
-  expect(sent.length).toBeLessThanOrEqual(15)
+  expect(sent.length).toBeLessThanOrEqual(13)
   for (const { at, endsAt } of sent) expect(endsAt - at).toBe(4 * minute)
 
   await report("service-started")

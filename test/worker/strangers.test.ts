@@ -140,7 +140,7 @@ describe("the registry's copy of a cluster's keys", () => {
     const cluster = await TestCluster.create()
     await registry().noteAccess(cluster.name, { keys: [], credentials: [] })
     stopClock(86_400_000)
-    await cluster.stub.poke()
+    await cluster.stub.visit()
     expect((await registry().placeOf(cluster.name))?.access?.keys).toHaveLength(4)
   })
 })

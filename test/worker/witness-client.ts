@@ -206,6 +206,7 @@ export interface Described {
   readonly quota: {
     percent: number
     rows_written: number
+    rows_read: number
     posts: number
     calls: number
     reported_events: number

@@ -9,12 +9,15 @@ import { userAgent } from "../alerts/receivers/kind.ts"
 import type { AlertSecrets } from "../alerts/rules/rules.ts"
 import type { TargetPolicy } from "../alerts/target.ts"
 import { readClock } from "../common/clock.ts"
+import type { Counter } from "../storage/counters.ts"
 import { attempt } from "./notify.ts"
 
 const timeoutMs = 10_000
 
 export interface HeartbeatDependencies {
   readonly cluster: () => string
+  /** When the last heartbeat was due. The object hibernates between two of them. */
+  readonly lastAt: Counter<WallTime>
   readonly target: () => Promise<AlertSecrets["heartbeat"]>
   readonly policy: () => TargetPolicy
   /** Whether at least one receiver is working. */
@@ -36,8 +39,18 @@ export class Heartbeat {
     this.#dependencies = dependencies
   }
 
-  set every(every: number | undefined) {
+  /** Reads the schedule from storage. A clock that was set back must not postpone the next heartbeat. */
+  load(every: number | undefined, now: WallTime): void {
     this.#every = every
+    const stored = every === undefined ? undefined : this.#dependencies.lastAt.read()
+    this.#lastAt = stored !== undefined && stored <= now ? stored : undefined
+  }
+
+  /** Starts a new schedule, with a heartbeat that is due at once. */
+  restart(every: number | undefined): void {
+    this.#dependencies.lastAt.remove()
+    this.#every = every
+    this.#lastAt = undefined
   }
 
   /** Settles when the request in flight has finished; `undefined` if there is none. */
@@ -56,6 +69,7 @@ export class Heartbeat {
     const next = this.nextAt()
     if (next === undefined || next > now) return 0
     this.#lastAt = now
+    this.#dependencies.lastAt.store(now)
     if (!this.#dependencies.isHeard()) {
       logFailure(this.#dependencies.cluster(), "not sent, because all receivers are failing")
       return 0

@@ -82,6 +82,8 @@ export class StoredOutbox {
   #receivers: ReadonlyMap<string, Traits> = new Map()
   /** By receiver. */
   readonly #sending = new Map<string, Promise<void>>()
+  /** The limits and the times of reminders as they are stored, by the name of their setting. */
+  readonly #stored = new Map<string, string>()
   #posted = Promise.withResolvers<void>()
 
   constructor(tables: AlertTables, dependencies: OutboxDependencies) {
@@ -93,8 +95,8 @@ export class StoredOutbox {
   load(now: WallTime): void {
     const traits = this.#tables.setting("traits")
     this.#receivers = new Map(traits === undefined ? [] : Object.entries<Traits>(JSON.parse(traits)))
-    const stored = this.#tables.setting("paces")
-    const limits = Object.entries<object>(stored === undefined ? {} : JSON.parse(stored))
+    this.#stored.clear()
+    const limits = Object.entries<object>(this.#readSetting("paces"))
     const { underWay } = this.#outbox
     this.#outbox = {
       pending: new Map(this.#tables.pendingNotifications().map((queued) => [queued.id, queued])),
@@ -273,33 +275,53 @@ export class StoredOutbox {
 
   /** Stores a change in its own transaction, together with the effects of its events. */
   #commit(change: Changed, now: WallTime): void {
-    if (change.changed.length === 0 && change.events.length === 0) this.#outbox = change.outbox
+    const isReminded = change.outbox.reminders !== this.#outbox.reminders
+    if (change.changed.length === 0 && change.events.length === 0 && !isReminded) this.#outbox = change.outbox
     else this.#dependencies.commit(now, () => this.#store(change))
   }
 
   /**
-   * Applies a change within a transaction. Limits are stored only with events, because a restart may lose a
-   * few seconds of history without harm.
+   * Applies a change within a transaction. Limits and reminders are stored with it, because the object
+   * hibernates during a pause that a service asks for, between two failures, and between two reminders.
    */
   #store({ outbox, changed, events }: Changed): readonly PlacedEvent[] {
     for (const queued of changed) this.#tables.storeNotification(queued)
-    const limits = Object.fromEntries(outbox.limits)
-    if (events.length > 0) this.#tables.storeSetting("paces", JSON.stringify(limits))
+    this.#storeSetting("paces", Object.fromEntries(outbox.limits))
+    if (outbox.reminders !== this.#outbox.reminders) {
+      const times = [...outbox.reminders].map(([conversation, { at }]) => [conversation, at])
+      this.#storeSetting("reminders", Object.fromEntries(times))
+    }
     this.#outbox = outbox
     return events
   }
 
-  /** Reminders are not stored. After a restart, the last notification about each open group is due again. */
+  #readSetting<Value>(name: string): Readonly<Record<string, Value>> {
+    const text = this.#tables.setting(name) ?? "{}"
+    this.#stored.set(name, text)
+    return JSON.parse(text)
+  }
+
+  #storeSetting(name: string, value: object): void {
+    const text = JSON.stringify(value)
+    if (text !== this.#stored.get(name)) this.#tables.storeSetting(name, text)
+    this.#stored.set(name, text)
+  }
+
+  /** The last notification about each open group is due again at its stored time, or else at once. */
   #remindersAfterStart(now: WallTime): Outbox["reminders"] {
     const { groups, cluster } = this.#dependencies
     const reminded = groups().filter(({ receiver, toldAt }) => {
       return toldAt !== undefined && this.#receivers.get(receiver)?.reminderEvery !== undefined
     })
+    const times = reminded.length === 0 ? {} : this.#readSetting<WallTime>("reminders")
     return new Map(
       reminded.flatMap(({ receiver, lead }) => {
         const dedupKey = `${cluster()}:${lead}`
         const queued = this.#tables.lastDelivered(receiver, dedupKey)
-        return queued === undefined ? [] : [[`${receiver} ${dedupKey}`, { queued, at: now }] as const]
+        const conversation = `${receiver} ${dedupKey}`
+        const latest = now + (this.#receivers.get(receiver)?.reminderEvery ?? 0)
+        const at = wallTime(Math.min(times[conversation] ?? now, latest))
+        return queued === undefined ? [] : [[conversation, { queued, at }] as const]
       }),
     )
   }

@@ -24,6 +24,7 @@ import {
   readTimeCursor,
   type TimeCursor,
 } from "../common/page.ts"
+import { Counter } from "../storage/counters.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import { type AlertAnswer, type AlertCommand, refused } from "./commands.ts"
@@ -92,6 +93,7 @@ export class AlertService {
     })
     this.#heartbeat = new Heartbeat({
       cluster,
+      lastAt: new Counter(sql, "heartbeat"),
       target: async () => (await this.#secrets.read()).heartbeat,
       policy,
       pinged: (failure) => {
@@ -104,9 +106,7 @@ export class AlertService {
     this.#ruleParts = {
       ...{ tables: this.tables, secrets: this.#secrets, incidents: this.incidents, outbox: this.#outbox },
       ...{ policy, names: dependencies.names, commit },
-      stored: (every) => {
-        this.#heartbeat.every = every
-      },
+      stored: (every) => this.#heartbeat.restart(every),
     }
   }
 
@@ -114,7 +114,7 @@ export class AlertService {
     this.incidents.load(now)
     this.#outbox.load(now)
     const every = this.tables.setting("heartbeat_every_ms")
-    this.#heartbeat.every = every === undefined || every === "" ? undefined : Number(every)
+    this.#heartbeat.load(every === undefined || every === "" ? undefined : Number(every), now)
     this.#secrets.forget()
   }
 

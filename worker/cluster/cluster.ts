@@ -16,25 +16,29 @@ import { encodeReply, type Summary } from "../../protocol/witness/summaries.ts"
 import type { AlertAnswer, AlertCommand } from "../alert-service/commands.ts"
 import { AlertService } from "../alert-service/service.ts"
 import { namesIn } from "../alerts/places.ts"
-import { parseConfiguration, type WitnessConfiguration } from "../arbiter/configuration.ts"
+import { parseConfiguration } from "../arbiter/configuration.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
 import type { KnownPlace, Place } from "../common/place.ts"
+import { planOf } from "../common/plan.ts"
 import { Tables } from "../storage/schema.ts"
 import { CountedSql } from "../storage/sql.ts"
 import { type Access, AccessCopy, type NodeKey } from "./access.ts"
+import { type Shortage, shortageEvents } from "./account.ts"
+import { AccountStore } from "./account-store.ts"
 import { type AdminAnswer, administer } from "./administration.ts"
 import { Alarm, alarmLost, overdueMs } from "./alarm.ts"
 import { Changes } from "./changes.ts"
+import { keepingDocument, refuseConfiguration } from "./configuring.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
 import { type DocumentAnswer, readDocument, type VerifiedDocument } from "./documents.ts"
 import type { Handover } from "./handover.ts"
 import { type Invitation, type InvitationAnswer, type InvitationCommand, Invitations } from "./invitations.ts"
-import { metered } from "./meter.ts"
-import { describeCluster } from "./overview.ts"
+import { type Meter, metered } from "./meter.ts"
+import { type Detail, describeCluster, readHistory } from "./overview.ts"
 import { expire, mayMeetRivals, type Outcome, receive } from "./record.ts"
 import { type Directory, type Listed, type Move, type OverdueCluster, Registry } from "./registry.ts"
 import { ReplyKeys } from "./reply-keys.ts"
@@ -64,7 +68,6 @@ export type ObjectAnswer =
   | { readonly kind: "ok"; readonly body: string }
   | { readonly kind: "refused"; readonly reason: RequestReason; readonly detail: string }
 
-const eventsShown = 200
 /** The cron trigger calls a cluster without an alarm this often. */
 const idleMs = 3_600_000
 
@@ -82,6 +85,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   readonly #replyKeys: ReplyKeys
   readonly #alarm: Alarm
   readonly #registry: Registry
+  readonly #account: AccountStore
   readonly #invitations: Invitations
   readonly #accessCopy: AccessCopy
   /** Posts that claim a quorum lease and wait for rival claims. */
@@ -94,6 +98,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     const dueAt = (armed?: WallTime): WallTime | undefined => this.#dueAt(armed)
     this.#tables = new Tables(sql)
     this.#registry = new Registry(ctx.storage, this.#tables, sql)
+    this.#account = new AccountStore(this.#tables, sql, () => planOf(env))
     this.#invitations = new Invitations(this.#tables, sql)
     this.#credentials = new Credentials(sql)
     this.#changes = new Changes(sql)
@@ -101,6 +106,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
       storage: ctx.storage,
       sql,
       tables: this.#tables,
+      hasQuota: () => planOf(env) === "free",
       takeEvents: (events, evidence, now) => this.#alerts.incidents.take(events, evidence, now),
       isNews: (evidence) => this.#alerts.incidents.isContradicted(evidence),
       loaded: () => {
@@ -156,10 +162,10 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
 
   /** For a cluster whose keys the registry does not have yet. */
   async nodeKeys(): Promise<readonly NodeKey[] | undefined> {
-    if (this.#store.known === undefined) return undefined
-    this.#noteCall()
-    await this.#copyAccess("keepInBackground")
-    return this.#access()?.keys
+    return this.#store.serve(async () => {
+      await this.#copyAccess("keepInBackground")
+      return this.#access()?.keys
+    })
   }
 
   /**
@@ -199,77 +205,71 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   }
 
   /** The cluster as JSON for operators; `undefined` if there is no such cluster, here and below. */
-  async describe(): Promise<string | undefined> {
-    const { known } = this.#store
-    if (known === undefined) return undefined
-    this.#noteCall()
-    const armed = await this.#alarm.armed()
-    const watch = withTimes(known.record.watch, armed, known.configuration)
-    const record = { ...known.record, watch }
-    const events = this.#tables.newestEvents(eventsShown).map(({ json }): unknown => JSON.parse(json))
-    const notifications = this.#alerts.tables.newestNotifications(eventsShown)
-    const incidents = this.#alerts.incidents.all
-    return JSON.stringify(
-      describeCluster({ ...known, record, armed, events, incidents, notifications }, readClock()),
-    )
+  async describe(detail: Detail = "all"): Promise<string | undefined> {
+    return this.#store.serve((known) => this.#describe(known, detail))
+  }
+
+  /** `authorize` and `describe` in one request, because a scraper calls all day. */
+  async scrape(credential: string): Promise<(Authorization & { readonly described?: string }) | undefined> {
+    return this.#store.serve(async (known) => {
+      const answer = await this.#authorize(credential)
+      return answer.kind === "granted"
+        ? { ...answer, described: await this.#describe(known, "live") }
+        : answer
+    })
   }
 
   /** The nodes and secrets that still depend on a witness key other than `next`. */
   async keyUse(next: string): Promise<KeyUse | undefined> {
-    const { known } = this.#store
-    if (known === undefined) return undefined
-    this.#noteCall()
-    const needing = known.configuration.nodes.filter(({ node }) => !this.#replyKeys.knows(node, next))
-    return {
-      nodes: needing.map(({ node, name }) => name ?? String(node)),
-      receivers: await this.#alerts.needsWitnessKey(),
-    }
+    return this.#store.serve(async (known) => {
+      const needing = known.configuration.nodes.filter(({ node }) => !this.#replyKeys.knows(node, next))
+      return {
+        nodes: needing.map(({ node, name }) => name ?? String(node)),
+        receivers: await this.#alerts.needsWitnessKey(),
+      }
+    })
   }
 
   /** The newest events as JSON. */
   async describeEvents({ after, limit }: PageQuery): Promise<string | undefined> {
-    if (this.#store.known === undefined) return undefined
-    this.#noteCall()
-    const page = this.#tables.newestEvents(limit, readTimeCursor(after))
-    const next = nextOf(page, limit, ({ cursor }) => cursor)
-    const events = page.map(({ json }) => json).join(",")
-    return `{"events":[${events}]${next === undefined ? "" : `,"next":${JSON.stringify(next)}`}}`
+    return this.#store.serve(async () => {
+      const page = this.#tables.newestEvents(limit, readTimeCursor(after))
+      const next = nextOf(page, limit, ({ cursor }) => cursor)
+      const events = page.map(({ json }) => json).join(",")
+      return `{"events":[${events}]${next === undefined ? "" : `,"next":${JSON.stringify(next)}`}}`
+    })
   }
 
   /** Runs an operator's command about alerts. `by` is recorded in the audit log. */
   async alerts(command: AlertCommand, by: string): Promise<ObjectAnswer | undefined> {
-    if (this.#store.known === undefined) return undefined
-    this.#noteCall()
-    const answer = await this.#alerts.run(command)
-    if (answer.kind === "ok") this.#changes.note(by, command, readClock())
-    await this.#alarm.keep()
-    return asText(answer)
+    return this.#store.serve(async () => {
+      const answer = await this.#alerts.run(command)
+      if (answer.kind === "ok") this.#changes.note(by, command, readClock())
+      await this.#alarm.keep()
+      return asText(answer)
+    })
   }
 
   /** Runs an administrator's command. */
   async administer(command: AdminCommand, by: string): Promise<ObjectAnswer | undefined> {
-    if (this.#store.known === undefined) return undefined
-    this.#noteCall()
-    const { configuration } = this.#store.known
-    const revokeKey = (key: string): void => {
-      const keys = JSON.stringify([...new Set([...this.#revokedKeys(), key])])
-      this.#alerts.tables.storeSetting("revoked_keys", keys)
-    }
-    const commit = this.#store.commitAlerts.bind(this.#store)
-    const [credentials, changes] = [this.#credentials, this.#changes]
-    const answer = await administer(command, { credentials, changes, configuration, revokeKey, commit })
-    if (answer.kind === "ok") changes.note(by, command, readClock())
-    await this.#alarm.keep()
-    await this.#copyAccess("keep")
-    return asText(answer)
+    return this.#store.serve(async ({ configuration }) => {
+      const revokeKey = (key: string): void => {
+        const keys = JSON.stringify([...new Set([...this.#revokedKeys(), key])])
+        this.#alerts.tables.storeSetting("revoked_keys", keys)
+      }
+      const commit = this.#store.commitAlerts.bind(this.#store)
+      const [credentials, changes] = [this.#credentials, this.#changes]
+      const answer = await administer(command, { credentials, changes, configuration, revokeKey, commit })
+      if (answer.kind === "ok") changes.note(by, command, readClock())
+      await this.#alarm.keep()
+      await this.#copyAccess("keep")
+      return asText(answer)
+    })
   }
 
   /** The scope of one of the cluster's own credentials. */
   async authorize(credential: string): Promise<Authorization | undefined> {
-    if (this.#store.known === undefined) return undefined
-    this.#noteCall()
-    await this.#copyAccess("keepInBackground")
-    return this.#credentials.authorize(credential, readClock())
+    return this.#store.serve(() => this.#authorize(credential))
   }
 
   /** Makes an invitation that was issued for this cluster one of its credentials. */
@@ -314,11 +314,20 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   }
 
   async overdueClusters(limit: number): Promise<readonly OverdueCluster[]> {
-    return this.#registry.overdue(limit, readClock())
+    const shortage = this.#account.shortage(readClock())
+    return this.#registry.overdue(limit, readClock()).map((cluster) => ({ ...cluster, shortage }))
   }
 
-  async noteCalled(next: Readonly<Record<string, WallTime>>): Promise<void> {
+  async noteCalled(
+    next: Readonly<Record<string, WallTime>>,
+    meters: Readonly<Record<string, Meter>> = {},
+  ): Promise<void> {
     this.#registry.noteCalled(next)
+    this.#account.note(meters, readClock())
+  }
+
+  async describeUsage(): Promise<string> {
+    return this.#account.describe(readClock())
   }
 
   async placeOf(cluster: string): Promise<Listed | undefined> {
@@ -366,16 +375,19 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
 
   /**
    * Called by the cron trigger. Sets the alarm again if the platform has lost it, and reports the loss.
-   * Returns when the alarm will be overdue.
+   * Warns of the account's `shortage`. Returns when the alarm will be overdue, and today's usage.
    */
-  async poke(): Promise<WallTime> {
+  async visit(shortage?: Shortage): Promise<{ readonly next: WallTime; readonly meter: Meter | undefined }> {
     const now = readClock()
-    this.#noteCall()
+    this.#store.count({ calls: 1 }, now)
+    const warnings = this.#store.known === undefined ? [] : shortageEvents(shortage, now)
+    if (warnings.length > 0) this.#store.commitAlerts(now, () => warnings)
     if (this.#store.known !== undefined && (await this.#alarm.isLost()))
       this.#store.commitAlerts(now, () => [alarmLost(now)])
     await this.#alarm.keep()
     await this.#copyAccess("keep")
-    return wallTime(((await this.#alarm.armed()) ?? now + idleMs) + overdueMs)
+    const next = wallTime(((await this.#alarm.armed()) ?? now + idleMs) + overdueMs)
+    return { next, meter: this.#store.known?.record.meter }
   }
 
   /** Checks for silent sites, advances the alerts and sends notifications. Idempotent. */
@@ -387,6 +399,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
       if (this.#store.known === undefined) return
       await this.#alerts.work(() => this.#expire(isInTime && isDeadMan(rangAt) ? rangAt : undefined))
     })
+    this.#store.storeUsage(readClock())
   }
 
   async #outcomes(known: KnownCluster, summaries: readonly Summary[]): Promise<readonly Outcome[]> {
@@ -459,8 +472,17 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     if (access !== undefined) await this.#accessCopy[how](access, readClock())
   }
 
-  #noteCall(): void {
-    this.#store.count({ calls: 1 }, readClock())
+  async #authorize(credential: string): Promise<Authorization> {
+    await this.#copyAccess("keepInBackground")
+    return this.#credentials.authorize(credential, readClock())
+  }
+
+  async #describe(known: KnownCluster, detail: Detail): Promise<string> {
+    const armed = await this.#alarm.armed()
+    const record = { ...known.record, watch: withTimes(known.record.watch, armed, known.configuration) }
+    const history = readHistory(detail, this.#tables, this.#alerts.tables)
+    const incidents = this.#alerts.incidents.all
+    return JSON.stringify(describeCluster({ ...known, ...history, record, armed, incidents }, readClock()))
   }
 
   #revokedKeys(): readonly string[] {
@@ -470,23 +492,4 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
 
 function asText(answer: AlertAnswer | AdminAnswer): ObjectAnswer {
   return answer.kind === "ok" ? { kind: "ok", body: JSON.stringify(answer.body) } : answer
-}
-
-/**
- * The configuration to store. If an operator registers the same version again, the document of the live
- * change that created this version is kept.
- */
-function keepingDocument(stored: WitnessConfiguration | undefined, next: WitnessConfiguration): string {
-  const document = stored?.version === next.version ? stored.document : undefined
-  return JSON.stringify({ ...next, document: next.document ?? document })
-}
-
-function refuseConfiguration(
-  stored: WitnessConfiguration,
-  next: WitnessConfiguration,
-): RequestReason | undefined {
-  if (next.version < stored.version) return "configuration-older"
-  return next.version === stored.version && next.checksum !== stored.checksum
-    ? "configuration-conflict"
-    : undefined
 }

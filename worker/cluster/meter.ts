@@ -19,18 +19,24 @@ export interface Meter {
    * Requests to the object other than posts: alarms, the cron trigger, operators. Missing in older records.
    */
   readonly calls?: number | undefined
+  /** Missing in older records. */
+  readonly rowsRead?: number | undefined
+  /** The witness is not on the free plan. Set from its environment each time the record is read. */
+  readonly isUnlimited?: true | undefined
 }
+
+export type Counts = Partial<Omit<Meter, "day" | "isUnlimited">>
 
 /** Limit for events from nodes, so that a node stuck in a loop cannot use up the rows that leases need. */
 export const reportedEventsPerDay = 2_000
 
-const dayMs = 86_400_000
+export const dayMs = 86_400_000
 /**
  * Above this share of the quota, posts are spread over the rest of the day. Whenever this threshold is
  * reached, the longest interval that a default TTL allows makes the remaining quota last.
  */
 const spreadFromPercent = 40
-const alertFromPercent = 80
+export const alertFromPercent = 80
 /** Share of the quota that posts may use. Alerts, alarms and the cron trigger need the rest. */
 const shareOfPosts = 0.93
 
@@ -40,10 +46,11 @@ export const emptyMeter = (now: WallTime): Meter => ({
   posts: 0,
   reportedEvents: 0,
   calls: 0,
+  rowsRead: 0,
 })
 
 /** Adds to the counts of the day of `now`. A new day starts from zero. */
-export function metered(meter: Meter, now: WallTime, counts: Partial<Omit<Meter, "day">>): Meter {
+export function metered(meter: Meter, now: WallTime, counts: Counts): Meter {
   const today = meter.day === dayOf(now) ? meter : emptyMeter(now)
   return {
     day: today.day,
@@ -51,17 +58,27 @@ export function metered(meter: Meter, now: WallTime, counts: Partial<Omit<Meter,
     posts: today.posts + (counts.posts ?? 0),
     reportedEvents: today.reportedEvents + (counts.reportedEvents ?? 0),
     calls: (today.calls ?? 0) + (counts.calls ?? 0),
+    rowsRead: (today.rowsRead ?? 0) + (counts.rowsRead ?? 0),
+    ...(meter.isUnlimited && { isUnlimited: true }),
   }
+}
+
+interface Wake {
+  readonly storedAt: WallTime
+  readonly now: WallTime
+  readonly heard: number
+  readonly rowsPerWake: number
 }
 
 /**
  * The counts of an object that has just woken up. Keepalives are not stored, so the ones since `storedAt` are
- * estimated from the elapsed time and the number of sites that were reporting.
+ * estimated from the elapsed time and the number of sites that were reporting. Each of them woke the object,
+ * and read about as many rows as this wake.
  */
 export function withKeepalives(
   meter: Meter,
   { dead_man_ms: deadMan }: WitnessConfiguration,
-  { storedAt, now, heard }: { readonly storedAt: WallTime; readonly now: WallTime; readonly heard: number },
+  { storedAt, now, heard, rowsPerWake }: Wake,
 ): Meter {
   const since = Math.max(storedAt, dayOf(now) * dayMs)
   const use = signsOfLife(heard, deadMan)
@@ -70,16 +87,21 @@ export function withKeepalives(
     posts: Math.round(use.posts * share),
     calls: Math.round(use.calls * share),
     rowsWritten: Math.round(use.rowsWritten * share),
+    rowsRead: Math.round((use.posts + use.calls) * share * rowsPerWake),
   })
 }
 
-/** Used share of the quota in percent, to one decimal: of rows or of requests, whichever is larger. */
+/** Used share of the quota in percent, to one decimal: of the limit that is nearest. */
 export function quotaPercent(meter: Meter): number {
   return Math.round(usedShare(meter) * 1_000) / 10
 }
 
-function usedShare({ rowsWritten, posts, calls = 0 }: Meter): number {
-  return Math.max(rowsWritten / freePlan.rowsWritten, (posts + calls) / freePlan.requests)
+function usedShare({ rowsWritten, rowsRead = 0, posts, calls = 0 }: Meter): number {
+  return Math.max(
+    rowsWritten / freePlan.rowsWritten,
+    rowsRead / freePlan.rowsRead,
+    (posts + calls) / freePlan.requests,
+  )
 }
 
 /** Whether most of the quota is used, and nodes must post less often than configured to make it last. */
@@ -102,10 +124,11 @@ export function postingInterval(configuration: WitnessConfiguration, meter: Mete
 
 /** The interval at which one reporter per site uses up the remaining quota exactly at midnight. */
 function sustainableInterval({ sites }: WitnessConfiguration, meter: Meter, now: WallTime): number {
+  if (meter.isUnlimited) return 0
   const left = (shareOfPosts - usedShare(meter)) * freePlan.requests
   return left <= 0 ? Number.POSITIVE_INFINITY : (sites.length * (dayMs - (now % dayMs))) / left
 }
 
-function dayOf(now: WallTime): number {
+export function dayOf(now: WallTime): number {
   return Math.floor(now / dayMs)
 }

@@ -8,6 +8,7 @@ import { type KnownPlace, movedFrom, type Place } from "../common/place.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"
+import type { Shortage } from "./account.ts"
 
 /** `access` is missing until the object of a cluster that an earlier release registered is first called. */
 export interface Listed extends KnownPlace {
@@ -19,6 +20,7 @@ export type Directory = readonly { readonly name: string; readonly listed: Liste
 export interface OverdueCluster {
   readonly name: string
   readonly place: Place
+  readonly shortage?: Shortage | undefined
 }
 
 export interface Move {

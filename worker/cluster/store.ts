@@ -11,16 +11,17 @@
  */
 import { assert } from "../../protocol/assert.ts"
 import { endsOf } from "../../protocol/events/catalogue.ts"
-import type { WallTime } from "../../protocol/units.ts"
+import { type WallTime, wallTime } from "../../protocol/units.ts"
 import { type Evidence, isBefore, noEvidence, originOf } from "../alerts/evidence.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { parseConfiguration, type WitnessConfiguration } from "../arbiter/configuration.ts"
 import { readClock } from "../common/clock.ts"
+import { Counter } from "../storage/counters.ts"
 import { withTrimming } from "../storage/history.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import { clearHandover, type Handover, readHandover, storeHandover } from "./handover.ts"
-import { type Meter, metered, withKeepalives } from "./meter.ts"
+import { type Counts, emptyMeter, type Meter, metered, withKeepalives } from "./meter.ts"
 import { newRecord, type Receipt, type WitnessRecord } from "./record.ts"
 import { standingOf } from "./watch/evidence.ts"
 import { recalled } from "./watch/sites.ts"
@@ -38,6 +39,8 @@ export interface StoreDependencies {
   readonly storage: DurableObjectStorage
   readonly sql: CountedSql
   readonly tables: Tables
+  /** Whether the witness is on the free plan. */
+  readonly hasQuota: () => boolean
   /** Applies new events to the alerts, within the open transaction. */
   readonly takeEvents: (events: readonly PlacedEvent[], evidence: Evidence, now: WallTime) => void
   /** Whether the evidence changes an incident without a new event. */
@@ -46,12 +49,20 @@ export interface StoreDependencies {
   readonly loaded: () => void
 }
 
+/** Rows that a keepalive reads before and after the state is loaded. */
+const rowsBesideLoad = 7
+
 export class ClusterStore {
   readonly #dependencies: StoreDependencies
   #known: KnownCluster | undefined
+  /** What `count` has added since the record was written. */
+  #unrecorded: Meter = emptyMeter(wallTime(0))
+  /** `#unrecorded` in storage. It is obsolete once the record has another revision. */
+  readonly #usage: Counter<{ readonly revision: number; readonly meter: Meter }>
 
   constructor(dependencies: StoreDependencies) {
     this.#dependencies = dependencies
+    this.#usage = new Counter(dependencies.sql, "usage")
   }
 
   /** `undefined` if there is no such cluster. */
@@ -161,6 +172,7 @@ export class ClusterStore {
       return { decision, next: { ...known, configuration, record, revision: known.revision + 1 } }
     })
     this.#known = next
+    if (next.revision !== known.revision) this.#unrecorded = emptyMeter(now)
     this.count(sql.takeCounts(), now)
     return decision
   }
@@ -176,11 +188,38 @@ export class ClusterStore {
     this.count(sql.takeCounts(), now)
   }
 
-  /** Adds to the day's quota usage. The counts are stored with the next write of the record. */
-  count(cost: Partial<Pick<Meter, "rowsWritten" | "calls">>, now: WallTime): void {
+  /** Runs a request other than a post, and stores what it cost. `undefined` if there is no such cluster. */
+  async serve<Answer>(work: (known: KnownCluster) => Promise<Answer>): Promise<Answer | undefined> {
+    this.count({ calls: 1 }, readClock())
+    if (this.#known === undefined) return undefined
+    const answer = await work(this.#known)
+    this.storeUsage(readClock())
+    return answer
+  }
+
+  /** Adds to the day's quota usage. The counts are stored by `storeUsage` or with the record. */
+  count(cost: Counts, now: WallTime): void {
     if (this.#known === undefined) return
+    this.#unrecorded = metered(this.#unrecorded, now, cost)
     const { record } = this.#known
     this.#known = { ...this.#known, record: { ...record, meter: metered(record.meter, now, cost) } }
+  }
+
+  /**
+   * Stores the counts before hibernation loses them. This costs a row, so it is left out for keepalives,
+   * which `withKeepalives` estimates, and where there is no quota. A failure must not fail the request.
+   */
+  storeUsage(now: WallTime): void {
+    const { sql, hasQuota } = this.#dependencies
+    this.count(sql.takeCounts(), now)
+    if (this.#known === undefined || !hasQuota()) return
+    this.count({ rowsWritten: 1 }, now)
+    try {
+      this.#usage.store({ revision: this.#known.revision, meter: this.#unrecorded })
+    } catch (error) {
+      console.error({ message: "the quota usage could not be stored", error: String(error) })
+    }
+    sql.takeCounts()
   }
 
   #storeEvents(events: readonly PlacedEvent[], evidence: Evidence, now: WallTime): void {
@@ -224,8 +263,25 @@ export class ClusterStore {
   }
 
   #load(): void {
+    const { sql, loaded } = this.#dependencies
+    const before = sql.rowsRead
     this.#known = this.#read()
-    if (this.#known !== undefined) this.#dependencies.loaded()
+    if (this.#known === undefined) return
+    loaded()
+    this.#known = this.#withUsage(this.#known, sql.rowsRead - before + rowsBesideLoad)
+  }
+
+  /** Adds the usage since the record was written. */
+  #withUsage(known: KnownCluster, rowsPerWake: number): KnownCluster {
+    const { record, configuration, revision } = known
+    const now = readClock()
+    const stored = this.#usage.read()
+    this.#unrecorded = metered(stored?.revision === revision ? stored.meter : emptyMeter(now), now, {})
+    const heard = Object.values(record.watch.sites).filter(({ kind }) => kind !== "silent").length
+    const wake = { storedAt: record.storedAt, now, heard, rowsPerWake }
+    const meter = withKeepalives(metered(record.meter, now, this.#unrecorded), configuration, wake)
+    const isUnlimited = this.#dependencies.hasQuota() ? undefined : true
+    return { ...known, record: { ...record, meter: { ...meter, isUnlimited } } }
   }
 
   #read(): KnownCluster | undefined {
@@ -237,13 +293,10 @@ export class ClusterStore {
     const parsed = parseConfiguration(configuration.text)
     assert(parsed.kind === "ok", "a configuration is checked before it is stored")
     const record: WitnessRecord = JSON.parse(stored.text)
-    const heard = Object.values(record.watch.sites).filter(({ kind }) => kind !== "silent").length
-    const since = { storedAt: record.storedAt, now: readClock(), heard }
-    const meter = withKeepalives(record.meter, parsed.value, since)
     return {
       cluster: configuration.cluster,
       configuration: parsed.value,
-      record: { ...record, watch: recalled(record.watch), meter },
+      record: { ...record, watch: recalled(record.watch) },
       revision: stored.revision,
     }
   }

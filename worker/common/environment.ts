@@ -20,6 +20,8 @@ export interface Environment<Cluster extends Rpc.DurableObjectBranded | undefine
   readonly PUBLIC_URL?: string
   /** Posts per second that one cluster may make; default 40 (`http/rate-limit.ts`). */
   readonly POSTS_PER_SECOND?: string
+  /** `free` (default), `paid`, or `none` for a witness of one's own. Only the free plan has a daily quota. */
+  readonly WORKERS_PLAN?: string
   /** Jurisdiction of the objects of new clusters, for example `eu` (`common/place.ts`). Default: none. */
   readonly JURISDICTION?: string
   /** Origins whose pages may use the API in a browser, separated by spaces. Default: none. */

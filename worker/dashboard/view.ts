@@ -16,7 +16,8 @@ export interface View {
 /** How the page stays up to date. Paths are relative to the page. */
 export type Live =
   | { readonly kind: "stream"; readonly path: string }
-  | { readonly kind: "poll"; readonly path: string; readonly every: number }
+  /** `idleEvery` applies to a page that has not been used for some minutes. */
+  | { readonly kind: "poll"; readonly path: string; readonly every: number; readonly idleEvery?: number }
   | { readonly kind: "still" }
 
 /** The response to a request from the page. */

@@ -16,7 +16,11 @@ interface Description {
   readonly leases: readonly { readonly name: string; readonly holder?: object; readonly epoch: number }[]
   readonly quota: { readonly percent: number }
   readonly incidents: readonly { readonly severity: string; readonly state: string }[]
-  readonly deliveries: readonly { readonly receiver: string; readonly state: string }[]
+  readonly deliveries: readonly {
+    readonly receiver: string
+    readonly state: string
+    readonly count?: number
+  }[]
 }
 
 /** `description` is the JSON of that response. */
@@ -82,7 +86,11 @@ export function metricsOf(description: string): string {
     gauge(
       "deliveries",
       "Recent notifications.",
-      counted(deliveries, ({ receiver, state }) => ({ receiver, state })),
+      counted(
+        deliveries,
+        ({ receiver, state }) => ({ receiver, state }),
+        ({ count = 1 }) => count,
+      ),
     ),
   ])
 }
@@ -91,11 +99,12 @@ export function metricsOf(description: string): string {
 function counted<Entry>(
   entries: readonly Entry[],
   labelsOf: (entry: Entry) => NonNullable<Sample["labels"]>,
+  countOf: (entry: Entry) => number = () => 1,
 ): readonly Sample[] {
   const counts = new Map<string, number>()
   for (const entry of entries) {
     const key = JSON.stringify(labelsOf(entry))
-    counts.set(key, (counts.get(key) ?? 0) + 1)
+    counts.set(key, (counts.get(key) ?? 0) + countOf(entry))
   }
   return [...counts].map(([key, value]) => ({ labels: JSON.parse(key), value }))
 }

@@ -1,7 +1,7 @@
 /**
  * The object's SQLite tables: their migrations, oldest first, and the queries on those that are not about
- * alerts (`alert-service/tables.ts` has the others). Each row that a query scans counts towards the quota, and
- * so does each index entry that it writes. Tables are therefore WITHOUT ROWID, and only the history has
+ * alerts (`alert-service/tables.ts` has the others). Each row that a query scans counts towards the quota,
+ * and so does each index entry that it writes. Tables are therefore WITHOUT ROWID, and only the history has
  * indexes. Events have unique ids: one that is reported twice is stored and delivered once.
  */
 
@@ -74,7 +74,7 @@ export class Tables {
 
   /** Whether the object has tables. A request for an unknown cluster must not create any. */
   exist(): boolean {
-    const own = "SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'migrations'"
+    const own = "SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'migrations' LIMIT 1"
     this.#exist ||= this.#rows(own).length > 0
     return this.#exist
   }
@@ -89,7 +89,8 @@ export class Tables {
     this.#run("CREATE TABLE IF NOT EXISTS migrations (version INTEGER PRIMARY KEY)")
     const applied = this.#version()
     migrations.slice(applied).forEach((migration, index) => {
-      this.#run(migration)
+      // The runtime counts only the rows of a query's last statement.
+      for (const statement of migration.split(/(?<=;)\n/)) this.#run(statement)
       this.#run("INSERT INTO migrations (version) VALUES (?)", applied + index + 1)
     })
   }

@@ -30,6 +30,11 @@ export class CountedSql {
     return rows
   }
 
+  /** Rows read since the last `takeCounts`. */
+  get rowsRead(): number {
+    return this.#rowsRead
+  }
+
   /** Rows written since the last `takeCounts`. */
   get rowsWritten(): number {
     return this.#rowsWritten

@@ -17,6 +17,7 @@ import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import {
   cronUse,
   freePlan,
+  heartbeatUse,
   type WitnessUse,
   witnessCost,
 } from "../../../protocol/proof-sheet/workers-plan.ts"
@@ -116,12 +117,13 @@ function cost(config: ClusterConfig): readonly string[] {
   return [
     useLine("healthy ", healthy),
     useLine("degraded", degraded),
+    `a [heartbeat] in the alert rules, once a minute, adds ${count(heartbeatUse.calls)} requests to the object and ${count(heartbeatUse.rowsWritten)} rows written; each scrape adds one request to both`,
     `free plan, healthy: ${healthyOnFreePlan} clusters like this one fit one account`,
     fitsFreePlan
       ? "free plan, degraded: one cluster fits all day"
       : `free plan, degraded: does not fit all day at summary_interval_ms ${summaryInterval}: ${needed}`,
     `paid plan: ${dollars(healthyMonth)} a month for a healthy cluster, ${dollars(degradedMonth)} for one that is degraded all month; $5 for the account, which covers much of it`,
-    `the free plan allows ${count(freePlan.requests)} requests and ${count(freePlan.rowsWritten)} rows written a day for the whole account; the cron trigger takes ${count(cronUse.objectRequests)} and ${count(cronUse.rowsWritten)}`,
+    `the free plan allows ${count(freePlan.requests)} requests, ${count(freePlan.rowsWritten)} rows written and ${count(freePlan.rowsRead)} rows read a day for the whole account; the cron trigger takes ${count(cronUse.objectRequests)}, ${count(cronUse.rowsWritten)} and ${count(cronUse.rowsRead)}`,
   ]
 }
 
@@ -132,8 +134,8 @@ function isOwnWitness(url: string): boolean {
   return port === "8787" || /^([\d.]+|\[.*\])$/.test(hostname)
 }
 
-function useLine(state: string, { posts, calls, rowsWritten }: WitnessUse): string {
-  return `${state}  a day: ${count(posts)} requests to the Worker, ${count(posts + calls)} to its object, ${count(rowsWritten)} rows written`
+function useLine(state: string, { posts, calls, rowsWritten, rowsRead }: WitnessUse): string {
+  return `${state}  a day: ${count(posts)} requests to the Worker, ${count(posts + calls)} to its object, ${count(rowsWritten)} rows written, ${count(rowsRead)} read`
 }
 
 function dollars(value: number): string {

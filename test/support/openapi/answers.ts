@@ -173,6 +173,7 @@ const Cluster = v.strictObject({
   quota: v.strictObject({
     percent: v.number(),
     rows_written: count,
+    rows_read: count,
     posts: count,
     calls: count,
     reported_events: count,
@@ -220,6 +221,8 @@ const reach = v.strictObject({
 
 const replayed = v.strictObject({ replayed: v.array(text) })
 
+const usageFields = { requests: count, rows_read: count, rows_written: count }
+
 /** By the id of the operation. */
 export const answers: Readonly<Record<string, v.GenericSchema>> = {
   getHealth: v.strictObject({ status: v.literal("ok") }),
@@ -229,6 +232,15 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
       v.array(text),
       v.description("The list of all witness keys, newest last, signed with each key"),
     ),
+  }),
+  showUsage: v.strictObject({
+    plan: v.pipe(v.picklist(["free", "paid", "none"]), v.description("Only `free` has the other fields")),
+    percent: v.optional(v.pipe(v.number(), v.description("Of the limit that is nearest"))),
+    used: v.optional(v.strictObject(usageFields)),
+    limits: v.optional(v.strictObject(usageFields)),
+    runs_out_at_ms: v.optional(v.pipe(count, v.description("Missing if the quota lasts at the recent rate"))),
+    resets_at_ms: v.optional(count),
+    clusters: v.optional(v.array(v.strictObject({ cluster: text, ...usageFields }))),
   }),
   listKeyUse: v.strictObject({
     public_keys: v.array(text),

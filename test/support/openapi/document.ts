@@ -61,6 +61,14 @@ export const operations: readonly Operation[] = [
     successes: [200],
   },
   {
+    id: "showUsage",
+    method: "get",
+    path: "/v1/witness/usage",
+    scope: "operator",
+    summary: "Shows how much of the free plan's daily quota all clusters have used",
+    successes: [200],
+  },
+  {
     id: "listKeyUse",
     method: "get",
     path: "/v1/witness/clusters",

@@ -3,9 +3,8 @@
  * other receivers, as does everything that only the failing receiver would get (`routes.ts`). Pure.
  *
  * A receiver is failing if it refused several attempts in a row (`rate-limit.ts`), or if an attempted
- * notification is still undelivered after `undeliveredMs`. The second check uses only the stored
- * notifications, because a witness that hibernates between attempts loses its failure count. Only a
- * successful delivery shows that a receiver works again.
+ * notification is still undelivered after `undeliveredMs`. The second check finds a service that only
+ * throttles. Only a successful delivery shows that a receiver works again.
  */
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"

@@ -4,6 +4,7 @@
  */
 import { printable } from "../../../protocol/printable.ts"
 import { type Choices, draw } from "../pages/index.ts"
+import { Polling } from "../polling.ts"
 import type { Answered, View } from "../view.ts"
 import { drawInto } from "./draw.ts"
 
@@ -17,14 +18,16 @@ function start(first: View, main: HTMLElement): void {
   let view = first
   let receivedAt = performance.now()
   let choices: Choices = {}
+  const polling = new Polling(first.live, performance.now())
 
   const age = (): number => performance.now() - receivedAt
   const show = (): void => drawInto(main, draw(view.page, view.now + age(), choices))
+  const checkAge = (): void => showAge(view.age + age(), polling.staleAfter(view.staleAfter))
   const update = (next: View): void => {
     view = next
     receivedAt = performance.now()
     show()
-    showAge(view.age, view.staleAfter)
+    checkAge()
   }
   const choose = (chosen: Choices): void => {
     choices = { ...choices, ...chosen }
@@ -32,9 +35,9 @@ function start(first: View, main: HTMLElement): void {
   }
 
   show()
-  showAge(view.age, view.staleAfter)
-  setInterval(() => showAge(view.age + age(), view.staleAfter), 1_000)
-  const refresh = follow(view.live, update)
+  checkAge()
+  setInterval(checkAge, 1_000)
+  const refresh = follow(view.live, polling, update)
   document.addEventListener("click", (event) => {
     const button = closest(event.target, "button[data-request]")
     if (button !== undefined) void send(button.dataset.request ?? "", button.dataset.confirm).then(refresh)
@@ -72,7 +75,7 @@ function showAge(age: number, staleAfter: number | undefined): void {
 }
 
 /** Returns a function that polls for updates immediately. */
-function follow(live: View["live"], update: (view: View) => void): () => void {
+function follow(live: View["live"], polling: Polling, update: (view: View) => void): () => void {
   if (live.kind === "stream") {
     const stream = new EventSource(live.path)
     stream.addEventListener("message", ({ data }) => update(JSON.parse(data)))
@@ -88,7 +91,9 @@ function follow(live: View["live"], update: (view: View) => void): () => void {
       if (response?.ok === true) update(await response.json())
       else if (response?.status === 401) location.reload()
     }
-    setInterval(() => void poll(), live.every)
+    setInterval(() => polling.isDue(performance.now()) && void poll(), live.every)
+    for (const type of ["pointerdown", "keydown", "visibilitychange"])
+      document.addEventListener(type, () => polling.noteUse(performance.now()))
     document.addEventListener("visibilitychange", () => void poll())
     return () => void poll()
   }

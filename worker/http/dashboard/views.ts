@@ -1,6 +1,7 @@
 /** Builds the pages' data from the witness's state of a cluster. */
 
 import type { ClusterWitness } from "../../cluster/cluster.ts"
+import type { Detail } from "../../cluster/overview.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
@@ -27,6 +28,8 @@ export type PageName = (typeof pages)[number]["name"]
 
 /** Each poll costs two requests of the day's quota. */
 const pollEvery = 15_000
+/** For a page that is left open, for example on a wall. */
+const idleEvery = 60_000
 /** Four unanswered polls. */
 const staleAfter = 60_000
 const shownMax = 100
@@ -45,9 +48,9 @@ export async function viewOf(
 ): Promise<View | undefined> {
   const now = readClock()
   const search = new URLSearchParams({ ...query, page: name })
-  const live = { kind: "poll", path: `data?${search}`, every: pollEvery } as const
+  const live = { kind: "poll", path: `data?${search}`, every: pollEvery, idleEvery } as const
   if (name === "overview") {
-    const described = await describe(viewer)
+    const described = await describe(viewer, "live")
     if (described === undefined) return undefined
     // The witness's data is only as fresh as the cluster's last post.
     const heard = heardAt(described)
@@ -102,12 +105,12 @@ async function listOf(
       return answer && { kind: "changes", rows: answer.changes.map(changeRow) }
     }
     case "what-if": {
-      const document = (await describe(viewer))?.configuration.document
+      const document = (await describe(viewer, "live"))?.configuration.document
       const config = document === undefined ? undefined : await readRegistered(document)
       return config === undefined ? { kind: "unknown-configuration" } : whatIfOf(config)
     }
     case "timeline": {
-      const described = await describe(viewer)
+      const described = await describe(viewer, "timeline")
       return described && timelineOf(described, query.since ?? "24h", now)
     }
   }
@@ -124,8 +127,8 @@ function changeRow({ at_ms, by, what, subject }: ListedChange) {
   return { at: at_ms, by, what: `${what} ${subject}`, result: "done" }
 }
 
-async function describe({ environment, cluster }: Viewer): Promise<Described | undefined> {
-  const text = await askCluster(environment, cluster, async (object) => await object.describe())
+async function describe({ environment, cluster }: Viewer, detail: Detail): Promise<Described | undefined> {
+  const text = await askCluster(environment, cluster, async (object) => await object.describe(detail))
   return text === undefined ? undefined : JSON.parse(text)
 }
 

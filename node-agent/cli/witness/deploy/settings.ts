@@ -16,6 +16,7 @@ const variables: Readonly<Record<string, readonly [accepts: (text: string) => bo
     (text) => text.startsWith("https:") && URL.parse(text)?.origin === text,
     "an address without a path, for example https://witness.example.com",
   ],
+  WORKERS_PLAN: [(text) => ["free", "paid"].includes(text), "free or paid"],
   POSTS_PER_SECOND: [(text) => /^[1-9]\d*$/.test(text), "a positive integer"],
   JURISDICTION: [(text) => jurisdictions.some((each) => each === text), `one of ${jurisdictions.join(", ")}`],
   ALLOWED_ORIGINS: [

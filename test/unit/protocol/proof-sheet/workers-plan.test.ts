@@ -8,9 +8,9 @@ import { configOf } from "../../../support/layouts.ts"
 describe("the witness's cost", () => {
   test("[A5] two sites at 2 s fit the free plan, also while both depend on the witness's vote", () => {
     expect(witnessCost(configOf("2x2"))).toMatchObject({
-      healthy: { posts: 3_168, rowsWritten: 960 },
+      healthy: { posts: 3_168, rowsWritten: 960, rowsRead: 93_600 },
       degraded: { posts: 86_400, calls: 576, rowsWritten: 87_360 },
-      healthyOnFreePlan: 22,
+      healthyOnFreePlan: 23,
       fitsFreePlan: true,
     })
   })

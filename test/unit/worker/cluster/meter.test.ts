@@ -64,7 +64,7 @@ describe("a cluster in a split", () => {
 
 test("heartbeats that were not stored are counted by the time that has passed", () => {
   const configuration = registered(2_000)
-  const since = { storedAt: wallTime(midnight), now: wallTime(midnight + day / 2), heard: 2 }
+  const since = { storedAt: wallTime(midnight), now: wallTime(midnight + day / 2), heard: 2, rowsPerWake: 20 }
   const { posts } = withKeepalives(emptyMeter(since.storedAt), configuration, since)
   expect(posts).toBe(3_168 / 2)
   const later = { ...since, now: wallTime(midnight + day + 1) }

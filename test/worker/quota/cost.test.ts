@@ -9,13 +9,13 @@
  */
 import { evictDurableObject, runInDurableObject } from "cloudflare:test"
 import { afterEach, describe, expect, it, vi } from "vitest"
-import { cronUse, freePlan, monthlyDollars, withStarts } from "../../protocol/proof-sheet/workers-plan.ts"
-import { millis, siteId } from "../../protocol/units.ts"
-import type { Summary } from "../../protocol/witness/summaries.ts"
-import worker from "../../worker/index.ts"
-import { mandate } from "../unit/worker/arbiter/builder.ts"
-import { readRecord, restoreRecord } from "./stored.ts"
-import { environment, TestCluster } from "./witness-client.ts"
+import { cronUse, freePlan, monthlyDollars, withStarts } from "../../../protocol/proof-sheet/workers-plan.ts"
+import { millis, siteId } from "../../../protocol/units.ts"
+import type { Summary } from "../../../protocol/witness/summaries.ts"
+import worker from "../../../worker/index.ts"
+import { mandate } from "../../unit/worker/arbiter/builder.ts"
+import { readRecord, restoreRecord } from "../stored.ts"
+import { environment, TestCluster } from "../witness-client.ts"
 
 const start = Date.UTC(2040, 0, 1)
 const minute = 60_000
@@ -77,12 +77,14 @@ describe("a healthy cluster", () => {
       posts: (quota.posts - first.posts) / days,
       calls: (quota.calls - first.calls) / days,
       rowsWritten: (quota.rows_written - first.rows_written) / days,
+      rowsRead: (quota.rows_read - first.rows_read) / days,
     })
     const clusters = Math.floor(
       Math.min(
         (freePlan.requests - cronUse.workerRequests) / use.posts,
         (freePlan.requests - cronUse.objectRequests) / (use.posts + use.calls),
         (freePlan.rowsWritten - cronUse.rowsWritten) / use.rowsWritten,
+        (freePlan.rowsRead - cronUse.rowsRead) / use.rowsRead,
       ),
     )
     const dollars = monthlyDollars(use)

@@ -1,0 +1,37 @@
+/** The registry's row with the account's usage (`account.ts`). Only the free plan needs it. */
+import type { WallTime } from "../../protocol/units.ts"
+import type { Plan } from "../common/plan.ts"
+import { Counter } from "../storage/counters.ts"
+import type { Tables } from "../storage/schema.ts"
+import type { CountedSql } from "../storage/sql.ts"
+import { type Account, accountAt, describeAccount, type Shortage, shortageOf, withMeters } from "./account.ts"
+import type { Meter } from "./meter.ts"
+
+export class AccountStore {
+  readonly #tables: Tables
+  readonly #stored: Counter<Account>
+  readonly #plan: () => Plan
+
+  constructor(tables: Tables, sql: CountedSql, plan: () => Plan) {
+    this.#tables = tables
+    this.#stored = new Counter(sql, "account")
+    this.#plan = plan
+  }
+
+  note(meters: Readonly<Record<string, Meter>>, now: WallTime): void {
+    if (this.#plan() === "free") this.#stored.store(withMeters(this.#read(now), meters, now))
+  }
+
+  shortage(now: WallTime): Shortage | undefined {
+    return this.#plan() === "free" ? shortageOf(this.#read(now), now) : undefined
+  }
+
+  /** As JSON. */
+  describe(now: WallTime): string {
+    return JSON.stringify(describeAccount(this.#read(now), this.#plan(), now))
+  }
+
+  #read(now: WallTime): Account {
+    return accountAt(this.#tables.exist() ? this.#stored.read() : undefined, now)
+  }
+}
