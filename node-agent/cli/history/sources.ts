@@ -4,7 +4,7 @@ import type { WitnessApi } from "../../host/witness/api.ts"
 import { agentOption, fetchConfiguration } from "../agent-client.ts"
 import { CommandFailure } from "../command.ts"
 import type { Options, Values } from "../command-line/description.ts"
-import { defaultPaths } from "../paths.ts"
+import { configOption, defaultPaths } from "../paths.ts"
 import {
   type Cluster,
   clusterHere,
@@ -17,6 +17,7 @@ import { isSameUrl, readAllSaved } from "../witness/saved.ts"
 
 export const sourceOptions = {
   ...clusterOption,
+  ...configOption,
   url: witnessOptions.url,
   ...credentialOptions,
   ...agentOption,
@@ -38,10 +39,10 @@ export async function findSources(values: Wanted): Promise<Sources> {
     return {
       runtimeDirectory: undefined,
       hasWitness: true,
-      findWitness: () => findWitness(clusterHere(), values),
+      findWitness: () => findWitness(clusterHere(values.config), values),
     }
   const isSaved = (): boolean =>
-    readAllSaved().some(
+    readAllSaved(values.config).some(
       ({ url, cluster = active.name }) =>
         cluster === active.name && isSameUrl(url, active.witness?.url ?? ""),
     )
@@ -58,8 +59,8 @@ async function activeCluster(values: Wanted): Promise<Cluster | undefined> {
     return await fetchConfiguration(values["runtime-dir"])
   } catch (cause) {
     if (!(cause instanceof CommandFailure)) throw cause
-    const isNode = existsSync(defaultPaths.config) || values["runtime-dir"] !== defaultPaths.runtime
-    if ((values.cluster ?? values.url) !== undefined || (!isNode && readAllSaved().length > 0))
+    const isNode = existsSync(values.config) || values["runtime-dir"] !== defaultPaths.runtime
+    if ((values.cluster ?? values.url) !== undefined || (!isNode && readAllSaved(values.config).length > 0))
       return undefined
     throw cause
   }

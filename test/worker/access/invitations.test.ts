@@ -115,7 +115,7 @@ it("signs in to the dashboard of its own cluster only", async () => {
   const signIn = (cluster: string): Promise<Response> =>
     browse("/dashboard/sign-in", {
       method: "POST",
-      headers: { origin: "https://witness.example" },
+      headers: { origin: "https://witness.example", host: "witness.example" },
       body: new URLSearchParams({ cluster, credential }),
     })
   expect([(await signIn(other.name)).status, (await signIn("")).status]).toEqual([403, 403])
