@@ -6,7 +6,7 @@
 import { execFileSync, spawn } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
+import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { userInfo } from "node:os"
 import { dirname, join } from "node:path"
 import { waitFor } from "../cluster/waiting.ts"
@@ -90,6 +90,8 @@ export class CorosyncHosts {
   /** As `pcs host auth` leaves them, with tokens instead of a password. */
   async startPcs(): Promise<void> {
     const nodes = [...founders, "n3"]
+    // Pacemaker's own user reads /etc through this folder.
+    chmodSync(this.#directory, 0o711)
     writeFileSync(this.file("token"), randomBytes(16).toString("hex"))
     for (const name of nodes) {
       await this.must(name, "chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker")
