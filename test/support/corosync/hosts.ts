@@ -6,7 +6,7 @@
 import { execFileSync, spawn } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
-import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
+import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs"
 import { userInfo } from "node:os"
 import { dirname, join } from "node:path"
 import { waitFor } from "../cluster/waiting.ts"
@@ -90,18 +90,24 @@ export class CorosyncHosts {
   /** As `pcs host auth` leaves them, with tokens instead of a password. */
   async startPcs(): Promise<void> {
     const nodes = [...founders, "n3"]
-    // Pacemaker's own user reads /etc through this folder.
-    chmodSync(this.#directory, 0o711)
+    // Pacemaker's own user reads /etc through these folders.
+    for (const folder of [this.file(), this.file(".."), this.file("../..")])
+      chmodSync(folder, statSync(folder).mode | 0o011)
+    for (const name of nodes)
+      await this.must(name, "chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker")
+    for (const name of founders) await this.must(name, "systemctl start pacemaker")
+    await this.must(
+      "n1",
+      "timeout 30 sh -c 'until cibadmin -Q; do sleep 1; done' || { tail /var/log/*/pacemaker.log; exit 1; }",
+    )
     writeFileSync(this.file("token"), randomBytes(16).toString("hex"))
     for (const name of nodes) {
-      await this.must(name, "chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker")
       await this.must(name, `pcs pcsd accept_token ${this.file("token")}`)
       await this.must(name, `pcs host auth ${nodes.join(" ")} --token ${this.file("token")}`)
       this.of(name).start("pcsd-ruby", ["env", "RACK_ENV=production", "/usr/share/pcsd/pcsd"])
       this.of(name).start("pcsd", ["/usr/sbin/pcsd"])
     }
-    for (const name of founders) await this.must(name, "systemctl start pacemaker")
-    await this.#until("n1", `pcs status pcsd ${nodes.join(" ")}; pcs cluster cib`)
+    await this.#until("n1", `pcs status pcsd ${nodes.join(" ")}`)
   }
 
   async #until(name: string, commands: string): Promise<void> {
