@@ -86,8 +86,7 @@ async function add(name: string, asked: Asked): Promise<number> {
     planOf(withService(rest, { ...parts, keys: { ...parts.keys, ...keys } }, active.version + 1), name)
   const plain = planned({})
   refuseUsedParts(active, plain.service)
-  const isShared = asked.unit.length > 0 && (await writesSharedData(asked, existing))
-  const plan = asked.unit.length === 0 ? plain : fenced(plain, planned, isShared)
+  const plan = asked.unit.length === 0 ? plain : await fenced(planned, asked, existing)
   if (existing !== undefined && !isSameData(existing, plan.service))
     throw usageFailure(
       `service ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
@@ -186,9 +185,12 @@ async function writesSharedData(asked: Asked, existing: ServiceConfig | undefine
 }
 
 /** The gate fences addresses only, so a program without one needs more, whatever it writes. */
-function fenced(plain: Plan, planned: (keys: NewService["keys"]) => Plan, isShared: boolean): Plan {
-  const hasAddress = plain.service.resources.some(({ kind }) => kind === "ip")
-  if (!isShared && hasAddress) return planned({ proof: "gate" })
+async function fenced(
+  planned: (keys: NewService["keys"]) => Plan,
+  asked: Asked,
+  existing: ServiceConfig | undefined,
+): Promise<Plan> {
+  if (asked.ip.length > 0 && !(await writesSharedData(asked, existing))) return planned({ proof: "gate" })
   const byDevice = planned({ proof: "operator" })
   return gradeOf(byDevice.next, byDevice.service).word === "fence-device"
     ? byDevice

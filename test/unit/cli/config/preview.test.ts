@@ -82,7 +82,13 @@ describe("[LC25] the outlook of a change", () => {
 
 describe("[LC25] another node", () => {
   const read = (text: string) => accepted(readConfigText(text, sha256Hex))
-  const node = (id: number) => ({ name: `n${id}`, site: "a", links: [`10.0.0.${id}`], publicKey: key(id) })
+  const node = (id: number) => ({
+    name: `n${id}`,
+    site: "a",
+    links: [`10.0.0.${id}`],
+    wan: undefined,
+    publicKey: key(id),
+  })
   const one = newClusterText({ name: "c", node: node(1), witness: undefined, address: undefined })
   const two = withNode(one, read(one), node(2), 2)
   const program = ["/nowhere/prögram"]

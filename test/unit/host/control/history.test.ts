@@ -107,6 +107,7 @@ describe("[LN13] a question of another node", () => {
     isRehearsing: async () => false,
     returnTicket: async () => undefined,
     instance: () => ({ error: "it has no replica" }),
+    preflight: async () => ({}),
   }
 
   it("for the history is answered with the newest entries that fit", async () => {

@@ -1,11 +1,11 @@
 /** Requests of somebody who knows only the witness's URL and the name of a cluster. */
 import { evictDurableObject, runInDurableObject } from "cloudflare:test"
 import { afterEach, describe, expect, it, vi } from "vitest"
-import { encodePost } from "../../protocol/witness/summaries.ts"
-import { type ClusterWitness, registryName } from "../../worker/cluster/cluster.ts"
-import type { Environment } from "../../worker/common/environment.ts"
-import { doubtLimit, postLimit, requestLimit } from "../../worker/http/rate-limit.ts"
-import { environment, generateKey, send, sendAsOperator, TestCluster } from "./witness-client.ts"
+import { encodePost } from "../../../protocol/witness/summaries.ts"
+import { type ClusterWitness, registryName } from "../../../worker/cluster/cluster.ts"
+import type { Environment } from "../../../worker/common/environment.ts"
+import { doubtLimit, postLimit, requestLimit } from "../../../worker/http/rate-limit.ts"
+import { environment, generateKey, send, sendAsOperator, TestCluster } from "../witness-client.ts"
 
 afterEach(() => void vi.useRealTimers())
 
