@@ -25,7 +25,11 @@ export const replaySchema = v.strictObject({
 })
 
 /** The settings of one `[[receiver]]`; `name` is optional. The service checks them like those of a file. */
-export const settingsSchema = v.record(v.string(), v.union([v.string(), v.number()], "expected a string or a number"), "expected an object")
+export const settingsSchema = v.record(
+  v.string(),
+  v.union([v.string(), v.number()], "expected a string or a number"),
+  "expected an object",
+)
 
 export type AlertCommand =
   | ({ readonly kind: "list-incidents"; readonly state: "live" | "all" } & PageQuery)

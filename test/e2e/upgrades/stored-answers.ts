@@ -29,8 +29,11 @@ const changing = new Set([
   ...["title", "text", "now", "history", "quota"],
   ...["last_heard_at_ms", "flapping"],
 ])
-/** Incidents of these kinds end some time after they began. */
-const passing = new Set(["takeover", "delivery-failed", "mandate-moved", "service-unable"])
+/**
+ * Incidents of these kinds end some time after they began. The sample of 0.2.0 also has a `service-down` that
+ * is open although its service runs, which the witness corrects.
+ */
+const passing = new Set(["takeover", "delivery-failed", "mandate-moved", "service-unable", "service-down"])
 
 /** Is it an incident that has since resolved automatically? */
 function isPassing({ kind }: { readonly kind: string }): boolean {

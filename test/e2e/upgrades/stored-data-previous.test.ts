@@ -72,6 +72,11 @@ describe("data of version 0.2.0", () => {
     on("pair-0.2.0", async (sample) => {
       await sample.startWitness()
       await expectStoredAnswers(sample, "pair")
+      const { incidents } = JSON.parse(
+        (await sample.get("/v1/clusters/pair/alerts/incidents?state=all")).body,
+      )
+      const wrong = incidents.find(({ id }: { id: string }) => id.startsWith("566a48ee"))
+      expect(`${wrong.kind} ${wrong.state}`, "its service runs").toMatch(/^service-down (clearing|resolved)$/)
       const silences = "/v1/clusters/pair/alerts/silences"
       expect((await sample.get(silences, "dashboard.credential")).status).toBe(200)
       expect((await sample.get(silences, "revoked.credential")).status).toBe(403)

@@ -68,7 +68,10 @@ export function secretSetting(min: number, max: number) {
   return v.pipe(
     textSetting,
     v.regex(/^[\x21-\x7e]*$/, "expected a key of ASCII characters, without spaces"),
-    v.minLength(min, min === 1 ? "expected a key, but the string is empty" : `expected at least ${min} characters`),
+    v.minLength(
+      min,
+      min === 1 ? "expected a key, but the string is empty" : `expected at least ${min} characters`,
+    ),
     v.maxLength(max),
   )
 }
