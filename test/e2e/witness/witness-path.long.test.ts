@@ -1,7 +1,7 @@
 // A takeover that needs the witness over a bad path: a round trip of 300 ms, IPv6 that drops every packet, a
 // server that closes idle connections, and slow or dead name servers. The name server is a mock.
 
-import { existsSync, writeFileSync } from "node:fs"
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
@@ -79,7 +79,20 @@ function setNameDelay(delay: number | "dead"): void {
   writeFileSync(join(lab.cluster.layout.directory, "delay"), String(delay))
 }
 
+/** A node that was alone holds the witness's vote. Until it releases it, a takeover waits for its expiry. */
+async function isVoteFree(): Promise<boolean> {
+  const { witnessUrl, name, credentialFile } = lab.cluster.layout
+  const authorization = `Bearer ${readFileSync(credentialFile, "utf8").trim()}`
+  const answer = await fetch(`${witnessUrl}/v1/clusters/${name}`, { headers: { authorization } })
+  const { leases } = (await answer.json()) as { leases: readonly { name: string; holder?: unknown }[] }
+  return !leases.some((lease) => lease.name === "voice:a" && lease.holder)
+}
+
 async function expectTakeover(): Promise<void> {
+  await waitFor(
+    { what: "the witness's vote is free", limit: timeout },
+    async () => (await isVoteFree()) || undefined,
+  )
   const before = lab.owner()
   const from = now()
   await lab.cluster.turnOff(before.node)
