@@ -6,16 +6,16 @@ import { expect, it } from "vitest"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { useLab } from "../lab.ts"
 
-const limit = 240_000
+/** The alarm is due after up to three minutes, counts as lost a minute later, and is found in the next one. */
+const limit = 480_000
 
 const lab = useLab({
   name: "lost-alarm",
   sites: [{ name: "a", nodes: ["a1"] }],
   hasWitness: true,
-  alertRules: '[kind.site-silent]\nfor = "0s"\n',
 })
 
-it("a silent site is reported although the witness has lost its alarms", { timeout: 2 * limit }, async () => {
+it("a lost alarm is found although no request reaches the witness", { timeout: 2 * limit }, async () => {
   const { witness, layout, receiver } = lab.cluster
   await witness.kill()
   await lab.agent("a1").kill()
@@ -27,6 +27,6 @@ it("a silent site is reported although the witness has lost its alarms", { timeo
   for (const path of alarms) rmSync(join(objects, path))
   await witness.start()
   await waitFor({ what: "the alert", limit, interval: 500 }, () =>
-    receiver.alerts.find(({ kind }) => kind === "site-silent"),
+    receiver.alerts.find(({ kind }) => kind === "witness-alarm-lost"),
   )
 })
