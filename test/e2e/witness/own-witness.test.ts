@@ -84,6 +84,15 @@ it("nodes reach it without a CA", async () => {
   await lab.statusWhen(lab.agent("a1"), "reaches the witness", ({ witness }) => witness.state === "ok")
 })
 
+it("it has no quota", async () => {
+  const credential = readFileSync(fileOf("own/operator.credential"), "utf8").trim()
+  const response = await fetch(`${urlOf(lab.cluster.layout)}/v1/witness/usage`, {
+    headers: { authorization: `Bearer ${credential}` },
+    dispatcher: trusting(fileOf("own/tls.crt")),
+  })
+  expect(await response.json()).toEqual({ plan: "none" })
+})
+
 it("an alert reaches a receiver on the LAN that the system trusts, and its link opens after signing in", async () => {
   const bodies: string[] = []
   const receiver = createServer(authority.issue("localhost"), async (request, response) => {
