@@ -99,6 +99,8 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   identity(
     draft: Omit<Draft, "table">,
   ): { readonly key: string; readonly value: string | undefined } | undefined
+  /** A few words that tell an operator in the status which resource this is. Never a secret. */
+  label(config: Config): string
   /** The storage that it writes, for warnings about services without fencing. */
   storage(config: Config): Storage
   /** Directories whose free space `quorumbeat doctor` checks. */

@@ -2,7 +2,7 @@
 
 import { nearest } from "../../../protocol/configuration/errors.ts"
 import { catalogue } from "../../../protocol/events/catalogue.ts"
-import { agentOption, fetchStatus } from "../agent-client.ts"
+import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 import { defaultPaths } from "../paths.ts"
@@ -10,16 +10,23 @@ import { readPastTime } from "../time.ts"
 import { wordOf } from "./advice.ts"
 import { messages } from "./messages.ts"
 import { claims, dropped, type Explanation, nothing, refusals, unable, witness } from "./reasons.ts"
+import { ruleExplanation, rules } from "./rules.ts"
 import { cloneLines, explainService } from "./service.ts"
 import { memberships, phases, placements, roles } from "./states.ts"
+import { terms, verdicts } from "./terms.ts"
 
 /** Where a reason is shown. One word can have several meanings. */
 interface Chapter {
   readonly about: string
-  readonly reasons: Readonly<Record<string, Explanation>>
+  readonly reasons: Readonly<Record<string, Meaning>>
 }
 
+/** A term needs no advice. */
+type Meaning = Pick<Explanation, "means"> & Partial<Explanation>
+
 const chapters: readonly Chapter[] = [
+  { about: "verdict of the status", reasons: verdicts },
+  { about: "term of the status", reasons: explainedTerms() },
   { about: "state of a service", reasons: phases },
   { about: "why a service is moved or left alone", reasons: placements },
   { about: "role of a node in a service with replicas", reasons: roles },
@@ -38,6 +45,14 @@ const chapters: readonly Chapter[] = [
 
 const elsewhere = "message of Corosync, Pacemaker or DRBD"
 
+function explainedTerms(): Readonly<Record<string, Meaning>> {
+  return Object.fromEntries(
+    Object.entries(terms).flatMap(([spellings, means]) =>
+      spellings.split(", ").map((spelling) => [wordOf(spelling), { means }]),
+    ),
+  )
+}
+
 function explainedEvents(): Readonly<Record<string, Explanation>> {
   return Object.fromEntries(
     Object.entries(catalogue).map(([kind, { noun, title, advice = nothing }]) => [
@@ -48,12 +63,12 @@ function explainedEvents(): Readonly<Record<string, Explanation>> {
 }
 
 export const explain = command("explain", {
-  summary: "explain why a service runs where it runs, or what a short reason means",
+  summary: "explain why a service runs where it runs, or what a term or reason means",
   about: `SERVICE: explains why the service runs where it runs, or why it does not, and how it got there: which node went silent,
   the new membership, what the cluster had to wait for, and what would have made it faster. It replays the agent's flight
   record to find out.
-  REASON: explains a short reason shown by \`quorumbeat status\`, the log or an alert, and what to do about it. Also
-explains messages of Corosync and Pacemaker, such as "Token has not been received". Without REASON it lists all of them.`,
+  REASON: explains a term or short reason shown by \`quorumbeat status\`, the log or an alert, and what to do about it. Also
+explains rules such as LC1, and messages of Corosync and Pacemaker, such as "Token has not been received". Without REASON it lists all of them.`,
   words: ["[SERVICE|REASON]..."],
   options: {
     at: {
@@ -67,26 +82,33 @@ explains messages of Corosync and Pacemaker, such as "Token has not been receive
     },
     ...agentOption,
   },
-  examples: ["explain web", "explain refused:unknown-cluster"],
-  exitStatus: "0 success; 1 no such service or reason; 2 usage error; 3 agent unreachable.",
+  examples: ["explain web", "explain gate", "explain refused:unknown-cluster"],
+  exitStatus:
+    "0 success; 1 no such service or reason; 2 usage error; 3 agent unreachable, or this user may not query it.",
   async run({ words, values }) {
     const lines = words.length === 1 ? await serviceLines(words[0] ?? "", values) : undefined
     if (lines !== undefined) print(lines.join("\n"))
-    else if (words.length === 0) print(chapters.map(listed).join("\n\n"))
+    else if (words.length === 0) print([...chapters.map(listed), listedRules()].join("\n\n"))
     else print(explanationOf(words.flatMap((each) => each.split(" "))).join("\n\n"))
     return exitStatus.done
   },
 })
 
-/** Undefined if the cluster here has no such service, or if no agent runs here. */
+/** Undefined if the cluster has no such service, or if the agent does not answer and the name is a reason. */
 async function serviceLines(
   name: string,
   values: { readonly "runtime-dir": string; readonly "state-dir": string; readonly at?: string | undefined },
 ): Promise<readonly string[] | undefined> {
   const runtimeDirectory = values["runtime-dir"]
   const answer = await fetchStatus(runtimeDirectory).catch((cause: unknown) => {
-    if (cause instanceof CommandFailure && values.at === undefined) return undefined
-    throw cause
+    if (!(cause instanceof CommandFailure) || values.at !== undefined) throw cause
+    if (meaningsOf(name.split(" ")).length > 0) return undefined
+    const near = nearestReason(wordOf(name))
+    throw new CommandFailure(
+      cause instanceof Forbidden ? cause.status : exitStatus.failed,
+      `cannot tell whether ${JSON.stringify(name)} is a service: ${cause.message}\n` +
+        `It is no term or reason; ${near === undefined ? "`quorumbeat explain` lists them" : `did you mean ${near}?`}`,
+    )
   })
   const service = answer?.status.services.find((each) => each.name === name)
   if (answer === undefined) return undefined
@@ -103,27 +125,25 @@ async function serviceLines(
 }
 
 function listed({ about, reasons }: Chapter): string {
-  const lines = Object.entries(reasons).map(([reason, text]) => `  ${reason}: ${text.means} ${text.advice}`)
+  const lines = Object.entries(reasons).map(([reason, text]) => `  ${reason}: ${sentencesOf(text).join(" ")}`)
   return [`${about}:`, ...lines].join("\n")
+}
+
+function listedRules(): string {
+  const reasons = Object.fromEntries(Object.entries(rules).map(([id, means]) => [id, { means }]))
+  return listed({ about: "rules that messages cite", reasons })
+}
+
+function sentencesOf({ means, advice }: Meaning): readonly string[] {
+  return advice === undefined ? [means] : [means, advice]
 }
 
 /** Every meaning of a reason as the status writes it, for example `dropped forged`. */
 export function explanationOf(words: readonly string[]): readonly string[] {
-  const all = wordOf(words.join("-"))
-  const isKnown = chapters.some(({ reasons }) => Object.hasOwn(reasons, all))
-  const reason = isKnown ? all : wordOf(words.at(-1) ?? "")
-  const found = chapters.flatMap(({ about, reasons }) => {
-    const text = Object.hasOwn(reasons, reason) ? reasons[reason] : undefined
-    return text === undefined ? [] : [`${reason} (${about})\n${text.means}\n${text.advice}`]
-  })
-  const line = words.join(" ")
-  const quoted = messages.filter(({ pattern }) => pattern.test(line))
-  if (found.length + quoted.length > 0)
-    return [
-      ...found,
-      ...quoted.map(({ message, means, advice }) => `${message} (${elsewhere})\n${means}\n${advice}`),
-    ]
-  const near = nearest(reason, [...new Set(chapters.flatMap(({ reasons }) => Object.keys(reasons)))])
+  const meanings = meaningsOf(words)
+  if (meanings.length > 0) return meanings
+  const reason = reasonIn(words)
+  const near = nearestReason(reason)
   const hint =
     near === undefined
       ? "`quorumbeat status` lists the services, and `quorumbeat explain` the reasons"
@@ -132,4 +152,29 @@ export function explanationOf(words: readonly string[]): readonly string[] {
     exitStatus.failed,
     `there is no service or reason ${JSON.stringify(reason)}; ${hint}`,
   )
+}
+
+/** All the words if they are known together, otherwise the last one. */
+function reasonIn(words: readonly string[]): string {
+  const all = wordOf(words.join("-"))
+  return chapters.some(({ reasons }) => Object.hasOwn(reasons, all)) ? all : wordOf(words.at(-1) ?? "")
+}
+
+function meaningsOf(words: readonly string[]): readonly string[] {
+  const reason = reasonIn(words)
+  const found = chapters.flatMap(({ about, reasons }) => {
+    const text = Object.hasOwn(reasons, reason) ? reasons[reason] : undefined
+    return text === undefined ? [] : [[`${reason} (${about})`, ...sentencesOf(text)].join("\n")]
+  })
+  const rule = ruleExplanation(words.at(-1) ?? "")
+  const quoted = messages.filter(({ pattern }) => pattern.test(words.join(" ")))
+  return [
+    ...found,
+    ...(rule === undefined ? [] : [rule]),
+    ...quoted.map(({ message, means, advice }) => `${message} (${elsewhere})\n${means}\n${advice}`),
+  ]
+}
+
+function nearestReason(word: string): string | undefined {
+  return nearest(word, [...new Set(chapters.flatMap(({ reasons }) => Object.keys(reasons)))])
 }

@@ -25,7 +25,10 @@ export const phases: Readonly<Record<Phase | "blocked", Explanation>> = {
     means: "The agent has not yet probed whether the service is running on its node.",
     advice: "This is temporary; if it persists, read that agent's log.",
   },
-  stopped: { means: "The service is not running.", advice: "The last column of the status says why." },
+  stopped: {
+    means: "The service is not running.",
+    advice: "The status says why, at the end of its row or under `services`.",
+  },
   starting: { means: "The resources of the service are being started.", advice: nothing },
   running: { means: "The service is running.", advice: nothing },
   stopping: { means: "The resources of the service are being stopped.", advice: nothing },

@@ -59,7 +59,7 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
 }
 
 const sameFile =
-  "Copy cluster.toml from the other nodes to those marked DIFFERS in the table, and restart their agents."
+  "Copy cluster.toml from the other nodes to those marked DIFFERS in the status, and restart their agents."
 
 /** An edited file takes effect only once the cluster has accepted it (SPEC LC11). */
 function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {

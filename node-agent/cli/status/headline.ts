@@ -5,17 +5,27 @@ import { judge, type Problem, type Verdict } from "./verdict.ts"
 import { elsewhereLines } from "./whereabouts.ts"
 import { labelled } from "./words.ts"
 
-export function headline(answer: StatusAnswer): readonly string[] {
-  const { cluster, node } = answer.status
+export function headline(answer: StatusAnswer, detail: "summary" | "all" = "summary"): readonly string[] {
+  const { cluster, node, sites, peers } = answer.status
   const verdict = judge(answer)
   const next = verdict.next_failure
   const standby = node.standby ? ", standby" : ""
+  const site = ` of site ${node.site}`
+  const place =
+    detail === "all" ? ` (${node.id})${site}, incarnation ${node.incarnation}` : sites.length > 1 ? site : ""
+  const faults =
+    detail === "all"
+      ? verdict.faults
+      : merged(
+          verdict.faults,
+          peers.map(({ name }) => name),
+        )
   return [
-    `${cluster}  node ${node.name} (${node.id}) of site ${node.site}, incarnation ${node.incarnation}${standby}`,
+    `${cluster}  node ${node.name}${place}${standby}`,
     verdict.state === "service-down" ? "degraded: a service is down" : verdict.state,
     "",
     ...labelled("services", servicesLines(answer.status, verdict)),
-    ...labelled("faults", verdict.faults.flatMap(withFix)),
+    ...labelled("faults", faults.flatMap(withFix)),
     ...labelled("standby site", verdict.standby_site),
     ...labelled("next failure", [next.text, ...verdict.threats.flatMap(withFix), ...next.details]),
     ...labelled("site loss", siteLossLines(answer.status, verdict).flatMap(withFix)),
@@ -23,7 +33,32 @@ export function headline(answer: StatusAnswer): readonly string[] {
   ]
 }
 
-function withFix({ text, fix }: Problem): readonly string[] {
+/** From this number of nodes on, their faults share a line. */
+const mergedMin = 3
+
+const names = /[\w-]+(?:\.[\w-]+)*/g
+
+/** Joins faults that differ only in the node that they name, so a large cluster in trouble fits a screen. */
+function merged(faults: readonly Problem[], nodes: readonly string[]): readonly Problem[] {
+  const parts = faults.map((fault) => {
+    const node = fault.text.match(names)?.find((word) => nodes.includes(word))
+    const naming = (name: string, text: string): string =>
+      text.replace(names, (word) => (word === node ? name : word))
+    const general = { text: naming("NODE", fault.text), fix: fault.fix && naming("NODE", fault.fix) }
+    return { fault, node, naming, general }
+  })
+  const groups = Map.groupBy(parts, ({ fault, node, general }) =>
+    node === undefined ? fault : JSON.stringify(general),
+  )
+  return [...groups.values()].flatMap((same) => {
+    const [first] = same
+    if (first === undefined || same.length < mergedMin) return same.map(({ fault }) => fault)
+    const all = `{${same.map(({ node }) => node).join(", ")}}`
+    return [{ text: first.naming(all, first.fault.text), fix: first.general.fix }]
+  })
+}
+
+export function withFix({ text, fix }: Problem): readonly string[] {
   return fix === undefined ? [text] : [text, `-> ${fix}`]
 }
 

@@ -1,22 +1,15 @@
-/** The lines of `quorumbeat status` that say when a service last ran on its successor. */
+/** The lines of `quorumbeat status --all` that say when a service last ran on its successor. */
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { SuccessorRun } from "../../host/control/history/last-runs.ts"
 import { secondText } from "../time.ts"
 import { labelled } from "./words.ts"
 
-/** The summary has only the least tested service. */
-export function lastRunLines(
-  { successor_runs = [] }: StatusAnswer,
-  detail: "summary" | "all",
-): readonly string[] {
+/** The least tested service comes first. */
+export function lastRunLines({ successor_runs = [] }: StatusAnswer): readonly string[] {
   const lines = successor_runs
     .toSorted((a, b) => rankOf(a) - rankOf(b))
     .map((run) => `${run.service} on its successor ${run.successor}: ${whenText(run)}`)
-  const [first, ...more] = lines
-  return labelled(
-    "last run",
-    detail === "all" || more.length === 0 ? lines : [`${first} (${more.length} more with --all)`],
-  )
+  return labelled("last run", lines)
 }
 
 function rankOf(run: SuccessorRun): number {

@@ -1,39 +1,48 @@
-/** The text of `quorumbeat status`, with the most important information first. */
+/** The text of `quorumbeat status --all`, with the most important information first. */
 
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { addressWords } from "../../../worker/dashboard/words.ts"
 import type { ServiceOutlook } from "../../core/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { table } from "../table.ts"
-import { secondText } from "../time.ts"
-import { headline } from "./headline.ts"
+import { eventLines, warningsIn } from "./events.ts"
+import { headline, withFix } from "./headline.ts"
 import { hostLines } from "./host.ts"
 import { lastRunLines } from "./last-run.ts"
 import { forecastTable } from "./next-failure.ts"
-import { duration, shownReason } from "./words.ts"
+import { resourcesOf } from "./resources.ts"
+import { duration, labelled, shownReason } from "./words.ts"
 
-/** Number of events shown. The log has the others. */
-const eventsShown = 6
-
-/** `all` adds the forecast for each failure, the kernel facilities in use, and the dropped datagrams. */
-export function formatStatus(answer: StatusAnswer, detail: "summary" | "all"): string {
+/** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
+export function formatDetails(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {
   const { status } = answer
   return [
-    ...headline(answer),
+    ...headline(answer, "all"),
     ...servicesTable(answer),
-    ...(detail === "all" ? forecastTable(status) : []),
+    ...forecastTable(status),
     ...replicasTable(status),
     ...clonesTable(status),
     ...nodesTable(status),
     ...linksTable(status),
     ...sitesTable(status),
-    ...lastRunLines(answer, detail),
+    ...labelled("resources", resourceLines(status, config)),
+    ...lastRunLines(answer),
     ...clusterLines(answer),
     ...rightsLines(status),
-    ...(detail === "all" ? ["", ...hostLines(answer)] : []),
+    ...labelled("warnings", warningsIn(status, now).flatMap(withFix)),
+    "",
+    ...hostLines(answer),
     ...eventLines(status),
   ].join("\n")
+}
+
+function resourceLines(status: NodeStatus, config: ClusterConfig | undefined): readonly string[] {
+  return [...status.services, ...(status.clones ?? [])].map(({ name }) => {
+    const { addresses = [], others = ["unknown"] } = resourcesOf(name, status, config) ?? {}
+    return `${name}: ${[...addresses, ...others].join(", ")}`
+  })
 }
 
 function clusterLines({ status, witness_location }: StatusAnswer): readonly string[] {
@@ -162,7 +171,7 @@ function servicesTable(answer: StatusAnswer): readonly string[] {
 }
 
 /** The instances of services with replicas. */
-function replicasTable({ services }: NodeStatus): readonly string[] {
+export function replicasTable({ services }: NodeStatus): readonly string[] {
   const rows = services.flatMap(({ name, replicas = [] }) =>
     replicas.map(({ node, role, in_sync, transition, behind, timeline, diverged, notes = [] }) => [
       ...[name, node, role, in_sync ? "in sync" : `may lack writes${transition ? `, ${transition}` : ""}`],
@@ -219,18 +228,10 @@ function remarksOn(service: NodeStatus["services"][number]): readonly string[] {
   ]
 }
 
-function failureWords(service: NodeStatus["services"][number]): readonly string[] {
+export function failureWords(service: NodeStatus["services"][number]): readonly string[] {
   const { failures, migration_threshold: threshold } = service
   if (failures.length === 0) return []
   return [`failures ${failures.map(({ node, count }) => `${node} ${count} of ${threshold}`).join(", ")}`]
-}
-
-function eventLines({ events }: NodeStatus): readonly string[] {
-  const lines = events.slice(-eventsShown).map((event) => {
-    const time = secondText(event.at_ms)
-    return `${time} UTC  ${event.kind}  ${event.subject}  ${event.detail}`.trimEnd()
-  })
-  return lines.length === 0 ? [] : ["", ...lines]
 }
 
 const held = (isHeld: boolean): string => (isHeld ? "held" : "not held")

@@ -1,12 +1,16 @@
 /** `quorumbeat status`: one screen about this node and its view of the cluster. */
 
 import { setTimeout as sleep } from "node:timers/promises"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { withOneLineTexts } from "../../../protocol/printable.ts"
-import { agentOption, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
+import { wallNow } from "../../host/kernel/clock.ts"
+import { agentOption, fetchConfiguration, fetchStatus } from "../agent-client.ts"
+import { printColoured } from "../colour.ts"
+import { CommandFailure, exitStatus, print, printJson } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 import { askService, serviceOption, serviceSocketHere, showVerdict } from "../qnetd/status.ts"
-import { formatStatus } from "./screen.ts"
+import { formatDetails } from "./screen.ts"
+import { formatSummary, highlights } from "./summary.ts"
 import { judge, verdictStatus } from "./verdict.ts"
 
 const watchInterval = 1_000
@@ -15,16 +19,20 @@ const clearScreen = "\x1b[H\x1b[2J"
 export const status = command("status", {
   summary: "show this node, its quorum, peers and services",
   about: `Shows whether all services are running as they should, what is wrong and how to fix it, and whether the cluster would
-  survive the next failure. Then lists services, nodes, links, sites, quorum and tickets as this node sees them.
+  survive the next failure. Then lists the services with their addresses and resources, the nodes and the witness.
+  \`quorumbeat explain TERM\` explains each term. A terminal gets colours, unless NO_COLOR is set.
   On a Corosync node it shows quorum and the third vote.`,
   options: {
-    all: { about: "also show the forecast for each failure, and the kernel facilities in use" },
+    all: {
+      about:
+        "also show the forecast for each failure, fencing, links, leases, kernel facilities and recent events",
+    },
     watch: { about: "refresh every second until interrupted" },
     ...agentOption,
     ...serviceOption,
   },
   json: "lines",
-  examples: ["status --watch"],
+  examples: ["status --watch", "status --all"],
   exitStatus: `0 healthy; 1 degraded: a service is not running, something is wrong, or a failure that the configuration
   should cover would stop a service; 2 no rights: services may not run here; 3 the agent is unreachable, or its real-time
   process hangs; on a Corosync node, quorumbeat-qnetd or corosync-qdevice is not running.`,
@@ -37,11 +45,12 @@ export const status = command("status", {
         return () => showVerdict(clusters, show)
       }
       const answer = await fetchStatus(values["runtime-dir"])
+      const config = isJson ? undefined : await configurationAt(values["runtime-dir"])
       return () => {
         const verdict = judge(answer)
-        show({ ...answer, verdict }, () =>
-          formatStatus(withOneLineTexts(answer), values.all ? "all" : "summary"),
-        )
+        const format = values.all ? formatDetails : formatSummary
+        if (isJson) printJson({ ...answer, verdict })
+        else printColoured(format(withOneLineTexts(answer), config, wallNow()), highlights)
         return verdictStatus[verdict.kind]
       }
     }
@@ -55,6 +64,16 @@ export const status = command("status", {
     return (await ask())()
   },
 })
+
+/** Without the configuration, the status is still shown, and says that the resources are unknown. */
+async function configurationAt(runtimeDirectory: string): Promise<ClusterConfig | undefined> {
+  try {
+    return withOneLineTexts(await fetchConfiguration(runtimeDirectory))
+  } catch (cause) {
+    if (cause instanceof CommandFailure) return undefined
+    throw cause
+  }
+}
 
 /** An unreachable agent may come back, so `--watch` continues. */
 function unreachable(cause: unknown): CommandFailure {

@@ -18,3 +18,8 @@ export function shownReason({
 }: Pick<NodeStatus["services"][number], "reason" | "reason_code">): string | undefined {
   return code === "no-ticket" ? reasonText({ code }) : reason
 }
+
+/** The names of nodes, or their number if there are more than `max`. */
+export function listOf(names: readonly string[], max: number): string {
+  return names.length > max ? `${names.length} nodes` : names.join(", ")
+}

@@ -62,6 +62,7 @@ export const command = describeKind({
     }),
   },
   identity: () => undefined,
+  label: ({ name }) => name,
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
   check({ table, pointer }) {

@@ -94,6 +94,7 @@ export const dns = describeKind({
     const place = server === undefined ? cloudflareZone : `${server.host} port ${server.port}`
     return { key: "record", value: record === undefined ? undefined : `${record} at ${place}` }
   },
+  label: ({ record }) => `DNS ${record}`,
   storage: () => "none",
   dataDirectories: () => [],
   check({ table, record, zone, ttl }, service) {

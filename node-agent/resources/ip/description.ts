@@ -28,6 +28,7 @@ export const ip = describeKind({
   replicas: undefined,
   // The gate opens an address for one service.
   identity: ({ address }) => ({ key: "address", value: address?.address }),
+  label: ({ address, prefix }) => `${address}/${prefix}`,
   storage: () => "none",
   dataDirectories: () => [],
   check: () => undefined,

@@ -48,6 +48,7 @@ export const ocf = describeKind({
     otherSites: ({ agent }) => ({ kind: "unsupported", reason: `${agent} replicates within one site only` }),
   },
   identity: () => undefined,
+  label: ({ name, agent }) => `${name} (${agent.split(":").at(-1)})`,
   storage({ agent, parameters: { fstype = "" } }) {
     const storage = storageByName(agent.split(":").at(-1) ?? "")
     return storage === "exclusive-disk" && sharedFileSystems.test(fstype) ? "data" : storage

@@ -33,6 +33,7 @@ export const port = describeKind({
   replicas: undefined,
   // Services on different nodes may have the same port.
   identity: () => undefined,
+  label: ({ protocol, port }) => `${protocol.toUpperCase()} port ${port}`,
   storage: () => "none",
   dataDirectories: () => [],
   check: () => undefined,

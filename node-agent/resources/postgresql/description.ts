@@ -77,6 +77,7 @@ export const postgresql = describeKind({
     otherSites: () => ({ kind: "supported" }),
   },
   identity: () => undefined,
+  label: ({ port }) => `PostgreSQL port ${port}`,
   storage: () => "data",
   dataDirectories: ({ data }) => [data],
   check({ table, settings }) {

@@ -25,6 +25,7 @@ export const systemd = describeKind({
   monitorInterval: defaults.monitorInterval,
   replicas: undefined,
   identity: () => undefined,
+  label: ({ unit }) => unit,
   storage: ({ unit }) => storageByName(unit),
   dataDirectories: () => [],
   check: () => undefined,

@@ -8,6 +8,7 @@ import { waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
 import { blocksOf } from "../../support/pages/pages.ts"
 import { ReadmeCluster } from "../../support/pages/readme-cluster.ts"
+import { termsIn, unexplainedIn } from "../../support/pages/status-terms.ts"
 
 const timeout = 30_000
 
@@ -39,10 +40,17 @@ it("its status has the lines and columns of the example in docs/operating.md", a
     text
       .split("\n")
       .flatMap((line) => /^[a-z ]+?(?= {2})|^[A-Z]{4}.*/.exec(line)?.[0].replaceAll(/ +/g, " ") ?? [])
-  const example = blocksOf("docs/operating.md").find(({ text }) => text.includes("membership "))
+  const example = blocksOf("docs/operating.md").find(({ text }) => text.includes("RESOURCES"))
   const { output } = await cluster.on("a1", "quorumbeat status")
   expect(labelsOf(example?.text ?? "")).not.toEqual([])
   expect(labelsOf(output)).toEqual(expect.arrayContaining([...labelsOf(example?.text ?? "")]))
+  expect(output).toMatch(/ running +a\d +10\.0\.0\.50\//)
+})
+
+it("explain knows the terms of its status", async () => {
+  const { output } = await cluster.on("a1", "quorumbeat status --all")
+  expect(termsIn(output)).toEqual(expect.arrayContaining(["incarnation", "real time", "dscp"]))
+  expect(unexplainedIn(output)).toEqual([])
 })
 
 it.each(["docs/operating.md", "docs/alerts.md", "docs/http-api.md"])(

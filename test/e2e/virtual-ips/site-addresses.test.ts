@@ -47,7 +47,7 @@ const has = (node: string, expected: readonly string[]) =>
   expect.poll(() => foundOn(node), { timeout }).toEqual(expected)
 
 const shows = (node: string, text: string) =>
-  expect.poll(async () => (await run(node, "status")).output, { timeout }).toContain(text)
+  expect.poll(async () => (await run(node, "status --all")).output, { timeout }).toContain(text)
 
 async function isSurvived(node: string): Promise<void> {
   const verdict = async () => {
@@ -64,6 +64,7 @@ it("[C23] each site runs its own resources, and ticket move brings up the other 
   await isSurvived("n1")
   await shows("n1", `address ${north}`)
   await shows("s1", `active at site north; address ${north}`)
+  expect((await run("s1", "status")).output).toMatch(new RegExp(`active +site north +${north}/`))
   expect(foundOn("s1")).toEqual([])
   expect((await run("n1", "ticket move main south")).status).toBe(0)
   await has("s1", [south])

@@ -20,6 +20,7 @@ export const lockFile = describeKind({
   monitorInterval: millis(2_000),
   replicas: undefined,
   identity: ({ path }) => ({ key: "path", value: path }),
+  label: ({ path }) => path,
   storage: () => "data",
   dataDirectories: () => [],
   check({ table, path }) {

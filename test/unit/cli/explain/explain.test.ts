@@ -1,7 +1,10 @@
-import { readFileSync } from "node:fs"
-import { describe, expect, it, vi } from "vitest"
-import { explain } from "../../../../node-agent/cli/explain/explain.ts"
+import { chmodSync, mkdtempSync, readFileSync, rmdirSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
+import { explain, explanationOf } from "../../../../node-agent/cli/explain/explain.ts"
 import { refusals } from "../../../../node-agent/cli/explain/reasons.ts"
+import { rules } from "../../../../node-agent/cli/explain/rules.ts"
 import { requestReasons } from "../../../../worker/common/errors.ts"
 
 async function explained(...words: readonly string[]): Promise<string> {
@@ -73,8 +76,44 @@ describe("quorumbeat explain", () => {
   it.each([
     ["frged", 'there is no service or reason "frged"; did you mean forged?'],
     ["toString", 'there is no service or reason "tostring"; `quorumbeat status` lists'],
-  ])("names what is near to an unknown reason: %s", async (word, message) => {
-    await expect(explain.run([word])).rejects.toThrow(message)
+    ["a1", 'there is no service or reason "a1"'],
+  ])("names what is near to an unknown reason: %s", (word, message) => {
+    expect(() => explanationOf([word])).toThrow(message)
+  })
+
+  it("does not deny a service when no agent answers", async () => {
+    await expect(explain.run(["frged", "--runtime-dir", "/nowhere"])).rejects.toMatchObject({
+      status: 1,
+      message: expect.stringMatching(/^cannot tell whether "frged" is a service: .*did you mean forged\?$/s),
+    })
+  })
+
+  it("tells a user who may not query the agent to use sudo, and still explains terms", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "explain-"))
+    chmodSync(directory, 0)
+    // Root may open any directory.
+    const isRoot = process.geteuid?.() === 0
+    onTestFinished(() => {
+      if (isRoot) process.seteuid?.(0)
+      rmdirSync(directory)
+    })
+    if (isRoot) process.seteuid?.(65_534)
+    await expect(explain.run(["web", "--runtime-dir", directory])).rejects.toMatchObject({
+      status: 3,
+      message: expect.stringMatching(/^cannot tell whether "web" is a service: .*sudo/),
+    })
+    expect(await explained("gate", "--runtime-dir", directory)).toContain("nftables")
+  })
+
+  it.each(["LC1", "[LC1]", "lc1", "LC1.2"])("explains the rule %s", async (word) => {
+    expect(await explained(word)).toContain("with the next version")
+  })
+
+  it("knows the chapter of every rule, and has no rule that the specification lacks", () => {
+    const spec = readFileSync(new URL("../../../../protocol/SPEC.md", import.meta.url), "utf8")
+    const ids = spec.match(/(?<=^- \*\*)[A-Z]+\d+(?=\*\*)/gm) ?? []
+    expect(ids).toEqual(expect.arrayContaining(Object.keys(rules)))
+    for (const id of ids) expect(explanationOf([id]).join()).toContain(`${id} (rule)`)
   })
 })
 

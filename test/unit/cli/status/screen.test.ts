@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest"
-import { formatStatus } from "../../../../node-agent/cli/status/screen.ts"
+import { formatDetails } from "../../../../node-agent/cli/status/screen.ts"
+import { formatSummary } from "../../../../node-agent/cli/status/summary.ts"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
 import { wallTime } from "../../../../protocol/units.ts"
@@ -28,7 +29,9 @@ function answerWith(status: NodeStatus): StatusAnswer {
   return { age_ms: 0, status, host } as unknown as StatusAnswer
 }
 
-const linesOf = (answer: StatusAnswer): readonly string[] => formatStatus(answer, "summary").split("\n")
+const summaryOf = (answer: StatusAnswer): string => formatSummary(answer, configOf("1x3"), 0)
+const detailsOf = (answer: StatusAnswer): string => formatDetails(answer, configOf("1x3"), 0)
+const linesOf = (answer: StatusAnswer): readonly string[] => summaryOf(answer).split("\n")
 
 describe("the first lines", () => {
   test("say that all is well, and what the next failure would do", () => {
@@ -60,7 +63,7 @@ describe("the first lines", () => {
     const { status } = answerOf()
     const stopped = { state: "stopped", reason: "no mandate", reason_code: "no-ticket" } as const
     const services = status.services.map((each) => ({ ...each, ...stopped }))
-    const shown = formatStatus(answerWith({ ...status, services }), "all")
+    const shown = detailsOf(answerWith({ ...status, services }))
     expect(shown).toContain("this site does not hold the ticket")
     expect(shown).not.toContain("no mandate")
   })
@@ -80,13 +83,13 @@ describe("the first lines", () => {
 })
 
 test("services come before nodes, this node is one of them, and the kernel is shown on request", () => {
-  const lines = linesOf(answerOf())
+  const lines = detailsOf(answerOf()).split("\n")
   const at = (start: string): number => lines.findIndex((line) => line.startsWith(start))
   expect(at("SERVICE")).toBeGreaterThan(0)
   expect(at("NODE")).toBeGreaterThan(at("SERVICE"))
   expect(lines[at("NODE") + 1]).toMatch(/^n1 +north +alive +here/)
-  expect(at("host")).toBe(-1)
-  expect(formatStatus(answerOf(), "all")).toContain("\nhost           fifo")
+  expect(summaryOf(answerOf())).not.toContain("host")
+  expect(detailsOf(answerOf())).toContain("\nhost           fifo")
 })
 
 test("replicas are shown with their role, lag, timeline and data that diverged", () => {
@@ -116,15 +119,17 @@ test("a move that lasts is shown, and one that counted once is not", () => {
       const services = node.ordered.services.map((record) => ({ ...record, preferred: to, isPreferredOnce }))
       node.ordered = { ...node.ordered, services }
     })
-  expect(formatStatus(moved(), "summary")).toContain("prefers n2")
-  expect(formatStatus(moved(true), "summary")).not.toContain("prefers")
+  expect(summaryOf(moved())).toContain("prefers n2")
+  expect(summaryOf(moved(true))).not.toContain("prefers")
 })
 
 test("the status of an agent of version 0.1.0 is shown without what it does not send", () => {
   const { outlook: _, services, node, ...status } = answerOf().status
   const { health: __, ...plain } = node
   const older = services.map(({ expected, unable, down, preferred, ...service }) => service)
-  const lines = linesOf(answerWith({ ...status, node: plain, services: older } as unknown as NodeStatus))
+  const answer = answerWith({ ...status, node: plain, services: older } as unknown as NodeStatus)
+  expect(summaryOf(answer)).toMatch(/^healthy$.*^ledger +running +n1 /ms)
+  const lines = detailsOf(answer).split("\n")
   expect(lines.slice(1, 3)).toEqual(["healthy", ""])
   expect(lines.find((line) => line.startsWith("ledger"))).toMatch(/running +n1 .* - +self lease/)
 })
@@ -133,17 +138,19 @@ test("events have a date and a zone", () => {
   const event = { id: "1-1-1", kind: "node-up", subject: "n2", severity: "info", detail: "" } as const
   const answer = answerOf()
   const events = [{ ...event, at_ms: wallTime(Date.UTC(2026, 11, 1, 8, 0, 10)) }]
-  expect(linesOf(answerWith({ ...answer.status, events })).at(-1)).toBe(
-    "2026-12-01 08:00:10 UTC  node-up  n2",
-  )
+  expect(
+    detailsOf(answerWith({ ...answer.status, events }))
+      .split("\n")
+      .at(-1),
+  ).toBe("2026-12-01 08:00:10 UTC  node-up  n2")
 })
 
 test("the last reply of the witness is shown on the node that reports to it", () => {
   const { status } = answerOf()
   const shown = (reporter: string) =>
-    linesOf(
+    detailsOf(
       answerWith({ ...status, witness: { ...status.witness, state: "ok", reporter, last_reply_ms: 1300 } }),
-    )
+    ).split("\n")
   expect(shown("n1")).toContain("witness        ok, reporter n1, last reply 1.3 s ago")
   expect(shown("n2")).toContain("witness        ok, reporter n2")
 })

@@ -1,0 +1,105 @@
+/**
+ * The default text of `quorumbeat status`: the verdict, one row for each service, and one line each for the
+ * nodes and the witness. Anything else appears only while it is wrong or unknown. `screen.ts` has `--all`.
+ */
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import type { NodeStatus } from "../../core/status.ts"
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import type { Highlight } from "../colour.ts"
+import { table } from "../table.ts"
+import { warningsIn } from "./events.ts"
+import { headline, withFix } from "./headline.ts"
+import { linkDoubts, nodeLines, ticketLines, witnessLines } from "./members.ts"
+import { resourcesOf } from "./resources.ts"
+import { failureWords, replicasTable } from "./screen.ts"
+import { judge, type Verdict } from "./verdict.ts"
+import { labelled, listOf, shownReason } from "./words.ts"
+
+/** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
+export function formatSummary(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {
+  const { status } = answer
+  const verdict = judge(answer)
+  return [
+    ...headline(answer, "summary"),
+    ...(verdict.kind === "hangs" ? ["The rest is out of date.", ""] : []),
+    ...servicesTable(status, verdict, config),
+    ...replicasTable(status),
+    ...labelled("nodes", nodeLines(status)),
+    ...labelled("links", linkDoubts(status).flatMap(withFix)),
+    ...labelled("tickets", ticketLines(status)),
+    ...labelled("witness", witnessLines(status)),
+    ...labelled("warnings", warningsIn(status, now).flatMap(withFix)),
+  ].join("\n")
+}
+
+/** For both texts. A word in a table or list is coloured only where it stands alone, not in a sentence. */
+export const highlights: readonly Highlight[] = [
+  [/^healthy$/, "good"],
+  [/^degraded$/, "warning"],
+  [/^(degraded: .*|no-rights|hangs)$/, "bad"],
+  [/^(faults|warnings|links)(?= {2})/, "warning"],
+  [/(?<=^ +)-> .*/, "strong"],
+  [/NOT (SURVIVED|READY|AGREED|OPEN)|DIFFERS|MISSING|FAILED|OPERATOR ONLY|not survived/, "bad"],
+  [/(?<= {2})(failed|blocked|down|silent|unreachable|quarantined)(?= {2}|,|$)/, "bad"],
+  [/(?<= {2}|; )down(?=: )/, "bad"],
+  [/(?<= {2})(unknown|suspect|starting|stopping|may lack writes)(?= {2}|[,:]|$)/, "warning"],
+  [/(?<= {2})(survived|running|in sync|ok)(?= {2}|[,:]|$)/, "good"],
+]
+
+type Service = NodeStatus["services"][number]
+
+function servicesTable(
+  status: NodeStatus,
+  verdict: Verdict,
+  config: ClusterConfig | undefined,
+): readonly string[] {
+  const cells = (name: string): readonly string[] => {
+    const found = resourcesOf(name, status, config)
+    if (found === undefined) return ["unknown", "unknown"]
+    return [found.addresses.join(", ") || "-", found.others.join(", ") || "-"]
+  }
+  const services = status.services.map((service) => {
+    const { name, state, owner = "-", active_site: site } = service
+    const place = isElsewhere(service) ? ["active", `site ${site}`] : [state, owner]
+    return [name, ...place, ...cells(name), remarksOn(service, status, verdict).join("; ")]
+  })
+  const clones = (status.clones ?? []).flatMap(({ name, instances }) => {
+    const groups = [...Map.groupBy(instances, ({ state, reason }) => `${state} ${reason}`).values()]
+    if (groups.length === 0) return [[name, "unknown", "-", ...cells(name), "clone"]]
+    return groups.map((same) => {
+      const { state = "", reason = "" } = same[0] ?? {}
+      const nodes = same.map(({ node }) => node)
+      const where = state === "running" ? listOf(nodes, 3) : nodes.join(", ")
+      return [name, state, where, ...cells(name), reason === "" ? "clone" : `clone; ${reason}`]
+    })
+  })
+  const rows = [...services, ...clones]
+  return rows.length === 0 ? [] : table(["SERVICE", "STATE", "OWNER", "ADDRESS", "RESOURCES", ""], rows)
+}
+
+/** Another site runs the service, and this site has no more to say about it. */
+function isElsewhere({ state, active_site, reason_code }: Service): boolean {
+  return state === "stopped" && active_site !== undefined && reason_code === "no-ticket"
+}
+
+function remarksOn(service: Service, { sites, services }: NodeStatus, verdict: Verdict): readonly string[] {
+  const { name, ticket, mode, preferred, active_site: site, safety } = service
+  const reason = isElsewhere(service) ? undefined : shownReason(service)
+  const isAbove = verdict.not_running.some(
+    ({ text }) => text.startsWith(`service ${name} `) && text.endsWith(`: ${reason}`),
+  )
+  const isUnknown =
+    service.reason_code === "no-ticket" &&
+    verdict.services.some((each) => each.name === name && each.runs === "unknown")
+  const hasChoice = sites.length > 1 && services.some((each) => each.ticket !== ticket)
+  return [
+    ...(reason === undefined || isAbove ? [] : [reason]),
+    ...(site === undefined || isElsewhere(service) ? [] : [`active at site ${site}`]),
+    ...(isUnknown ? ["unknown whether it runs at another site"] : []),
+    ...failureWords(service),
+    ...(mode === "manual" ? ["manual mode"] : []),
+    ...(safety?.grade === "operator-only" ? ["a failover needs an operator"] : []),
+    ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
+    ...(hasChoice ? [`ticket ${ticket}`] : []),
+  ]
+}
