@@ -25,7 +25,7 @@ export async function removeEverywhere(
     for (const node of nodes) await node.run({ step: "remove" })
     reloadCorosync()
     for (const node of nodes) await node.run({ step: "stop" })
-    // Corosync keeps showing a device that has unregistered, until the nodes exchange their state again.
+    // As in `pvecm`, a last reload makes all nodes exchange their state without the device.
     reloadCorosync()
   })
   print(`quorum device removed, and its services stopped on ${nodes.map(({ name }) => name).join(", ")}`)
