@@ -47,6 +47,14 @@ it("its status has the lines and columns of the example in docs/operating.md", a
   expect(output).toMatch(/ running +a\d +10\.0\.0\.50\//)
 })
 
+it("its status has colours on a terminal, unless they are turned off", async () => {
+  const shown = async (variables: string) =>
+    (await cluster.on("a1", `env -u NO_COLOR ${variables} script -qec 'quorumbeat status' /dev/null`)).output
+  expect(await shown("TERM=xterm")).toContain("\x1b[32mrunning\x1b[0m")
+  for (const variables of ["TERM=xterm NO_COLOR=1", "TERM=dumb"])
+    expect(await shown(variables)).toContain("  running  ")
+})
+
 it("explain knows the terms of its status", async () => {
   const { output } = await cluster.on("a1", "quorumbeat status --all")
   expect(termsIn(output)).toEqual(expect.arrayContaining(["incarnation", "real time", "dscp"]))

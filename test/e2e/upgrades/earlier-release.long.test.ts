@@ -35,6 +35,7 @@ it("commands work with an agent of 0.1.0, or say that it is too old", async () =
     status: 0,
     output: expect.stringContaining("is running on"),
   })
+  expect(onOldAgent("status").output).toMatch(new RegExp(`^${serviceName} +running (?!.*unknown)`, "m"))
   expect(onOldAgent("status").output).not.toContain("none should run")
   expect(onOldAgent(`explain ${serviceName} --at 1m --state-dir ${lab.cluster.layout.directory}`)).toEqual({
     status: 1,
