@@ -27,6 +27,7 @@ const notCommands = [
   "spare link",
   "receivers",
   "qnetd node",
+  "witness certificate",
   "has not opened",
 ]
 
