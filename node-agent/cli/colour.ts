@@ -3,6 +3,7 @@
  * are added last, so they do not change the width of columns, and no escape from a user's text gets through.
  */
 import { printable } from "../../protocol/printable.ts"
+import { textOutput } from "./command.ts"
 
 /** Parameters of the terminal's "select graphic rendition". */
 const codes = { good: "32", warning: "33", bad: "1;31", strong: "1" } as const
@@ -11,8 +12,8 @@ export type Highlight = readonly [pattern: RegExp, tone: keyof typeof codes]
 
 /** As `print`. On a terminal, a pattern colours its first match in each line. Earlier patterns win. */
 export function printColoured(text: string, highlights: readonly Highlight[]): void {
-  const shown = wantsColour(process.stdout.isTTY, process.env) ? highlights : []
-  process.stdout.write(`${coloured(text, shown)}\n`)
+  const shown = wantsColour(textOutput().isTTY, process.env) ? highlights : []
+  textOutput().write(`${coloured(text, shown)}\n`)
 }
 
 /** An empty `NO_COLOR` is the same as none (no-color.org). */

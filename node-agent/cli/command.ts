@@ -45,8 +45,25 @@ export function succeeded<T>(result: Result<T, string>): T {
   return result.value
 }
 
+let isTextOnStderr = false
+
+/** Where text for people goes, including prompts. */
+export function textOutput(): NodeJS.WriteStream {
+  return isTextOnStderr ? process.stderr : process.stdout
+}
+
+/** Keeps standard output free for a JSON document while `work` runs. */
+export async function withTextOnStderr<T>(work: () => T | Promise<T>): Promise<T> {
+  isTextOnStderr = true
+  try {
+    return await work()
+  } finally {
+    isTextOnStderr = false
+  }
+}
+
 export function print(text: string): void {
-  process.stdout.write(`${printable(text)}\n`)
+  textOutput().write(`${printable(text)}\n`)
 }
 
 export function printJson(value: unknown, indent?: number): void {

@@ -16,6 +16,15 @@ export function readInputLeniently(path: string): string {
   return decodeLeniently(readBytes(path), (warning) => warn(`${path}: ${warning}`))
 }
 
+/** False if the file cannot be read. */
+export function hasText(path: string, text: string): boolean {
+  try {
+    return Buffer.from(text).equals(readBounded(path))
+  } catch {
+    return false
+  }
+}
+
 function readBytes(path: string): Uint8Array {
   try {
     return readBounded(path)

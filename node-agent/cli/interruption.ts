@@ -1,7 +1,7 @@
 /** Handling of Ctrl-C and of a closed terminal. */
 import { constants } from "node:os"
 import { createInterface } from "node:readline/promises"
-import { CommandFailure, print } from "./command.ts"
+import { CommandFailure, print, textOutput } from "./command.ts"
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const
 
@@ -34,7 +34,7 @@ export async function uninterrupted<T>(work: (signal: AbortSignal) => Promise<T>
 export async function onTerminal<T>(
   dialogue: (ask: (question: string) => Promise<string>) => Promise<T>,
 ): Promise<T> {
-  const terminal = createInterface({ input: process.stdin, output: process.stdout })
+  const terminal = createInterface({ input: process.stdin, output: textOutput() })
   try {
     return await dialogue(async (question) => (await terminal.question(question)).trim())
   } catch (cause) {

@@ -54,14 +54,17 @@ export async function takeRules(
     receivers.every((each) => each.name !== name),
   )
   const removals = lost.map(({ name }) => `receiver ${name} is not in these rules, so they remove it`)
+  let changed = false
   if (kind === "replace-rules") {
     // Without their key, the old receivers cannot be compared, so all are treated as changed.
     const { previous = noSecrets, isCurrent } = await readSecrets(parts)
+    const current = [parts.incidents.rules, previous.receivers, previous.heartbeat]
+    changed = JSON.stringify(current) !== JSON.stringify([rules, secrets.receivers, secrets.heartbeat])
     if (!(await store(parts, { rules, secrets, previous, isCurrent }))) return takeRules(parts, kind, text)
   }
   const stored = kind === "replace-rules"
   const all = [...warnings.map(formatRulesError), ...removals]
-  return { kind: "ok", body: { receivers, routes: rules.route.length, stored, warnings: all } }
+  return { kind: "ok", body: { receivers, routes: rules.route.length, stored, changed, warnings: all } }
 }
 
 export async function takeReceiver(

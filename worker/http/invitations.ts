@@ -83,11 +83,11 @@ export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings:
     const id = req.param("id")
     const revoked = await run(env, { kind: "revoke", id })
     if (revoked.kind === "error") return refusal(revoked.error.reason)
-    const { cluster } = revoked.value
+    const { cluster, state } = revoked.value
     const command = { to: "administration", command: { kind: "revoke-credential", id } } as const
     // The cluster does not have the credential if it was never used, or is already revoked.
-    if (cluster !== undefined) await runCommand(env, cluster, command, "operator")
-    return answer({ revoked: id, cluster })
+    const there = cluster === undefined ? undefined : await runCommand(env, cluster, command, "operator")
+    return answer({ revoked: id, cluster, changed: state !== "used" || there?.kind !== "refused" })
   })
 
   return app

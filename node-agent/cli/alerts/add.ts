@@ -4,6 +4,7 @@ import { printable, withOneLineTexts } from "../../../protocol/printable.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "../../host/witness/api.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { readSecretInput } from "../input.ts"
 import { findWitnessHere, witnessOptions } from "../witness/client.ts"
 import * as screen from "./screen.ts"
@@ -53,7 +54,7 @@ export const add = action({
     "alerts add ntfy https://ntfy.example.com/cluster token-file=ntfy.token",
     "alerts add telegram - chat_id=-1001234567890",
   ],
-  json: "document",
+  changes: true,
   async run({ words: [kind, target, ...more], values, show }) {
     const read = Object.hasOwn(readers, kind) ? readers[kind] : undefined
     if (read === undefined) throw usageFailure(`KIND: expected one of ${kinds}`)
@@ -65,6 +66,7 @@ export const add = action({
       path: "/alerts/receivers",
       body: { type: "json", value },
     })
+    noteChange(added.change !== "unchanged")
     const path = `/alerts/receivers/${encodeURIComponent(added.name)}/test`
     const stored = `receiver ${printable(added.name)} is stored, but`
     const test = await ask<Tested>(api, { method: "POST", path }, `${stored} it could not be tested: `)

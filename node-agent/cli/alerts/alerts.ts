@@ -13,6 +13,7 @@ import {
   type Values,
   type Words,
 } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
 import { readDuration, readTime } from "../time.ts"
@@ -67,6 +68,7 @@ export const alerts = command("alerts", {
     silence: request({
       summary:
         'send no notifications about matching incidents, for example kind="node-down" or site=~"north|south"',
+      changes: true,
       words: ["MATCHER..."],
       options: silenceOptions,
       examples: [
@@ -82,12 +84,14 @@ export const alerts = command("alerts", {
     }),
     unsilence: request({
       summary: "end a silence now",
+      changes: true,
       words: ["SILENCE"],
       ask: (api, [id]) => call(api, "DELETE", `silences/${encodeURIComponent(id)}`),
       text: screen.silence,
     }),
     test: request({
       summary: "send a test alert, resolve it, and show the results",
+      changes: true,
       words: ["RECEIVER"],
       ask: (api, [name]) => call(api, "POST", `receivers/${encodeURIComponent(name)}/test`),
       text: screen.tested,
@@ -100,6 +104,7 @@ export const alerts = command("alerts", {
     }),
     replay: request({
       summary: "send a notification again",
+      changes: true,
       words: ["[DELIVERY]..."],
       options: {
         receiver: {
@@ -126,6 +131,7 @@ export const alerts = command("alerts", {
     }),
     apply: request({
       summary: "replace the alert rules",
+      changes: true,
       words: ["FILE"],
       options: { yes: { about: "also accept a file that has no receiver" } },
       ask: (api, [file], { yes }) => applyRules(api, readRulesFile(file), { yes }),
@@ -144,7 +150,10 @@ type Asking<Answer = unknown> = Promise<Result<Answer, string>>
 
 /** An action that asks the witness and prints its answer. */
 function request<Answer, const Described extends Options, const Names extends readonly string[] = []>(
-  description: Pick<Description<Described, Names>, "summary" | "words" | "options" | "examples"> & {
+  description: Pick<
+    Description<Described, Names>,
+    "summary" | "words" | "options" | "examples" | "changes"
+  > & {
     readonly ask: (api: WitnessApi, words: Words<Names>, values: Values<Described>) => Asking<Answer>
     /** Without it, the answer is always printed as JSON. */
     readonly text?: (answer: Answer) => string
@@ -162,6 +171,7 @@ function request<Answer, const Described extends Options, const Names extends re
       if (answer.kind === "error")
         throw new CommandFailure(exitStatus.failed, withFileName(answer.error, words[0] ?? ""))
       const { value } = answer
+      if (Object(value).replayed?.length === 0) noteChange(false)
       show(value, () => (text === undefined ? printableJson(value, 2) : text(withOneLineTexts(value))))
       return exitStatus.done
     },
@@ -173,6 +183,7 @@ function onIncident(verb: "acknowledge" | "resolve", summary: string): Descripti
     summary,
     words: ["INCIDENT"],
     options: byOption,
+    changes: true,
     ask: (api, [id], { by = operatorName() }) =>
       call(api, "POST", `incidents/${encodeURIComponent(id)}/${verb}`, { by }),
     text: screen.standing,

@@ -3,6 +3,7 @@ import type { Result } from "../../../protocol/result.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { rulesBytesMax } from "../../paging/page.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { readInputLeniently } from "../input.ts"
 
 export function readRulesFile(path: string): string {
@@ -20,8 +21,15 @@ export function checkRules(api: WitnessApi, text: string): Promise<Result<unknow
   return callWitness(api, { method: "POST", path: "/alerts/rules/check", body: { type: "toml", text } })
 }
 
-export function putRules(api: WitnessApi, text: string): Promise<Result<unknown, string>> {
-  return callWitness(api, { method: "PUT", path: "/alerts/rules", body: { type: "toml", text } })
+export async function putRules(api: WitnessApi, text: string): Promise<Result<unknown, string>> {
+  const answer = await callWitness(api, {
+    method: "PUT",
+    path: "/alerts/rules",
+    body: { type: "toml", text },
+  })
+  // A witness before 0.3.0 does not say.
+  if (answer.kind === "ok") noteChange(Object(answer.value).changed !== false)
+  return answer
 }
 
 /** Writes each `LINE:COLUMN:` of the witness's answer as `FILE:LINE:COLUMN:`, on a line of its own. */

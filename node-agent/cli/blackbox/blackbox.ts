@@ -23,9 +23,11 @@ file in <state directory>/blackbox when it loses a lease, quorum or a ticket, wh
   actions: {
     keep: action({
       summary: "write a record now and print its path",
+      changes: true,
       options: agentOption,
-      async run({ values }) {
-        print(await keepRecordAt(values["runtime-dir"]))
+      async run({ values, show }) {
+        const file = await keepRecordAt(values["runtime-dir"])
+        show({ file }, () => file)
         return exitStatus.done
       },
     }),

@@ -68,6 +68,11 @@ export interface Description<
   readonly options?: Described
   /** Adds `--json`, with which `show` prints an indented document, or one line per call. */
   readonly json?: "document" | "lines"
+  /**
+   * The command can change something. Adds `--json`, with which text goes to standard error, and standard
+   * output gets one document: `changed`, and the fields of `show` and `noteFields` (see `outcome.ts`).
+   */
+  readonly changes?: true
   readonly actions?: Readonly<Record<string, Description>>
   /** Accepts and ignores the options of sibling actions, as earlier releases did. Actions inherit it. */
   readonly ignoresOtherOptions?: true
@@ -125,10 +130,12 @@ export function entriesOf(entry: Entry): readonly Entry[] {
 const jsonOptions = {
   document: { about: "print JSON" },
   lines: { about: "print JSON, one object per line" },
+  outcome: { about: "print JSON, whose field `changed` says whether anything has changed" },
 } as const satisfies Options
 
-export function optionsOf({ options, json }: Description): Options {
-  return { ...(json && { json: jsonOptions[json] }), ...options }
+export function optionsOf({ options, json, changes }: Description): Options {
+  const form = changes ? "outcome" : json
+  return { ...(form && { json: jsonOptions[form] }), ...options }
 }
 
 /** The options of an entry and of all actions below it. */

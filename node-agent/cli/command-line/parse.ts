@@ -15,6 +15,7 @@ import {
   type Show,
 } from "./description.ts"
 import { helpOf } from "./help.ts"
+import { withOutcome } from "./outcome.ts"
 
 export interface Command extends Entry {
   /** Takes the parameters after the command's name, and resolves with the exit status. */
@@ -65,13 +66,18 @@ function dispatch(
   }
   if (description.run === undefined)
     throw wrongUse(path, `ACTION is missing (expected ${alternatives([...actions.keys()])})`)
-  const { words, values } = parse(entry, parameters, description.ignoresOtherOptions ? siblingOptions : {})
+  // A script that asks for JSON must not get text.
+  const { json: _, ...ignored } = description.ignoresOtherOptions ? siblingOptions : {}
+  const { words, values } = parse(entry, parameters, ignored)
   const isJson = values.json === true
   const show: Show = (data, text) => {
     if (isJson) printJson(data, description.json === "document" ? 2 : undefined)
     else for (const line of [text()].flat()) print(line)
   }
-  return description.run({ words, values: values as never, show, isJson })
+  const { run } = description
+  const invocation = { words, values: values as never, show, isJson }
+  if (!isJson || !description.changes) return run(invocation)
+  return withOutcome((toDocument) => run({ ...invocation, show: toDocument }))
 }
 
 /** Options after `--` belong to another program. */

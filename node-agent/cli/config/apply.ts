@@ -10,6 +10,7 @@ import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
@@ -80,6 +81,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   else if (active.nextStep !== undefined) print("this replaces the remaining steps of an unfinished change")
   const steps = left ?? plan(read.value, text)
   const noted = readNote(runtimeDirectory, read.value.checksum)?.stopped ?? []
+  noteChange(false)
+  noteConfiguration(active)
+  noteFields({ differs: steps.length > 0 || noted.length > 0 })
   if (steps.length === 0) {
     const same = `no differences from the active configuration, version ${active.version}`
     if (noted.length === 0) throw new CommandFailure(exitStatus.failed, same)
@@ -117,6 +121,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   await consent.confirm?.(findings)
   await makeSteps(steps, { runtimeDirectory, destroyed, checksum: read.value.checksum })
   const last = steps.at(-1)?.to
+  noteChange()
+  noteConfiguration(last ?? active)
   const others = active.sites
     .map(({ name }) => name)
     .filter((name) => name !== own && !destroyed.includes(name))
@@ -130,11 +136,18 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   return exitStatus.done
 }
 
+/** For `--json`: the configuration with which the command leaves the cluster. */
+export function noteConfiguration({ name, version, checksum }: ClusterConfig): void {
+  noteFields({ cluster: name, version, checksum })
+}
+
 /** `quorumbeat config resume`: applies the remaining steps of a change, or reports what they wait for. */
 export async function resumeChange(runtimeDirectory: string): Promise<number> {
   const active = await fetchConfiguration(runtimeDirectory)
   const last = stepsLeft(active).at(-1)
   if (last === undefined) {
+    noteChange(false)
+    noteConfiguration(active)
     print("there is no unfinished change")
     return exitStatus.done
   }

@@ -13,8 +13,9 @@ import { replaceFileNow } from "../../host/files/replace.ts"
 import { agentOption, fetchConfigurationText } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { action } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
-import { readInput } from "../input.ts"
+import { hasText, readInput } from "../input.ts"
 import { applyConfiguration, resumeChange } from "./apply.ts"
 import { proofSheet } from "./proof-sheet.ts"
 import { siteLossLines } from "./site-loss.ts"
@@ -61,6 +62,7 @@ errors, the command prints them all, with line and key.`,
     }),
     apply: action({
       summary: "change the configuration of the running cluster",
+      changes: true,
       about: `Changes the configuration of the running cluster to FILE. Checks the file, also on every node that it affects, and shows the
 difference and its effect on failover. With --yes it also submits the change to the ring of this node's site, and waits until it is active. FILE must have the next version number.
 A change that cannot be made in one step uses several versions. If the command is interrupted, the cluster completes or
@@ -84,11 +86,13 @@ abandons the change, and restarts the services. You can repeat the command at an
     }),
     resume: action({
       summary: "apply the remaining steps of an unfinished change, or show what they wait for",
+      changes: true,
       options: agentOption,
       run: ({ values }) => resumeChange(values["runtime-dir"]),
     }),
     fetch: action({
       summary: "write the configuration of the running cluster to a file",
+      changes: true,
       about: `Writes the configuration of the running cluster to FILE, with its comments. Use it to get a copy to edit, or to discard an
 edit of cluster.toml that the cluster has not accepted.`,
       words: ["FILE"],
@@ -102,6 +106,7 @@ edit of cluster.toml that the cluster has not accepted.`,
 async function fetchTo(file: string, runtimeDirectory: string): Promise<number> {
   const text = await fetchConfigurationText(runtimeDirectory)
   try {
+    noteChange(!hasText(file, text))
     replaceFileNow(file, text, { mode: 0o644, survives: "replacement" })
   } catch (cause) {
     throw new CommandFailure(exitStatus.failed, `${file}: ${reasonOf(cause)}`)

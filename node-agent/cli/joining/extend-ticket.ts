@@ -17,6 +17,7 @@ import { readEditedText } from "../../host/files/toml-file.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { applyText } from "../config/apply.ts"
 import { pathOf, withVersion } from "../config/text/cluster-text.ts"
 import { type ServiceEdit, withTicketSite } from "../config/text/site-text.ts"
@@ -45,6 +46,7 @@ export async function extendTicket(
   refuseUnfinished(file.active)
   const extended = extendedFile(file, extension)
   if (extended === undefined) {
+    noteChange(false)
     print(`ticket ${ticket} already has site ${site}; nothing has changed`)
     return exitStatus.done
   }

@@ -12,6 +12,7 @@ import { conflictsHere, hasAddress } from "../../host/kernel/machine-addresses.t
 import { kinds } from "../../resources/kinds.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
 import type { Options, Values } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { exampleConfig } from "../config/example.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
@@ -22,7 +23,7 @@ import { invitationNote, readInvitation } from "../witness/invitation-input.ts"
 import { locationOption } from "../witness/place.ts"
 import { admitOne, inviteDefaults } from "./invite.ts"
 import { createCluster, resumeCluster } from "./new-cluster.ts"
-import { prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
+import { noteNode, prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
 import { type Given, isNewCluster } from "./questions.ts"
 
 const options = {
@@ -48,6 +49,7 @@ type InitValues = Values<typeof options>
 
 export const init = command("init", {
   summary: "prepare this machine as a node of a new cluster",
+  changes: true,
   about: `Prepares this machine as a node of a NEW cluster. With INVITATION or an option that answers a question, or on a terminal if
 none of the files below exist, it sets up the first node, prints the command for the second, and waits for it. On a terminal
 it asks for the settings that no option gives; otherwise they have their defaults. The command can be repeated.
@@ -80,11 +82,13 @@ then does not vote until any vote that it may have cast has expired.`,
       const name = values.node ?? hostname().split(".")[0] ?? "a1"
       mkdirSync(dirname(values.config), { recursive: true })
       createFileNow(values.config, exampleConfig(name, publicKey), 0o644)
+      noteChange()
       print(`${values.config}: example written; edit it, copy it to all nodes, then run this command again`)
       return exitStatus.failed
     }
     const config = readConfiguration(values.config)
     const self = findSelf(config, values.node)
+    noteNode(config, self)
     if (self.publicKey !== publicKey) {
       throw usageFailure(`${values.config}: node ${self.name} must have public_key = "${publicKey}"`)
     }
@@ -150,6 +154,7 @@ async function givenBy(word: string | undefined, values: InitValues): Promise<Gi
 async function beginCluster(given: Given, values: InitValues): Promise<number> {
   const name = values.node ?? hostname().split(".")[0] ?? "a1"
   const { config: configFile, key: keyFile, location, "witness-ca": authorityFile } = values
+  noteChange(!existsSync(configFile))
   const changed = existsSync(configFile)
     ? resumeCluster(given, configFile)
     : await createCluster(given, {
@@ -162,6 +167,7 @@ async function beginCluster(given: Given, values: InitValues): Promise<number> {
       })
   const config = readConfiguration(configFile)
   const self = findSelf(config, name)
+  noteNode(config, self)
   // Such a node may have voted, so a missing state directory must not be marked as fresh.
   if (config.nodes.length > 1) {
     print(`node ${self.name} of cluster ${config.name} is already set up; nothing has changed`)

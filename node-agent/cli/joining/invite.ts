@@ -6,8 +6,9 @@ import { urlAt } from "../../../protocol/configuration/change/change.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { invitePort } from "../../../protocol/configuration/ports.ts"
-import { err, ok, reasonOf } from "../../../protocol/result.ts"
+import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
+import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { type CodeKeys, readCode } from "../../host/joining/code.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
@@ -18,7 +19,9 @@ import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
+import { noteConfiguration } from "../config/apply.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { confirmed } from "../operator/action.ts"
 import { configOption, defaultPaths, nodeOption } from "../paths.ts"
@@ -36,6 +39,7 @@ export const inviteDefaults = { port: invitePort, minutes: 30 } as const
 
 export const invite = command("invite", {
   summary: "let one more node join this cluster",
+  changes: true,
   about: `Lets one more node join this cluster: prints the command to run there, and waits until the node has joined. The command
 contains a single-use token. The nodes authenticate each other with it, and the ring key is sent encrypted.
 
@@ -84,6 +88,11 @@ If an agent is running here, the node is added to the running cluster. Otherwise
       about:
         "with --replace: confirm that the lost machine is off; with --site: that a similar name is no typo",
     },
+    "token-file": {
+      value: "FILE",
+      about:
+        "for scripts: write the token to this file instead of printing it, and delete the file at the end",
+    },
     ...authorityOption,
     ...agentOption,
   },
@@ -96,6 +105,8 @@ If an agent is running here, the node is added to the running cluster. Otherwise
       throw usageFailure("--site cannot be used with --replace, because the node keeps its site")
     if (values.site === undefined && values.wan.length > 0)
       throw usageFailure("--wan can only be used with --site SITE")
+    if (code !== undefined && values["token-file"] !== undefined)
+      throw usageFailure("--token-file cannot be used with CODE")
     const config = readConfiguration(values.config)
     const self = findSelf(config, values.node)
     const similar = values.site === undefined ? undefined : similarSite(config, values.site)
@@ -116,6 +127,7 @@ If an agent is running here, the node is added to the running cluster. Otherwise
       minutes: values.minutes,
       changed: (next) => registerSaved(next, values.config),
       code: keys?.value,
+      tokenFile: values["token-file"],
       authorityFile: values["witness-ca"],
     })
   },
@@ -140,13 +152,14 @@ export interface Invite extends ClusterFiles {
   readonly wans?: readonly string[]
   /** The code of the machine to admit. Without it, a token is printed. */
   readonly code?: CodeKeys | undefined
+  readonly tokenFile?: string | undefined
   /** The witness's private CA, if it is not in the default file. */
   readonly authorityFile?: string | undefined
 }
 
 /** Resolves when a node has joined. */
 export async function admitOne(invite: Invite): Promise<number> {
-  const { self, port, minutes, code, replaced } = invite
+  const { self, port, minutes, code, replaced, tokenFile } = invite
   const options = (invite.wans ?? []).map((each) => ` --wan ${each}`)
   const [place, again] =
     replaced === undefined
@@ -177,6 +190,7 @@ export async function admitOne(invite: Invite): Promise<number> {
       cluster.close()
       entry?.close()
       joinServer.close()
+      if (tokenFile !== undefined && isWritten) removeQuietly(tokenFile)
       finish()
     }
     const host: Host = {
@@ -218,9 +232,13 @@ export async function admitOne(invite: Invite): Promise<number> {
           : admitted
       },
     }
+    let isWritten = false
     let entry: CodeEntry | undefined
     const joinServer = new JoinServer(host, (name) =>
       end(() => {
+        noteChange()
+        noteConfiguration(config)
+        noteFields({ joined: name })
         print(`${name} has joined`)
         for (const line of nextSteps(config, site)) print(line)
         resolve(exitStatus.done)
@@ -235,6 +253,12 @@ export async function admitOne(invite: Invite): Promise<number> {
         entry = new CodeEntry(joinServer, { host: wan.host, port })
         if (code !== undefined) return entry.admit(code)
         joinServer.know(tokenIdentity, secret)
+        if (tokenFile !== undefined) {
+          const written = writeTokenFile(tokenFile, token)
+          if (written.kind === "error") return end(() => reject(failure(written.error)))
+          isWritten = true
+          return print(`${tokenFile}: has the token for ${place}; waiting for up to ${minutes} minutes`)
+        }
         print(`\nrun this on ${place}, within ${minutes} minutes:\n\n  quorumbeat join ${token}\n`)
         if (canType()) print("or run `quorumbeat join` there, and enter the code that it shows here\n")
         print(`waiting for it; press Ctrl-C to cancel, and run \`${again}\` for another token`)
@@ -242,6 +266,18 @@ export async function admitOne(invite: Invite): Promise<number> {
       (cause) => end(() => reject(new CommandFailure(exitStatus.failed, `port ${port}: ${reasonOf(cause)}`))),
     )
   })
+}
+
+/** The file appears complete, and only when the token works. */
+function writeTokenFile(path: string, token: string): Result<undefined, string> {
+  try {
+    // A leftover file would keep its mode.
+    removeQuietly(`${path}.new`)
+    replaceFileNow(path, `${token}\n`, { mode: 0o600, survives: "nothing" })
+    return ok(undefined)
+  } catch (cause) {
+    return err(`${path}: ${reasonOf(cause)}`)
+  }
 }
 
 /** Fails early if the site cannot be added, and says what adding it does. */

@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync } from "node:fs"
 import { hostname } from "node:os"
 import { dirname, resolve } from "node:path"
+import { text as textFrom } from "node:stream/consumers"
 import packageJson from "../../../package.json" with { type: "json" }
 import { urlAt } from "../../../protocol/configuration/change/change.ts"
 import { siteId } from "../../../protocol/units.ts"
@@ -18,14 +19,15 @@ import { type Invitation, readToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
-import { findSelf, nodeOfHost } from "../config/this-node.ts"
+import { findSelf, nodeOfHost, readConfiguration } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { defaultPaths } from "../paths.ts"
 import { authorityFile, storeAuthority, trustAuthority, trustCertificates } from "../witness/authority.ts"
 import { nodeFile, saveWitness } from "../witness/saved.ts"
 import { beInvited } from "./be-invited.ts"
-import { prepareNodeKey, prepareState } from "./node-files.ts"
+import { noteNode, prepareNodeKey, prepareState } from "./node-files.ts"
 import { failure, testedAddresses, valueFrom } from "./reachability.ts"
 import { nextSteps } from "./site-checks.ts"
 
@@ -36,7 +38,9 @@ const clockBehindMax = 60_000
 
 export const join = command("join", {
   summary: "join this machine to a cluster",
-  about: `Joins this machine to the cluster that invited it. \`quorumbeat invite\` on a node of the cluster prints the token.
+  changes: true,
+  about: `Joins this machine to the cluster that invited it. \`quorumbeat invite\` on a node of the cluster prints the token. With - as
+TOKEN, it is read from standard input.
 
 Without TOKEN, the command shows a code to type on a node of the cluster, and finds that node on the local network. Until
 then, \`quorumbeat discover\` finds this machine.
@@ -71,11 +75,15 @@ The witness's private CA and the cluster's credential are copied from the inviti
     },
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
     "ignore-witness": { about: "join even if only this machine cannot reach the witness" },
+    ensure: { about: "succeed, and change nothing, if this machine has already joined the token's cluster" },
+    code: { about: "without TOKEN: show a code and wait, even without a terminal" },
     "show-name": { about: "without TOKEN: let `quorumbeat discover` show the name of this machine" },
   },
   exitStatus: "0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 usage error.",
-  async run({ words: [token], values }) {
-    const invitation = token === undefined ? undefined : invitationOf(token)
+  async run({ words: [word], values }) {
+    const token = word === "-" ? (await textFrom(process.stdin)).trim() : word
+    if (values.ensure && hasJoined(token, values)) return exitStatus.done
+    const invitation = token ? invitationOf(token) : undefined
     const stateFile = resolve(values["state-dir"], stateFileName)
     const ringKeys = ["", ...ringKeyCompanions.map((name) => `.${name}`)].map(
       (end) => `${values["ring-key"]}${end}`,
@@ -83,6 +91,11 @@ The witness's private CA and the cluster's credential are copied from the inviti
     const oldFiles = [values.config, ...ringKeys, stateFile]
     // The configuration is written last. Other files may be from an interrupted join, as the key shows.
     if (existsSync(values.config) || !existsSync(values.key)) refuseOldFiles(oldFiles)
+    const isWatched = process.stdin.isTTY || process.stdout.isTTY || values.code || values["show-name"]
+    if (invitation === undefined && (token === "" || !isWatched))
+      throw usageFailure(
+        "TOKEN is missing or empty; `quorumbeat invite` prints one. To wait with a code instead, use --code",
+      )
     // An unusable file is reported before anything changes.
     if (existsSync(values["witness-ca"])) authorityFile(values["witness-ca"])
     const name = values.node ?? hostname().split(".")[0] ?? ""
@@ -122,6 +135,8 @@ The witness's private CA and the cluster's credential are copied from the inviti
       await prepareState(values["state-dir"], config, findSelf(config, name), !admission.isNew)
     mkdirSync(dirname(values.config), { recursive: true })
     replaceFileNow(values.config, admission.configuration, { mode: 0o644, survives: "replacement" })
+    noteChange()
+    noteNode(config, findSelf(config, name))
     print(`${values.config}, ${values["ring-key"]}: written`)
     await caller.joined(name)
     // A node before 0.3.0 names the witness only in the configuration.
@@ -143,6 +158,24 @@ The witness's private CA and the cluster's credential are copied from the inviti
     return exitStatus.done
   },
 })
+
+/** The token may have expired or be missing, because a cluster does not invite its own nodes. */
+function hasJoined(
+  token: string | undefined,
+  values: { readonly config: string; readonly key: string; readonly node: string | undefined },
+): boolean {
+  if (!existsSync(values.config)) return false
+  const config = readConfiguration(values.config)
+  const self = findSelf(config, values.node)
+  const read = token ? readToken(token) : undefined
+  if (read?.kind === "error") throw usageFailure(read.error)
+  if ((read?.value.cluster ?? config.name) !== config.name) return false
+  if (fileWithKey(values.key, self.publicKey) === undefined) return false
+  noteChange(false)
+  noteNode(config, self)
+  print(`${self.name} is already a node of cluster ${config.name}; nothing has changed`)
+  return true
+}
 
 /** With a previous node's state, this node would inherit its votes or fail to start. */
 function refuseOldFiles(paths: readonly string[]): void {

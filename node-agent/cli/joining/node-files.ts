@@ -7,17 +7,29 @@ import { readRingKeys } from "../../host/files/ring-keys.ts"
 import { freshState, replaceState, stateFileName } from "../../host/files/state.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange, noteFields } from "../command-line/outcome.ts"
+import { noteConfiguration } from "../config/apply.ts"
+
+/** For `--json`. */
+export function noteNode(config: ClusterConfig, { name, publicKey }: NodeConfig): void {
+  noteConfiguration(config)
+  noteFields({ node: name, public_key: publicKey })
+}
 
 export function prepareNodeKey(path: string): string {
   if (existsSync(path)) {
     const key = readNodeKey(path)
     if (key.kind === "error") throw usageFailure(key.error)
+    noteChange(false)
+    noteFields({ public_key: key.value.publicKey })
     print(`${path}: this node's public key is ${key.value.publicKey}`)
     return key.value.publicKey
   }
   mkdirSync(dirname(path), { recursive: true })
   const made = createNodeKey(path)
   if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
+  noteChange()
+  noteFields({ public_key: made.value })
   print(`${path}: created; this node's public key is ${made.value}`)
   return made.value
 }
@@ -36,6 +48,7 @@ export function prepareRingKey(path: string, isWanted: boolean, isSent = false):
   mkdirSync(dirname(path), { recursive: true })
   const made = createRingKey(path, 1)
   if (made.kind === "error") throw new CommandFailure(exitStatus.failed, made.error)
+  noteChange()
   print(`${path}: created${isSent ? "" : "; copy it to all other nodes over a secure channel"}`)
   return true
 }
@@ -56,5 +69,6 @@ export async function prepareState(
   // A running cluster has ordered the file, so the node must not treat it as an edit (SPEC LC6.3).
   const origin = isRunning ? { configurationForgot: true } : {}
   await replaceState(directory, { ...freshState(config, self, wallNow()), ...origin })
+  noteChange()
   print(`${path}: written, marked as fresh`)
 }

@@ -42,7 +42,7 @@ export function coreAction<const Described extends Options, const Names extends 
   return action({
     ...text,
     options: { ...options, ...common } as Described & typeof agentOption,
-    json: "document",
+    changes: true,
     async run({ words, values, show }) {
       const { "runtime-dir": directory, yes } = values as CommonValues
       const command = await commandOf(
@@ -71,6 +71,7 @@ export function agentAction<const Names extends readonly string[] = []>(
   return action({
     ...text,
     options: { ...(risk && confirmation), ...agentOption },
+    changes: true,
     async run({ words, values }) {
       if (risk !== undefined && !values.yes) await confirmed(risk(words))
       return run(words, values["runtime-dir"])

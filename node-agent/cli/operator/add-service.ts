@@ -7,7 +7,8 @@ import { readEditedText } from "../../host/files/toml-file.ts"
 import { agentOption } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
-import { applyText } from "../config/apply.ts"
+import { noteChange } from "../command-line/outcome.ts"
+import { applyText, noteConfiguration } from "../config/apply.ts"
 import { type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
@@ -49,6 +50,7 @@ type Asked = Values<typeof options>
 
 export const addService = action({
   summary: "add a virtual IP, a systemd unit or PostgreSQL to the running cluster",
+  changes: true,
   about: `Adds a service to the running cluster, after checking that every node can run it. If its units write nothing that
 another node uses, a lost node's virtual IP is blocked in its own kernel (the gate). Otherwise a watchdog resets a node
 that cannot stop them, unless every node has a fence device. Repeating the command changes nothing.
@@ -110,6 +112,8 @@ async function add(name: string, asked: Asked): Promise<number> {
     await applyText(change, { yes: true, confirm })
   } else {
     print(`service ${name} already exists with these settings`)
+    noteChange(false)
+    noteConfiguration(active)
     await confirm()
   }
   if (disables) await disableAtBoot(enabled, runtimeDirectory)

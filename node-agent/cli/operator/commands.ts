@@ -83,6 +83,7 @@ sync before the next. A PostgreSQL primary restarts in place. Any other primary 
     }),
     reinit: action({
       summary: "delete the PostgreSQL replica on NODE, and copy it from the primary again",
+      changes: true,
       words: ["SERVICE", "NODE"],
       options: { ...confirmation, ...agentOption },
       examples: ["service reinit accounts a2"],
@@ -169,6 +170,7 @@ export const ticket = command("ticket", {
     }),
     extend: action({
       summary: "let SITE take over the services of the ticket",
+      changes: true,
       about: `Adds a site to those that may hold the ticket. Run it at the site that holds the ticket, while all sites are up. The
 ticket's services stop for a few seconds, so the command shows the change and asks first.`,
       words: ["TICKET", "SITE"],

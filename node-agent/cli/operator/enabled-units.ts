@@ -4,6 +4,7 @@ import { ok, reasonOf } from "../../../protocol/result.ts"
 import { disableUnit } from "../../resources/systemd/driver.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import type { NodeFindings } from "../config/preview/preflight.ts"
 import { onTerminal } from "../interruption.ts"
 import { askNode } from "../questions.ts"
@@ -67,6 +68,7 @@ export async function disableAtBoot(
       exitStatus.failed,
       `the service was added, but ${failures.join("; ")}. Repeat the command, or run systemctl disable there`,
     )
+  noteChange()
   print(`disabled at boot: ${listed(enabled)}`)
 }
 

@@ -5,6 +5,7 @@ import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
 import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { action } from "../command-line/description.ts"
+import { noteFields } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { defaultPaths } from "../paths.ts"
 import { agentAction, coreAction } from "./action.ts"
@@ -72,6 +73,7 @@ async function rotate(_words: readonly string[], runtimeDirectory: string): Prom
       shown = text
       changedAt = performance.now()
     }
+    noteFields({ key: status.key })
     if (status.step === "settled") return exitStatus.done
     if (performance.now() - changedAt > timeout)
       throw new CommandFailure(

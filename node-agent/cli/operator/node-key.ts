@@ -13,6 +13,7 @@ import { replaceFileNow } from "../../host/files/replace.ts"
 import { decodeText } from "../../host/files/text.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
+import { noteFields } from "../command-line/outcome.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
 import { defaultPaths } from "../paths.ts"
 import { applyFile, refuseUnfinished } from "./services.ts"
@@ -45,6 +46,7 @@ export async function rotateNodeKey(
     print(`${previous}: the old key, which is still in use; run the command again to continue`)
     throw cause
   }
+  noteFields({ public_key: publicKey })
   for (const spare of [previous, next]) rmSync(spare, { force: true })
   return exitStatus.done
 }

@@ -3,6 +3,7 @@ import { serviceName } from "../../../protocol/units.ts"
 import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
 import { commandAgent, fetchConfiguration } from "../agent-client.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { confirmed } from "./action.ts"
 import { failure, type Instances, type Replica, replicaOn, type Service } from "./instances.ts"
 
@@ -40,6 +41,7 @@ export async function restartInstances(instances: Instances, only: string | unde
   const restart = async (node: string): Promise<Service> => {
     const current = (await instances.running()).primary
     print(`${node}: restarting the ${node === current ? "primary" : "replica"}`)
+    noteChange()
     if (node === current && !hasOperations) await switchOver(instances, node)
     else await instances.run(node, "restart")
     return await untilBack(instances, before, node)

@@ -2,6 +2,7 @@
 
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
+import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { withWitnessKey } from "../config/text/cluster-text.ts"
 import { witnessKeysOf } from "../config/witness-key.ts"
 import { applyFile, refuseUnfinished } from "./services.ts"
@@ -19,6 +20,8 @@ export async function rotateWitnessKey(_words: readonly string[], runtimeDirecto
       `the witness has only the key ${previous}, which this cluster already uses. Generate a new one with \`quorumbeat keygen --witness FILE\`. ` +
         "On Cloudflare, run `quorumbeat witness deploy --next-key FILE`; start a self-hosted witness with --next-key FILE",
     )
+  noteChange(next !== previous)
+  noteFields({ public_key: next })
   if (next !== previous) {
     const text = await fetchConfigurationText(runtimeDirectory)
     await applyFile(withWitnessKey(text, next, active.version + 1), runtimeDirectory)

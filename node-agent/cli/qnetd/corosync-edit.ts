@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { absentNodes, type CorosyncFile, quorumFlags } from "./corosync-file.ts"
 import { failure } from "./failure.ts"
@@ -32,6 +33,7 @@ export async function editCorosync(
     const changed = change(before)
     if (changed.kind === "error") throw failure(`${path}: ${changed.error}`)
     if (changed.value !== before) write(path, changed.value)
+    noteChange(changed.value !== before)
     return changed.value !== before
   } finally {
     if (isProxmox) rmdirSync(proxmoxLock)

@@ -1,4 +1,5 @@
 /** `quorumbeat qnetd install`: stores a cluster's token on this node, starts the services, and posts once. */
+import { isSameData } from "../../../protocol/canonical.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { pathAdvice } from "../../host/witness/path-advice.ts"
 import { witnessKey } from "../../qnetd/host/corosync-conf.ts"
@@ -6,6 +7,7 @@ import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { type Enrolment, readEnrolments, readToken, writeEnrolment } from "../../qnetd/host/enrolment.ts"
 import { type TrialPost, trialPost } from "../../qnetd/host/trial-post.ts"
 import { exitStatus, print, usageFailure, warn } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { authorityFile, trustAuthority } from "../witness/authority.ts"
 import { corosyncFileOf, ownNodeId, runningValues } from "./corosync-file.ts"
@@ -77,6 +79,7 @@ export function storeEnrolment(
   )
   checkWitness(path, enrolment, previous)
   checkReloaded(enrolment)
+  noteChange(!isSameData(previous, enrolment))
   return { file: needed(writeEnrolment(directory, enrolment, previous)), previous }
 }
 

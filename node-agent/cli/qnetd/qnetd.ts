@@ -92,12 +92,14 @@ const device = action({
   actions: {
     add: action({
       summary: "add the quorum device",
+      changes: true,
       options: { ...algorithmOption, ...fileOptions },
       ignoresOtherOptions: true,
       run: ({ values }) => addDevice(values, values.algorithm ?? "ffsplit"),
     }),
     update: action({
       summary: "record this node's witness, and replace the corosync-qnetd port and the 2nodelms algorithm",
+      changes: true,
       options: {
         replace: { about: "replace a different witness with this node's" },
         ...fileOptions,
@@ -107,6 +109,7 @@ const device = action({
     }),
     remove: action({
       summary: "remove the quorum device, and stop its services on all nodes over root SSH",
+      changes: true,
       options: { ...sshOption, ...fileOptions },
       ignoresOtherOptions: true,
       run: ({ values }) => removeDevice(values),
@@ -128,6 +131,7 @@ client certificates, put their CA there as client-ca.pem.`,
   actions: {
     setup: action({
       summary: "give the cluster the witness's vote; run it on one node while all are online",
+      changes: true,
       about: `Checks Corosync's options and votes, registers the cluster, and reaches the other nodes as root over SSH. Each
 node posts to the witness once, and checks its route and name servers. The quorum device is added last.
 
@@ -140,6 +144,7 @@ the saved witness, and with - it reads the invitation from standard input.`,
     }),
     register: action({
       summary: "register a Corosync cluster with the witness",
+      changes: true,
       about:
         "Registers the cluster with the witness. Run it on one node. Prints the next commands, and a token for the other nodes.",
       options: {
@@ -156,6 +161,7 @@ the saved witness, and with - it reads the invitation from standard input.`,
     device,
     install: action({
       summary: "store the settings from the token, start the service and post once; run it on every node",
+      changes: true,
       notes: "With - as TOKEN, the token is read from standard input.",
       words: ["TOKEN"],
       options: fileOptions,

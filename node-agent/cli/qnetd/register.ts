@@ -13,6 +13,7 @@ import {
 } from "../../qnetd/host/enrolment.ts"
 import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
+import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { readCredential } from "../witness/client.ts"
 import { corosyncFileOf } from "./corosync-file.ts"
@@ -37,6 +38,7 @@ export async function register(values: RegisterValues): Promise<number> {
   const corosync = read.value
   const { name, replace = false, "config-dir": directory } = values
   const enrolment = await registerHere({ url, credential }, { path, corosync, directory, name, replace })
+  noteFields({ cluster: enrolment.cluster, witness: enrolment.witness, token: writeToken(enrolment) })
   const names = corosync.nodes.map(({ name }) => name).join(", ")
   print(`registered cluster ${enrolment.cluster} with the nodes ${names}; the witness's id is ${enrolment.witness}
 ${deviceStep(corosync, enrolment)}
@@ -80,6 +82,8 @@ export async function registerHere(
   const enrolment = needed(await registerCorosync({ api, corosync, version, current, secret }))
   needed(writeEnrolment(directory, enrolment, previous))
   forgetPendingSecret(directory, corosync.cluster)
+  // Each registration has a new version.
+  noteChange()
   return enrolment
 }
 

@@ -4,6 +4,7 @@ import { lockRehearsal } from "../../host/control/api/rehearsal.ts"
 import type { NodeReport } from "../../host/control/history/answers.ts"
 import { agentOption, fetchConfiguration, fetchStatus, OlderAgent } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { uninterrupted } from "../interruption.ts"
 import { askNode } from "../questions.ts"
@@ -43,7 +44,7 @@ your preferences, also when it is interrupted.`,
     },
     ...agentOption,
   },
-  json: "document",
+  changes: true,
   examples: ["rehearse", "rehearse web --yes"],
   notes: gapMeaning,
   exitStatus: `0 the rehearsal passed, or could begin; 1 it was refused or found a problem; 2 usage error; 3 agent unreachable;
@@ -65,6 +66,7 @@ your preferences, also when it is interrupted.`,
               carryOut(survey, report, say, { runtimeDirectory, hold: values.hold * 1_000, signal }),
             )
           : exitStatus[report.outcome === "planned" ? "done" : "failed"]
+      noteChange(yes && report.outcome !== "refused")
       show(report, () => closingLines(report))
       return status
     } finally {

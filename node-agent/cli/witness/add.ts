@@ -5,7 +5,8 @@ import { registerCluster } from "../../host/witness/registration.ts"
 import { agentOption } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, succeeded } from "../command.ts"
 import { action } from "../command-line/description.ts"
-import { applyText } from "../config/apply.ts"
+import { noteChange } from "../command-line/outcome.ts"
+import { applyText, noteConfiguration } from "../config/apply.ts"
 import { withWitness } from "../config/text/cluster-text.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { configOption } from "../paths.ts"
@@ -16,6 +17,7 @@ import { isSameUrl, nodeFile, saveWitness } from "./saved.ts"
 
 export const add = action({
   summary: "add the witness of an invitation to this running cluster",
+  changes: true,
   about: `Shows the change that adds the witness and removes the tie-breakers. With --yes, registers the cluster, saves its
 credential on this node and applies the change. Services keep running.`,
   words: ["INVITATION"],
@@ -39,6 +41,8 @@ credential on this node and applies the change. Services keep running.`,
           exitStatus.failed,
           `cluster ${active.name} has another witness, ${active.witness.url}; first apply a file without [witness]`,
         )
+      noteChange(false)
+      noteConfiguration(active)
       print(
         `cluster ${active.name} already has this witness; \`quorumbeat witness login INVITATION\` saves a credential`,
       )

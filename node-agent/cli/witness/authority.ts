@@ -6,6 +6,8 @@ import { readAuthorities } from "../../host/files/authorities.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 import { print, usageFailure } from "../command.ts"
 import type { Options } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
+import { hasText } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 
 export const authorityOption = {
@@ -49,6 +51,7 @@ export function authorityText(file: string | undefined): string | undefined {
 /** Writes the CA file that the agent and the commands read. */
 export function storeAuthority(text: string, path: string = defaultPaths.witnessAuthority): void {
   mkdirSync(dirname(path), { recursive: true })
+  noteChange(!hasText(path, text))
   replaceFileNow(path, text, { mode: 0o644, survives: "replacement" })
   print(`${path}: written`)
 }

@@ -3,6 +3,7 @@ import { callWitness } from "../../host/witness/api.ts"
 import { credentialId, requestInvitation } from "../../host/witness/invitation.ts"
 import { exitStatus, succeeded } from "../command.ts"
 import { action } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
 import { aligned } from "../table.ts"
 import { timeText } from "../time.ts"
 import { accessOptions, findOperator } from "./client.ts"
@@ -31,7 +32,7 @@ and also if the cluster exists.`,
       },
       ...accessOptions,
     },
-    json: "document",
+    changes: true,
     examples: ["witness invite", "witness invite office"],
     async run({ words: [cluster], values, show, isJson }) {
       const operator = withPublicUrl(findOperator(values), values["public-url"])
@@ -72,11 +73,13 @@ and also if the cluster exists.`,
     words: ["INVITATION"],
     notes: `${invitationNote} Here it may also be the invitation's id.`,
     options: accessOptions,
-    json: "document",
+    changes: true,
     async run({ words: [word], values, show }) {
       const id = /^[0-9a-f]{8}$/.test(word) ? word : credentialId((await readInvitation(word)).credential)
       const call = { method: "DELETE", path: `/v1/invitations/${id}` } as const
-      show(succeeded(await callWitness(findOperator(values), call)), () => `invitation ${id} is revoked`)
+      const answer = succeeded(await callWitness(findOperator(values), call))
+      noteChange(Object(answer).changed !== false)
+      show(answer, () => `invitation ${id} is revoked`)
       return exitStatus.done
     },
   }),

@@ -4,6 +4,7 @@ import { callWitness } from "../../host/witness/api.ts"
 import { acceptInvitation, type Invitation } from "../../host/witness/invitation.ts"
 import { exitStatus, print, succeeded, usageFailure } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
+import { noteFields } from "../command-line/outcome.ts"
 import { configOption } from "../paths.ts"
 import { authorityOption, trustAuthority } from "./authority.ts"
 import { clusterHere, readCredential } from "./client.ts"
@@ -35,6 +36,7 @@ const options = {
 export const loginActions = {
   login: action({
     summary: "save an invitation or a credential, so that commands on this computer need no options",
+    changes: true,
     about: `Checks an invitation or a credential with its witness, and saves it in ~/.config/quorumbeat. On a node, the credential of
 its own cluster is saved next to cluster.toml instead, and \`quorumbeat join\` passes it on to new nodes.`,
     words: ["[INVITATION]"],
@@ -60,6 +62,7 @@ its own cluster is saved next to cluster.toml instead, and \`quorumbeat join\` p
           ? "the cluster that this invitation will create"
           : `cluster ${witness.cluster}`
       const file = saveWitness(witness, fileFor(witness, values.config))
+      noteFields({ file, url: witness.url, cluster: witness.cluster })
       print(
         `${file}: saved the credential for ${isOperator(witness) ? "all clusters" : opens} at ${witness.url}`,
       )
@@ -68,6 +71,7 @@ its own cluster is saved next to cluster.toml instead, and \`quorumbeat join\` p
   }),
   logout: action({
     summary: "delete this user's saved credentials for a witness. They stay valid",
+    changes: true,
     words: ["URL"],
     options: { cluster: { value: "NAME", about: "only the credential of this cluster" } },
     run({ words: [url], values: { cluster } }) {

@@ -13,6 +13,8 @@ import { replaceFileNow } from "../../host/files/replace.ts"
 import { credentialId } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { noteChange } from "../command-line/outcome.ts"
+import { hasText } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { readOwnWitness } from "./own.ts"
 
@@ -121,6 +123,7 @@ export function writeSaved(all: readonly SavedWitness[], file: string): void {
     // A leftover file would keep its mode.
     rmSync(`${file}.new`, { force: true })
     const text = `${JSON.stringify({ witnesses }, undefined, 2)}\n`
+    noteChange(!hasText(file, text))
     replaceFileNow(file, text, { mode: 0o600, survives: "replacement" })
   } catch (cause) {
     throw new CommandFailure(exitStatus.failed, `${file}: cannot be written: ${reasonOf(cause)}`)

@@ -2,11 +2,18 @@
 
 import type { WitnessApi } from "../../host/witness/api.ts"
 import { fetchKeyUse } from "../../host/witness/keys.ts"
-import { moveCluster, registerCluster } from "../../host/witness/registration.ts"
+import {
+  fetchRegistered,
+  isSuccessor,
+  moveCluster,
+  registerCluster,
+} from "../../host/witness/registration.ts"
 import { putRules, readRulesFile, withFileName } from "../alerts/rules-file.ts"
 import { CommandFailure, exitStatus, print, succeeded } from "../command.ts"
-import { action, type Options, type Values } from "../command-line/description.ts"
+import { action, type Options, type Show, type Values } from "../command-line/description.ts"
+import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
+import { noteConfiguration } from "../config/apply.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { coreAction } from "../operator/action.ts"
 import { add } from "./add.ts"
@@ -31,6 +38,7 @@ const moveOptions = { ...witnessOptions, ...placeOptions } as const satisfies Op
 const registerOptions = {
   ...accessOptions,
   ...placeOptions,
+  ensure: { about: "succeed if the witness already has a later version, as after a live change" },
   alerts: { value: "FILE", about: "also replace the alert rules, as `quorumbeat alerts apply FILE` does" },
 } as const satisfies Options
 
@@ -48,18 +56,20 @@ export const witness = command("witness", {
     add,
     register: action({
       summary: "register a new or changed cluster with the witness",
+      changes: true,
       options: registerOptions,
       examples: [
         "witness register",
         "witness register --config new.toml --credential-file operator.credential",
       ],
-      run: ({ values }) => register(values),
+      run: ({ values, isJson }) => register(values, isJson),
     }),
     move: action({
       summary:
         "recreate the witness of the cluster in another region, with all its data and without downtime",
+      changes: true,
       options: moveOptions,
-      run: ({ values }) => move(values),
+      run: ({ values, show }) => move(values, show),
     }),
     "key-status": action({
       summary: "show which clusters still need the old key of the witness, during a key rotation",
@@ -83,24 +93,34 @@ export const witness = command("witness", {
   },
 })
 
-async function register(values: Values<typeof registerOptions>): Promise<number> {
+async function register(values: Values<typeof registerOptions>, isJson: boolean): Promise<number> {
   const place = { location: values.location, jurisdiction: values.jurisdiction }
   const config = readConfiguration(values.config)
   const api = await findWitness(config, values)
   const rules =
     values.alerts === undefined ? undefined : { path: values.alerts, text: readRulesFile(values.alerts) }
+  const before = isJson || values.ensure ? await fetchRegistered(api) : undefined
+  if (values.ensure && before !== undefined && isSuccessor(before, config)) {
+    if (rules !== undefined) await applyRules(api, rules)
+    noteChange(false)
+    noteFields({ cluster: config.name, version: before.version, checksum: before.checksum })
+    print(`the witness already has version ${before.version} of cluster ${config.name}`)
+    return exitStatus.done
+  }
   const answer = succeeded(await registerCluster(api, config, place))
+  noteChange(before?.checksum !== config.checksum)
+  noteConfiguration(config)
   if (rules !== undefined) await applyRules(api, rules)
   print(answer)
   warnOfPlace(answer, place)
   return exitStatus.done
 }
 
-async function move(values: Values<typeof moveOptions>): Promise<number> {
+async function move(values: Values<typeof moveOptions>, show: Show): Promise<number> {
   const place = { location: values.location, jurisdiction: values.jurisdiction }
   const moved = await moveCluster(await findWitnessHere(values), place)
   if (moved.kind === "error") throw new CommandFailure(exitStatus.failed, moved.error)
-  print(JSON.stringify(moved.value))
+  show(moved.value, () => JSON.stringify(moved.value))
   return exitStatus.done
 }
 

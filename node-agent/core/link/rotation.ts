@@ -93,7 +93,11 @@ export function beginRotation(step: LinksStep, request: number): void {
       ),
     )
   if (keys.kind !== "settled" || isChanging)
-    return answer(step, request, { kind: "done", message: "a ring key rotation is already in progress" })
+    return answer(step, request, {
+      kind: "done",
+      message: "a ring key rotation is already in progress",
+      isUnchanged: true,
+    })
   update(node, { request })
   change(step, { kind: "create" })
 }
@@ -120,7 +124,11 @@ export function leaveOut(step: LinksStep, request: number, id: NodeId): void {
       refused("still-here", `${name} is reachable and will get the new key automatically`),
     )
   update(node, { leftOut: union(leftOut, [id]), nextTelling: now })
-  answer(step, request, { kind: "done", message: `the ring key rotation will not wait for ${name}` })
+  answer(step, request, {
+    kind: "done",
+    message: `the ring key rotation will not wait for ${name}`,
+    ...(leftOut.includes(id) && { isUnchanged: true }),
+  })
 }
 
 function isReachable({ links }: LinksState, id: NodeId, now: Instant): boolean {

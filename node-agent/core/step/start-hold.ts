@@ -34,7 +34,11 @@ export function holdText({ kind, detail }: StartHold): string {
 export function adoptMachine({ node, effects }: Step<StepState>, request: number): void {
   if (node.startHold?.kind === "other-machine") effects.push({ kind: "adopt-machine", request })
   else {
-    const result = { kind: "done", message: "the state already belongs to this machine" } as const
+    const result = {
+      kind: "done",
+      message: "the state already belongs to this machine",
+      isUnchanged: true,
+    } as const
     effects.push({ kind: "answer-operator", request, result })
   }
 }

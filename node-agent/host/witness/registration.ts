@@ -36,6 +36,29 @@ export async function putRegistration(
   return isOk ? ok(text.trim()) : err(`${target}: refused: ${refusalOf(status, text)}`)
 }
 
+const registeredSchema = v.object({
+  configuration: v.object({
+    version: v.number(),
+    checksum: v.string(),
+    nodes: v.array(v.object({ public_key: v.optional(v.string()) })),
+  }),
+})
+
+type Registered = v.InferOutput<typeof registeredSchema>["configuration"]
+
+/** Undefined if the witness does not have the cluster, or does not answer. */
+export async function fetchRegistered(access: WitnessAccess): Promise<Registered | undefined> {
+  const answer = await callWitness(access, { method: "GET", path: "" })
+  const known = v.safeParse(registeredSchema, answer.kind === "ok" ? answer.value : undefined)
+  return known.success ? known.output.configuration : undefined
+}
+
+/** A later version of the same cluster. Another cluster of that name shares no node key. */
+export function isSuccessor({ version, nodes }: Registered, config: ClusterConfig): boolean {
+  const isKnown = (key: string | undefined): boolean => config.nodes.some((node) => node.publicKey === key)
+  return version > config.version && nodes.some(({ public_key: key }) => isKnown(key))
+}
+
 export function moveCluster(api: WitnessApi, place: RequestedPlace): Promise<Result<unknown, string>> {
   return callWitness(api, { method: "POST", path: `/move${queryOf(place)}` })
 }

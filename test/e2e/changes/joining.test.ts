@@ -39,7 +39,7 @@ const startAgent = "quorumbeat agent >agent.log 2>&1 &"
 
 /** Runs `quorumbeat join` without a token in the background, and returns the code that it shows. */
 async function codeOn(name: MachineName, options = ""): Promise<string> {
-  await machines.must(name, `quorumbeat join ${options} >join.log 2>&1 &`)
+  await machines.must(name, `quorumbeat join --code ${options} >join.log 2>&1 &`)
   return waitFor({ what: `a code on ${name}`, limit: 20_000, interval: 100 }, async () => {
     const { output } = await machines.on(name, "cat join.log")
     return /quorumbeat invite ([a-z0-9-]{24})/.exec(output)?.[1]

@@ -190,6 +190,7 @@ const TakenRules = v.strictObject({
   receivers: v.array(v.strictObject({ name: text, kind: text })),
   routes: count,
   stored: v.boolean(),
+  changed: v.boolean(),
   warnings,
 })
 
@@ -263,7 +264,7 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
     credential: v.pipe(text, v.description("The secret, which is never shown again")),
   }),
   listInvitations: v.strictObject({ invitations: v.array(v.strictObject(invitationEntries)) }),
-  revokeInvitation: v.strictObject({ revoked: text, cluster: v.optional(text) }),
+  revokeInvitation: v.strictObject({ revoked: text, cluster: v.optional(text), changed: v.boolean() }),
   postSummaries: v.strictObject({ replies: v.array(PostedReply) }),
   getCluster: Cluster,
   getMetrics: text,

@@ -26,7 +26,11 @@ describe.each(commands.flatMap(([, each]) => entriesOf(each)))("$path", ({ path,
   }
 
   it("has options that do not clash, with defaults that it would accept", () => {
-    const builtIn = ["--help", "-h", ...(description.json === undefined ? [] : ["--json"])]
+    const builtIn = [
+      "--help",
+      "-h",
+      ...(description.json === undefined && !description.changes ? [] : ["--json"]),
+    ]
     const own = Object.entries(description.options ?? {})
     const spellings = [
       ...builtIn,

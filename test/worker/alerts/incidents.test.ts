@@ -341,6 +341,7 @@ it("rules and silences that never match are stored with a warning", async () => 
   const answer = await cluster.rules(`${receiver}[[route]]\nreceivers = ["nt"]\nmatch = ['site="c"']\n`)
   expect(JSON.parse(answer)).toMatchObject({
     stored: true,
+    changed: true,
     warnings: [
       expect.stringContaining("ntfy.sh rate-limits"),
       expect.stringContaining('there is no site "c"'),

@@ -6,6 +6,7 @@ import { millis } from "../../../../protocol/units.ts"
 import { type Answer, ask } from "../../../host/programs/query.ts"
 import type { CorosyncConfiguration, CorosyncNode } from "../../../qnetd/host/corosync-conf.ts"
 import { CommandFailure, exitStatus } from "../../command.ts"
+import { noteChange } from "../../command-line/outcome.ts"
 import { ownNodeId } from "../corosync-file.ts"
 import { failure } from "../failure.ts"
 import { textOf } from "../route.ts"
@@ -39,6 +40,7 @@ export class ClusterNode {
       const answer = this.isLocal ? await runStep(this.#target, request) : await this.#overSsh(request)
       const parsed = v.safeParse(answerSchemas[request.step], answer)
       if (!parsed.success) throw failure("unexpected answer; install the same version on all nodes")
+      if (!this.isLocal) noteChange(Object(answer).changed !== false)
       // The schema was chosen by the same step.
       return parsed.output as StepAnswer<Request["step"]>
     } catch (cause) {

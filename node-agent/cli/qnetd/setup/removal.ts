@@ -1,6 +1,7 @@
 /** Removes the quorum device from all nodes of a running cluster. It can be interrupted and repeated. */
 import type { CorosyncConfiguration } from "../../../qnetd/host/corosync-conf.ts"
 import { CommandFailure, print, warn } from "../../command.ts"
+import { noteChange } from "../../command-line/outcome.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { reloadCorosync } from "../corosync-edit.ts"
 import { failure } from "../failure.ts"
@@ -28,6 +29,7 @@ export async function removeEverywhere(
     // As in `pvecm`, a last reload makes all nodes exchange their state without the device.
     reloadCorosync()
   })
+  noteChange()
   print(`quorum device removed, and its services stopped on ${nodes.map(({ name }) => name).join(", ")}`)
   return true
 }

@@ -7,6 +7,7 @@ import { fetchReach, type Invitation, parseInvitation } from "../../../host/witn
 import type { CorosyncConfiguration, DeviceSection } from "../../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/enrolment.ts"
 import { exitStatus, print, usageFailure, warn } from "../../command.ts"
+import { noteFields } from "../../command-line/outcome.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { defaultPaths } from "../../paths.ts"
 import { authorityText, trustAuthority } from "../../witness/authority.ts"
@@ -55,7 +56,9 @@ export async function setup(word: string | undefined, values: SetupValues): Prom
   const warnings = await postFromEach(checked, enrolment, authorityText(values["witness-ca"]))
 
   const { witness } = enrolment
+  noteFields({ cluster: enrolment.cluster, witness, warnings })
   if (values["no-ssh"]) {
+    noteFields({ token: writeToken(enrolment) })
     if (corosync.device !== undefined) for (const node of nodes) await node.run({ step: "start", witness })
     print(manualSteps(corosync, enrolment, algorithm, isProxmox))
     return exitStatus.done

@@ -17,6 +17,7 @@ import { timeoutFindings } from "../../../qnetd/host/device-settings.ts"
 import { type Enrolment, enrolmentSchema, readEnrolments } from "../../../qnetd/host/enrolment.ts"
 import type { ClusterReport } from "../../../qnetd/host/report.ts"
 import { CommandFailure, exitStatus, printJson, usageFailure } from "../../command.ts"
+import { isChangeNoted } from "../../command-line/outcome.ts"
 import { readInput } from "../../input.ts"
 import { defaultPaths } from "../../paths.ts"
 import { storeAuthority } from "../../witness/authority.ts"
@@ -80,7 +81,8 @@ export async function answerStep(): Promise<number> {
   const schema = v.pipe(v.string(), v.parseJson(), v.object({ target: targetSchema, request: requestSchema }))
   const parsed = v.safeParse(schema, input)
   if (!parsed.success) throw usageFailure("expected a request of `quorumbeat qnetd setup` on standard input")
-  printJson(await runStep(parsed.output.target, parsed.output.request))
+  const answer = await runStep(parsed.output.target, parsed.output.request)
+  printJson({ ...answer, changed: isChangeNoted() })
   return exitStatus.done
 }
 

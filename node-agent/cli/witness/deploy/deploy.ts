@@ -10,6 +10,7 @@ import { requestInvitation } from "../../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../../host/witness/keys.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../command.ts"
 import { action } from "../../command-line/description.ts"
+import { noteChange, noteFields } from "../../command-line/outcome.ts"
 import { isOperator, isSameUrl, readSaved, saveWitness } from "../saved.ts"
 import { bindingOf, ensureSubdomain, variableOf } from "./account.ts"
 import { apiBase, Cloudflare } from "./cloudflare.ts"
@@ -22,6 +23,7 @@ import { readCode, Script } from "./upload.ts"
 
 export const deployAction = action({
   summary: "create or upgrade the witness on Cloudflare",
+  changes: true,
   about: `Deploys the witness to your Cloudflare account, saves its address and the operator credential for later commands, and
 prints an invitation for a cluster. If the account has a witness, upgrades it and keeps its keys, settings and data. After an
 interruption, run it again.`,
@@ -77,6 +79,9 @@ async function deploy(values: DeployValues): Promise<number> {
   const deadline = performance.now() + values.timeout * 1_000
   const publicKey = await until(deadline, () => askForKey(url, plan))
   print(`the witness answers, with the public key ${publicKey}`)
+  // Each run uploads a new version of the Worker.
+  noteChange()
+  noteFields({ url, public_key: publicKey, created: worker === undefined })
   deployment.setPending(false)
   const stored = deployment.publicKey()
   if (stored === publicKey) print(`its key and credential are in ${deployment.folder}; back them up`)
@@ -129,6 +134,7 @@ async function invite({ url, publicKey, deployment, plan, deadline }: Deployed):
   const witness = { url, publicKey, credential }
   saveWitness(witness)
   const invitation = await until(deadline, () => requestInvitation(witness))
+  noteFields({ invitation })
   print(`
 This invitation registers one cluster. Keep it secret. On the first node of a new cluster, run:
 

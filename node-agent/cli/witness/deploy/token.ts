@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline/promises"
 import { Writable } from "node:stream"
 import { meaningfulLines } from "../../../host/files/text.ts"
-import { CommandFailure, print, usageFailure } from "../../command.ts"
+import { CommandFailure, print, textOutput, usageFailure } from "../../command.ts"
 import { readSecretInput } from "../../input.ts"
 
 /** Fills in Cloudflare's form for a new token. */
@@ -37,7 +37,7 @@ async function typed(): Promise<string> {
   // The terminal's own echo is off while readline reads, and readline's echo is discarded.
   const output = new Writable({ write: (_chunk, _encoding, done) => done() })
   const terminal = createInterface({ input: process.stdin, output, terminal: true })
-  process.stdout.write("API token (not shown): ")
+  textOutput().write("API token (not shown): ")
   try {
     return (await terminal.question("")).trim()
   } catch (cause) {
