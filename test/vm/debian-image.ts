@@ -24,6 +24,7 @@ const wanted = ["systemd", "dpkg", "init-system-helpers", "coreutils", "dash", "
 /** Essential packages, which no package declares as a dependency. */
 const essential = ["perl-base", "libc-bin", "diffutils"]
 const libraries = ["libc6", "libstdc++6", "libgcc-s1"]
+export const basePackages = [...wanted, ...essential, ...libraries]
 
 const scenario = `[Unit]
 After=multi-user.target
@@ -100,7 +101,7 @@ export async function makeDebian(
 ): Promise<SmallDebian> {
   const root = join(directory, "debian")
   mkdirSync(root)
-  installPackages(root, dependenciesOf([...wanted, ...essential, ...libraries, ...more]))
+  installPackages(root, dependenciesOf([...basePackages, ...more]))
   const packages = join(root, "packages")
   mkdirSync(packages)
   const contents = join(directory, "contents")

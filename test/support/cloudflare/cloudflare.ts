@@ -17,6 +17,9 @@ import { Runtime } from "./runtime.ts"
 /** Answers a call instead of the API, which `proceed` calls. `undefined` drops the connection. */
 export type Interceptor = (call: string, proceed: () => Promise<Response>) => Promise<Response | undefined>
 
+/** The edge also serves the API under this name, for other machines than the mock's. */
+export const apiHost = "api.cloudflare.test"
+
 export class MockCloudflare {
   readonly account = new MockAccount(async (name) => this.#runtimes.get(name)?.stop())
   /** Method and path of each call of the API, with `A` for the account's Workers. */
@@ -37,7 +40,10 @@ export class MockCloudflare {
           done(null, createSecureContext(certificates.get(host)))
         },
       },
-      (from, to) => void this.#serveWorker(from, to).catch(() => to.destroy()),
+      (from, to) => {
+        const served = from.headers.host === apiHost ? this.#serveApi(from, to) : this.#serveWorker(from, to)
+        served.catch(() => to.destroy())
+      },
     )
     this.#api.on("connect", ({ url = "" }, socket) => {
       socket.on("error", () => undefined)

@@ -1,7 +1,7 @@
 /**
- * Runs the mock of Cloudflare on a test's machine: `serve.ts CERTIFICATE KEY FOLDER ADDRESS`. Each Worker gets
- * a line with ADDRESS in that machine's /etc/hosts. The variables for `witness deploy` are written to
- * FOLDER/environment once the mock is ready.
+ * Runs the mock of Cloudflare on a test's machine: `serve.ts CERTIFICATE KEY FOLDER ADDRESS [HOSTS]`. Each
+ * Worker gets a line with ADDRESS in the file HOSTS, or in that machine's /etc/hosts. The variables for
+ * `witness deploy` are written to FOLDER/environment once the mock is ready.
  */
 import "../runner/keep-compiled.ts"
 import { appendFileSync, mkdirSync, readFileSync } from "node:fs"
@@ -9,7 +9,7 @@ import { join } from "node:path"
 import { replaceFileNow } from "../../../node-agent/host/files/replace.ts"
 import { MockCloudflare } from "./cloudflare.ts"
 
-const [certificate = "", key = "", folder = "", address = ""] = process.argv.slice(2)
+const [certificate = "", key = "", folder = "", address = "", hosts = "/etc/hosts"] = process.argv.slice(2)
 mkdirSync(folder)
 const cloudflare = new MockCloudflare(folder, () => ({
   cert: readFileSync(certificate, "utf8"),
@@ -18,7 +18,7 @@ const cloudflare = new MockCloudflare(folder, () => ({
 cloudflare.intercept = (call, proceed) => {
   const name = /^POST A\/scripts\/(.*)\/subdomain$/.exec(call)?.[1]
   if (name !== undefined)
-    appendFileSync("/etc/hosts", `${address} ${name}.${cloudflare.account.subdomain}.workers.dev\n`)
+    appendFileSync(hosts, `${address} ${name}.${cloudflare.account.subdomain}.workers.dev\n`)
   return proceed()
 }
 await cloudflare.start()
