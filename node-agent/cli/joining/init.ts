@@ -25,13 +25,18 @@ import { admitOne, inviteDefaults } from "./invite.ts"
 import { createCluster, resumeCluster } from "./new-cluster.ts"
 import { noteNode, prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
 import { type Given, isNewCluster } from "./questions.ts"
+import { startAgent } from "./start-agent.ts"
 
 const options = {
   cluster: { value: "NAME", about: "name of the cluster (default: that of the invitation, or main)" },
   site: { value: "NAME", about: "name of this site (default main)" },
   link: { value: "ADDRESS", about: "address of this machine for the other nodes, if it has several" },
   ip: { value: "ADDRESS/PREFIX", about: "virtual IP, or none (the default)" },
-  witness: { value: "URL", about: "without INVITATION: address of the witness, or none (the default)" },
+  witness: {
+    value: "URL",
+    about:
+      "without INVITATION: address of the witness, or none (default: the one that `witness deploy` saved here, or none)",
+  },
   "credential-file": { value: "FILE", about: "with --witness: its operator credential, which is not saved" },
   ...authorityOption,
   ...locationOption,
@@ -52,7 +57,8 @@ export const init = command("init", {
   changes: true,
   about: `Prepares this machine as a node of a NEW cluster. With INVITATION or an option that answers a question, or on a terminal if
 none of the files below exist, it sets up the first node, prints the command for the second, and waits for it. On a terminal
-it asks for the settings that no option gives; otherwise they have their defaults. The command can be repeated.
+it asks for the settings that no option gives; otherwise they have their defaults. On a terminal it also starts the agent
+once the second node has joined. The command can be repeated.
 
 In all other cases it creates whichever of these are missing, and changes nothing that exists:
 
@@ -177,7 +183,11 @@ async function beginCluster(given: Given, values: InitValues): Promise<number> {
   await prepareState(values["state-dir"], config, self)
   if (values["no-wait"]) return ready(config, self)
   const files = { configFile, ringKeyFile: values["ring-key"], runtimeDirectory: defaultPaths.runtime }
-  return admitOne({ self, ...files, ...inviteDefaults, changed, authorityFile })
+  const status = await admitOne({ self, ...files, ...inviteDefaults, changed, authorityFile })
+  if (!startAgent(readConfiguration(configFile), self.name, values))
+    print("start the agent on this node too: systemctl start quorumbeat")
+  else print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
+  return status
 }
 
 function ready(config: ClusterConfig, self: NodeConfig): number {

@@ -30,6 +30,7 @@ import { beInvited } from "./be-invited.ts"
 import { noteNode, prepareNodeKey, prepareState } from "./node-files.ts"
 import { failure, testedAddresses, valueFrom } from "./reachability.ts"
 import { nextSteps } from "./site-checks.ts"
+import { startAgent } from "./start-agent.ts"
 
 /** In ms. A larger difference between two clocks makes logs and alerts hard to read. */
 const clockDifferenceMax = 1_000
@@ -48,7 +49,8 @@ then, \`quorumbeat discover\` finds this machine.
 Before anything changes, the command checks versions, names and clocks, that this machine has the addresses of --link and
 none of the cluster's virtual IPs, and that full-size datagrams arrive in both directions, over each link and between this
 machine and each node of other sites. It refuses to join if the inviting node reaches the witness and this machine does not.
-The witness's private CA and the cluster's credential are copied from the inviting node.`,
+The witness's private CA and the cluster's credential are copied from the inviting node. On a terminal, the command then
+starts the agent.`,
   words: ["[TOKEN]"],
   options: {
     node: { value: "NAME", about: "name of this node (default: the host name)" },
@@ -151,9 +153,11 @@ The witness's private CA and the cluster's credential are copied from the inviti
     const naming = isNamedLikeHost
       ? ""
       : `write QUORUMBEAT_OPTIONS="--node ${name}" to /etc/default/quorumbeat, then `
-    print(
-      `\n${name} is a node of cluster ${config.name}; ${naming}start its agent: systemctl enable --now quorumbeat`,
-    )
+    print("")
+    if (!startAgent(config, name, values))
+      print(
+        `${name} is a node of cluster ${config.name}; ${naming}start its agent: systemctl enable --now quorumbeat`,
+      )
     for (const line of nextSteps(config, site)) print(line)
     return exitStatus.done
   },

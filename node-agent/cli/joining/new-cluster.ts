@@ -12,7 +12,7 @@ import { createFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { ownAddresses } from "../../host/kernel/machine-addresses.ts"
 import { callWitness, type WitnessAccess } from "../../host/witness/api.ts"
-import { fetchReach } from "../../host/witness/invitation.ts"
+import { fetchReach, parseInvitation, requestInvitation } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { kinds } from "../../resources/kinds.ts"
@@ -24,7 +24,7 @@ import { readSecretInput } from "../input.ts"
 import { onTerminal } from "../interruption.ts"
 import { authorityText, storeAuthority, trustAuthority } from "../witness/authority.ts"
 import { warnOfPlace } from "../witness/place.ts"
-import { isSameUrl, nodeFile, savedOnNode, saveWitness } from "../witness/saved.ts"
+import { isOperator, isSameUrl, nodeFile, readSaved, savedOnNode, saveWitness } from "../witness/saved.ts"
 import { prepareNodeKey } from "./node-files.ts"
 import {
   type Answers,
@@ -63,7 +63,7 @@ class RegistrationFailure extends WitnessFailure {}
 export async function createCluster(options: Given, node: FirstNode): Promise<Register> {
   const own = ownAddresses()
   checkGiven(options, own)
-  const given = await withInvitedName(options)
+  const given = await withInvitedName(withSavedWitness(options, node))
   if (!node.mayAsk) return create(withDefaults(given, own), node)
   const first = await onTerminal((ask) => askFor(ask, own, given))
   let answers: Answers = {
@@ -122,6 +122,24 @@ function checkAddresses(
     throw differs(`has no virtual IP ${address}`)
 }
 
+/** After `witness deploy` here, no invitation has to be pasted. Of several witnesses, none is guessed. */
+function withSavedWitness(given: Given, { authorityFile }: FirstNode): Given {
+  const [saved, other] = "witness" in given ? [] : readSaved().filter(isOperator)
+  if (saved === undefined || other !== undefined) return given
+  print(`using the saved witness ${saved.url}`)
+  return { ...given, witness: { saved, authorityFile } }
+}
+
+/**
+ * The node keeps an invitation, never the operator credential. It names the cluster, so that it also opens
+ * the one that an interrupted run has registered.
+ */
+async function invited(witness: WitnessAnswers, cluster: string): Promise<WitnessAnswers> {
+  if (!("saved" in witness)) return witness
+  const text = succeeded(await requestInvitation(accessOf(witness), cluster, 1))
+  return { invitation: succeeded(parseInvitation(text)), authorityFile: witness.authorityFile }
+}
+
 /** Checks an invitation before any question is asked. It may already belong to a cluster. */
 async function withInvitedName(given: Given): Promise<Given> {
   if (given.witness === undefined || !("invitation" in given.witness)) return given
@@ -136,11 +154,12 @@ async function withInvitedName(given: Given): Promise<Given> {
 }
 
 async function create(
-  { cluster, site, link, address, witness }: Answers,
+  { cluster, site, link, address, witness: named }: Answers,
   first: FirstNode,
 ): Promise<Register> {
   const { name, configFile, location } = first
   const publicKey = prepareNodeKey(first.keyFile)
+  const witness = named && (await failingAs(WitnessFailure, () => invited(named, cluster)))
   const access = witness && (await failingAs(WitnessFailure, () => reach(witness)))
   const node = { name, site, links: [link], wan: undefined, publicKey }
   const version =
@@ -174,6 +193,7 @@ async function create(
 function accessOf(witness: WitnessAnswers): WitnessAccess {
   trustAuthority(witness.authorityFile)
   if ("invitation" in witness) return witness.invitation
+  if ("saved" in witness) return witness.saved
   return { url: witness.url, credential: readSecretInput(witness.credentialFile) }
 }
 
@@ -227,7 +247,9 @@ function optionsFor({ cluster, site, link, address = "none", witness }: Answers)
       ? ["--witness", "none"]
       : "invitation" in witness
         ? ["INVITATION"]
-        : ["--witness", witness.url, "--credential-file", witness.credentialFile]
+        : "saved" in witness
+          ? []
+          : ["--witness", witness.url, "--credential-file", witness.credentialFile]
   const authority = witness?.authorityFile === undefined ? [] : ["--witness-ca", witness.authorityFile]
   return [...source, ...authority, "--cluster", cluster, "--site", site, "--link", link, "--ip", address]
     .map(quoted)

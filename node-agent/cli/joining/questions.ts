@@ -2,6 +2,7 @@
 import { parseAddress } from "../../../protocol/configuration/address.ts"
 import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { OwnAddress } from "../../host/kernel/machine-addresses.ts"
+import type { WitnessAccess } from "../../host/witness/api.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
 import { print, usageFailure } from "../command.ts"
 
@@ -20,6 +21,8 @@ export interface Answers {
 export type WitnessAnswers = (
   | { readonly invitation: Invitation }
   | { readonly url: string; readonly credentialFile: string }
+  /** Saved for this user, whose operator credential can issue the invitation. */
+  | { readonly saved: WitnessAccess }
 ) & {
   /** Asked for only after the first attempt has failed. */
   readonly authorityFile?: string | undefined
@@ -79,15 +82,15 @@ export function withDefaults(given: Given, own: readonly OwnAddress[]): Answers 
 export async function askAgain(ask: Ask, before: WitnessAnswers): Promise<WitnessAnswers | undefined> {
   const again = async (question: string, previous: string | undefined): Promise<string> =>
     (await ask(`${question} [${previous ?? "none"}]: `)) || (previous ?? "")
-  const same = "invitation" in before ? "the same invitation" : before.url
+  const same = "url" in before ? before.url : "saved" in before ? "the same witness" : "the same invitation"
   const text = await untilWitness(() => again(witnessQuestion, same), same)
   if (text === "none") return undefined
   const file = await again("File with the certificate of its private CA", before.authorityFile)
   const authorityFile = ["", "none"].includes(file) ? undefined : file
   const invitation = parseInvitation(text)
   if (invitation.kind === "ok") return { invitation: invitation.value, authorityFile }
-  if (text === same && "invitation" in before) return { ...before, authorityFile }
-  const previous = "invitation" in before ? undefined : before.credentialFile
+  if (text === same && !("url" in before)) return { ...before, authorityFile }
+  const previous = "url" in before ? before.credentialFile : undefined
   return { url: text, credentialFile: await again(credentialQuestion, previous), authorityFile }
 }
 

@@ -140,7 +140,8 @@ This invitation registers one cluster. Keep it secret. On the first node of a ne
 
   quorumbeat init ${invitation}
 
-For a Proxmox or pcs cluster, give it to \`quorumbeat qnetd setup\` instead.`)
+On this machine, \`quorumbeat init\` needs no invitation.
+For a Proxmox or pcs cluster, give the invitation to \`quorumbeat qnetd setup\` instead.`)
   return exitStatus.done
 }
 
