@@ -62,6 +62,7 @@ export class Container {
     const nspawn = new Child({
       name: this.name,
       logFile: join(this.#folder, "console"),
+      environment: { SYSTEMD_NSPAWN_API_VFS_WRITABLE: "network" },
       program: [
         ...["unshare", "--mount", "sh", "-ec", boot, "boot", this.#folder, image, this.#groups.join(" ")],
         ...["nsenter", `--net=${namespace}`, "systemd-nspawn", "--quiet", "--register=no", "--keep-unit"],

@@ -27,6 +27,7 @@ const tools = [
   "hostname",
   "iproute2",
   "mawk",
+  "systemd-sysv",
   "nftables",
   "tar",
   "gzip",
