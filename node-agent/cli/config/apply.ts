@@ -17,7 +17,7 @@ import { refuseAbsentOwners } from "./absent-owners.ts"
 import { makeSteps } from "./apply-steps.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
-import { outlookOf } from "./preview/next-failure.ts"
+import { downNodes, outlookOf } from "./preview/next-failure.ts"
 import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
 import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
@@ -72,7 +72,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const unknown = destroyed.find((site) => !active.sites.some(({ name }) => name === site))
   if (unknown !== undefined) throw usageFailure(`--destroyed ${unknown}: the cluster has no such site`)
   const previous = await fetchConfigurationText(runtimeDirectory)
-  const own = siteId((await fetchStatus(runtimeDirectory)).status.node.site)
+  const { status } = await fetchStatus(runtimeDirectory)
+  const own = siteId(status.node.site)
   if (destroyed.includes(own)) throw usageFailure(`--destroyed ${own}: this node belongs to that site`)
   const plan = (next: ClusterConfig, file: string) =>
     stepsTo(active, next, file, previous, { destroyed, own, areReplicasUp: consent.areReplicasUp })
@@ -93,7 +94,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const isPossible = steps.length > 0 && steps.every((step) => step.change.refusals.length === 0)
   const next = isPossible ? read.value : active
   const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
-  const outlook = outlookOf(active, next, findings)
+  const outlook = outlookOf(active, next, findings, isPossible ? downNodes(status) : [])
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {

@@ -1,6 +1,7 @@
 /** The questions that `quorumbeat init` asks for the first node of a new cluster, and their answers. */
-import { parseAddress } from "../../../protocol/configuration/address.ts"
+import { addressBytes, parseAddress } from "../../../protocol/configuration/address.ts"
 import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
+import { samePrefix } from "../../host/kernel/interface.ts"
 import type { OwnAddress } from "../../host/kernel/machine-addresses.ts"
 import type { WitnessAccess } from "../../host/witness/api.ts"
 import { type Invitation, parseInvitation } from "../../host/witness/invitation.ts"
@@ -101,7 +102,7 @@ const credentialQuestion = "File with the operator credential for the witness"
 const advice = {
   name: "a name consists of lower-case letters, digits and hyphens",
   link: "this machine does not have that address",
-  address: "expected an unused host address with its prefix length",
+  address: "expected an unused host address in a network of this machine, with its prefix length",
 } as const
 
 async function askForWitness(ask: Ask): Promise<WitnessAnswers | undefined> {
@@ -167,6 +168,14 @@ function isUnused(text: string, own: readonly OwnAddress[]): boolean {
   const [, host = "", prefix] = /^(.+)\/(\d{1,3})$/.exec(text) ?? []
   const address = parseAddress(host)
   if (address === undefined || own.some((each) => each.address === address)) return false
+  const bytes = addressBytes(address)
+  const isLocal = own.some((each) => {
+    const other = addressBytes(each.address)
+    // As for the `ip` resource, an address without a network of its own belongs to that of the interface.
+    const length = Number(prefix) === 8 * bytes.length ? each.prefix : Number(prefix)
+    return other.length === bytes.length && samePrefix(other, bytes, length)
+  })
+  if (!isLocal) return false
   return [{ address, prefix: Number(prefix) }, ...own].every(
     (each) => useInNetwork(address, each) === undefined,
   )

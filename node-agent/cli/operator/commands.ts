@@ -21,6 +21,7 @@ import { extendTicket } from "../joining/extend-ticket.ts"
 import { agentAction, confirmation, coreAction } from "./action.ts"
 import { addService } from "./add-service.ts"
 import { Instances } from "./instances.ts"
+import { removeNode } from "./remove-node.ts"
 import { reinitReplica, restartInstances } from "./replicas.ts"
 import { removeService } from "./services.ts"
 
@@ -111,7 +112,7 @@ function onNode(kind: "node-standby" | "node-online", summary: string): Descript
 }
 
 export const node = command("node", {
-  summary: "put a node in standby, bring it back online, or move it to new hardware",
+  summary: "put a node in standby, bring it back online, remove it, or move it to new hardware",
   about: "Controls whether a node may run services. NODE must be in the same site as this machine.",
   examples: ["node standby a2"],
   notes: `A node stays in standby when its agent restarts. Standby ends when all agents of the site have been stopped.
@@ -122,6 +123,7 @@ ${untilAllMembers}`,
       "move all services off the node and keep them off; it still votes for quorum",
     ),
     online: onNode("node-online", "let the node run services again; this alone causes no failback"),
+    remove: removeNode,
     adopt: coreAction({
       summary:
         "take over the identity of the node whose state is on this machine, after moving its disk to new hardware. " +

@@ -107,7 +107,14 @@ export function consequenceOf(node: ServiceState, command: OperatorCommand, now:
     const candidacy = candidacyOf(node, command.service, now)
     if (candidacy === undefined || candidacy.record.assignment !== undefined) return ""
     if (targetOf(node, candidacy) !== undefined) return ""
-    const obstacles = excludedText(obstaclesHere(node, candidacy))
+    const excluded = obstaclesHere(node, candidacy)
+    // A node that is still probing or stopping the service will be able to run it in a moment.
+    const isBusy = ({ node: name, code }: (typeof excluded)[number]) =>
+      code === "stop-unconfirmed" &&
+      [...candidacy.view.phases].every(
+        ([id, phases]) => nameOf(node, id) !== name || phases.get(command.service)?.phase !== "failed",
+      )
+    const obstacles = excluded.some(isBusy) ? "" : excludedText(excluded)
     return obstacles === ""
       ? ""
       : `; no node of this site is able to run ${command.service} now: ${obstacles}`

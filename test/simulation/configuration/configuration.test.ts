@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest"
 import { markOf } from "../../../node-agent/core/ring/marks.ts"
 import { setPeer } from "../../../node-agent/core/ring/peers.ts"
-import { nodeId } from "../../../protocol/units.ts"
+import { nodeId, serviceName } from "../../../protocol/units.ts"
 import {
   accepted,
   key,
@@ -217,6 +217,8 @@ test("[S5] the dead node of a pair is removed once an operator has confirmed tha
   const world = worldOf(cluster(2, 1))
   world.start()
   expect(world.runUntil(() => isWhole(world, 1, 2), 20_000)).toBe(true)
+  // While node 1 runs the service, no confirmation is needed (LC2.2).
+  world.command(1, { kind: "service-stop", service: serviceName("ledger") })
   world.run(5_000)
   world.powerOff(2)
   world.run(15_000)
@@ -224,6 +226,8 @@ test("[S5] the dead node of a pair is removed once an operator has confirmed tha
   world.command(1, { kind: "fence-confirm", node: nodeId(2) })
   world.run(100)
   expect(apply(world, 1, cluster(1, 2))).toContain("done")
+  world.run(2_000)
+  world.command(1, { kind: "service-start", service: serviceName("ledger") })
   world.run(5_000)
   expect(world.active("ledger")).toEqual([1])
   expect(world.violations).toEqual([])
@@ -380,5 +384,31 @@ describe("[LC2] [LC3] what is refused changes nothing", () => {
     const world = started(cluster(3, 1), 1, 2, 3)
     world.command(1, { kind: "configure", document: "?" })
     expect(world.answers.at(-1)?.result.message).toContain("not a valid configuration")
+  })
+})
+
+describe("[LC2] the idle node of a pair has stopped cleanly, so the owner is uncertain", () => {
+  const of = (count: number, version: number) =>
+    cluster(count, version, { witness, service: [service("ledger")] })
+  function alone(isServiceStopped: boolean): World {
+    const world = started(of(2, 1), 1, 2)
+    world.run(3_000)
+    if (isServiceStopped) world.command(1, { kind: "service-stop", service: serviceName("ledger") })
+    world.run(1_000)
+    world.event(nodeId(2), { kind: "stop-requested" })
+    world.run(5_000)
+    expect(world.host(1).node?.ordered.services[0]?.doubt).toBe(true)
+    return world
+  }
+
+  test("it is removed while the other node still runs the service", () => {
+    const world = alone(false)
+    expect(apply(world, 1, of(1, 2))).toBe("done: configuration version 2 is active")
+    world.run(2_000)
+    expect([world.active("ledger"), world.violations]).toEqual([[1], []])
+  })
+
+  test("it needs a confirmation if no member runs the service", () => {
+    expect(apply(alone(true), 1, of(1, 2))).toContain("is not confirmed stopped on n2")
   })
 })

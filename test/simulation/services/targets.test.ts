@@ -1,10 +1,13 @@
 /** [O7] The error that an operator gets when the target of a command cannot take the work. */
 import { expect, test } from "vitest"
+import { quorumUntil } from "../../../node-agent/core/quorum/rights.ts"
 import type { OperatorCommand } from "../../../node-agent/core/step/events.ts"
 import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import { service } from "../../support/config-builder.ts"
+import { changeableWorld, cluster } from "../../support/configurations.ts"
 import { selfLease } from "../../support/layouts.ts"
+import { documentOf } from "../faults/documents.ts"
 import { World } from "../world/world.ts"
 
 const ledger = serviceName("ledger")
@@ -83,4 +86,18 @@ test("[O7] a preference for a node that is away is accepted, and the answer says
   )
   world.start(3)
   expect(world.runUntil(() => world.active("ledger").join() === "3", 20_000)).toBe(true)
+})
+
+test("[O7] a start is not called impossible while the nodes are still probing the service", () => {
+  const world = changeableWorld(cluster(3, 1), 1)
+  world.start()
+  world.run(5_000)
+  const added = cluster(3, 2, { service: [service("ledger", selfLease), service("web", selfLease)] })
+  world.command(1, { kind: "configure", document: documentOf(added) })
+  const isProbing = () => {
+    const { node } = world.host(1)
+    return node?.config.version === 2 && node.view !== undefined && quorumUntil(node) !== undefined
+  }
+  expect(world.runUntil(isProbing, 5_000)).toBe(true)
+  expect(answerTo(world, { kind: "service-start", service: serviceName("web") })).toMatch(/^done: [^;]*$/)
 })

@@ -1,6 +1,8 @@
 /** How a change of the configuration changes the answer to "would the next failure be survived?". */
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { ticketMajority, ticketVoters, viewStanding } from "../../../../protocol/configuration/votes.ts"
 import { type Survival, survivalOf } from "../../../../protocol/proof-sheet/survival.ts"
+import type { NodeStatus } from "../../../core/status.ts"
 import { duration } from "../../status/words.ts"
 import { type NodeFindings, unableNodes } from "./preflight.ts"
 
@@ -11,27 +13,38 @@ export interface FailureOutlook {
   readonly changes: readonly string[]
 }
 
+/** The names of the nodes that are not in a ring now. */
+export function downNodes({ peers }: Pick<NodeStatus, "peers">): readonly string[] {
+  return peers.filter(({ state }) => state !== "alive").map(({ name }) => name)
+}
+
 export function outlookOf(
   active: ClusterConfig,
   next: ClusterConfig,
   findings: readonly NodeFindings[],
+  down: readonly string[] = [],
 ): FailureOutlook {
   const losses: string[] = []
   const changes: string[] = []
   for (const service of next.services) {
     const old = active.services.find(({ name }) => name === service.name)
     const before = old && survivalOf(active, old)
-    const after = survivalOf(next, withoutUnable(service, findings))
+    const able = withoutUnable(service, findings)
+    const after = survivalOf(next, able)
     const unchecked = findings
       .filter(({ answer, checklist }) => answer.kind === "error" && checklist.services.includes(service.name))
       .map(({ node }) => node.name)
     for (const lost of ["node", "site"] as const) {
       const [was, is] = [before?.[lost], after[lost]]
       const [from, to] = [was && wordsFor(was, []), is ? wordsFor(is, unchecked) : "NOT SURVIVED"]
-      if (from === to || (was === undefined && is === undefined)) continue
-      changes.push(
-        `next failure: ${service.name}, loss of a ${lost}: ${from === undefined ? "" : `${from} -> `}${to}`,
-      )
+      const subject = `next failure: ${service.name}, loss of a ${lost}`
+      const isSame = from === to || (was === undefined && is === undefined)
+      if (!isSame) changes.push(`${subject}: ${from === undefined ? "" : `${from} -> `}${to}`)
+      const now = is?.kind === "survived" ? whileDown(next, able, down, lost) : undefined
+      if (now !== undefined) changes.push(`${subject}: NOT SURVIVED ${now}`)
+      if (now !== undefined && old && was?.kind === "survived" && !whileDown(active, old, down, lost))
+        losses.push(`warning: after this change, ${service.name} has no automatic failover ${now}`)
+      if (isSame) continue
       if (is?.kind === "survived" || (lost === "site" && after.node.kind === "not-survived")) continue
       const failover = `automatic failover${lost === "site" ? " to another site" : ""}`
       const reason = is?.reason ?? "its ticket has one site"
@@ -41,6 +54,34 @@ export function outlookOf(
     }
   }
   return { losses, changes }
+}
+
+/** Why a failure that the configuration survives would stop the service now. Undefined if it would not. */
+function whileDown(
+  config: ClusterConfig,
+  service: ServiceConfig,
+  down: readonly string[],
+  lost: "node" | "site",
+): string | undefined {
+  const sites = config.tickets.find(({ name }) => name === service.ticket)?.sites ?? []
+  const nodes = config.nodes.filter(({ site }) => sites.includes(site))
+  const away = nodes.filter(({ name }) => down.includes(name)).map(({ name }) => name)
+  if (away.length === 0) return undefined
+  const up = nodes.filter(({ name }) => !away.includes(name))
+  const failures = Map.groupBy(up, ({ name, site }) => (lost === "node" ? name : site))
+  const reasons = [[], ...failures.values()].map((failed: typeof up) => {
+    const rest = up.filter((node) => !failed.includes(node))
+    const ids = rest.map(({ id }) => id)
+    const quorate = sites.filter((site) => viewStanding(config, site, ids).kind !== "minority")
+    const votes = ticketVoters(config, service.ticket).filter(
+      (voter) => voter.kind === "witness" || quorate.includes(voter.site),
+    )
+    if (votes.length < ticketMajority(config, service.ticket)) return "quorum would be lost"
+    const canRun = rest.some(({ id, site }) => service.nodes.includes(id) && quorate.includes(site))
+    return canRun ? undefined : "no other node could run it"
+  })
+  const reason = reasons.find((each) => each !== undefined)
+  return reason && `while ${away.join(", ")} ${away.length === 1 ? "is" : "are"} down: ${reason}`
 }
 
 function withoutUnable(service: ServiceConfig, findings: readonly NodeFindings[]): ServiceConfig {

@@ -30,6 +30,8 @@ export type Question =
   | { readonly kind: "placements" }
   /** Ends the rehearsal of a site: the operator `by` orders `ticket move` to the site of the asking node. */
   | { readonly kind: "ticket-return"; readonly ticket: string; readonly by: string }
+  /** For `quorumbeat node remove`: the agent stops, if its node is in standby and owns no service. */
+  | { readonly kind: "leave" }
   | InstanceRequest
   | PreflightQuestion
 
@@ -48,6 +50,8 @@ export interface Answerer {
   readonly status: () => StatusAnswer | undefined
   readonly instance: (request: InstanceRequest) => InstanceAnswer
   readonly preflight: (question: PreflightQuestion) => Promise<PreflightAnswer>
+  /** Stops the agent, as SIGTERM does. */
+  readonly leave: () => void
   readonly isRehearsing: () => Promise<boolean>
   /** Undefined if the core does not answer. */
   readonly returnTicket: (ticket: Ticket, by: string) => Promise<CommandResult | undefined>
@@ -66,6 +70,7 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("status") }),
   v.object({ kind: v.literal("placements") }),
   v.object({ kind: v.literal("ticket-return"), ticket: v.string(), by: v.string() }),
+  v.object({ kind: v.literal("leave") }),
   probeQuestion,
   instanceRequestSchema,
   ...preflightQuestions,
@@ -88,6 +93,7 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "instance") return asciiJson(answerer.instance(question.output))
   if (question.output.kind === "preflight" || question.output.kind === "disable-unit")
     return asciiJson(await answerer.preflight(question.output))
+  if (question.output.kind === "leave") return asciiJson(leaveIfIdle(answerer))
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
   if (question.output.kind === "ticket") return asciiJson(ticketObstacles(question.output.ticket) ?? starting)
   if (question.output.kind === "status" || question.output.kind === "placements") {
@@ -110,6 +116,16 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
     return asciiJson(conflicts.kind === "ok" ? conflicts.value : { error: conflicts.error })
   }
   return historyText(await historySince(wallTime(question.output.since_ms)))
+}
+
+export const notIdle = "it is not in standby, or still runs a service"
+
+function leaveIfIdle({ status, leave }: Answerer): object {
+  const { node, services = [] } = status()?.status ?? {}
+  if (node?.standby !== true || services.some(({ owner }) => owner === node.name)) return { error: notIdle }
+  // The answer goes out first.
+  setImmediate(leave)
+  return {}
 }
 
 const starting = { error: "the agent is starting" }

@@ -73,6 +73,21 @@ describe("[LC25] the outlook of a change", () => {
     expect(findingLines(findings)).toEqual(["warning: on n2: s: no such unit"])
   })
 
+  test("says if a node that is down makes the answer worse", () => {
+    const of = (count: number, more: Plain = {}) =>
+      accepted(parse({ ...oneSite(count), witness, service: [service("web", { ...ipService, ...more })] }))
+    const now = "next failure: web, loss of a node: NOT SURVIVED while n3 is down: "
+    expect(outlookOf(of(3), of(3), [], ["n3"])).toEqual({
+      losses: [],
+      changes: [`${now}quorum would be lost`],
+    })
+    expect(outlookOf(of(5), of(5), [], ["n3"])).toEqual({ losses: [], changes: [] })
+    expect(outlookOf(of(5), of(5, { nodes: ["n1", "n3"] }), [], ["n3"])).toEqual({
+      losses: [expect.stringContaining("after this change, web has no automatic failover while n3 is down")],
+      changes: [`${now}no other node could run it`],
+    })
+  })
+
   test("is unknown if a node does not answer", () => {
     expect(outlookOf(pair(undefined), pair(ipService), found(err("n2 is down"))).changes).toEqual([
       "next failure: web, loss of a node: unknown, because n2 could not be checked",

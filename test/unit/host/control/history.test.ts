@@ -108,6 +108,7 @@ describe("[LN13] a question of another node", () => {
     returnTicket: async () => undefined,
     instance: () => ({ error: "it has no replica" }),
     preflight: async () => ({}),
+    leave: () => undefined,
   }
 
   it("for the history is answered with the newest entries that fit", async () => {
@@ -121,6 +122,21 @@ describe("[LN13] a question of another node", () => {
     const answer = JSON.parse(text)
     expect(answer.is_cut).toBe(true)
     expect(answer.entries.at(-1)).toEqual(entries.at(-1))
+  })
+
+  it.each([
+    [true, "a1", true],
+    [false, "a1", false],
+    [true, "a2", false],
+  ])("[LN13] to leave: standby %s, owner %s", async (standby, owner, leaves) => {
+    const status = () => ({ status: { node: { name: "a2", standby }, services: [{ owner }] } }) as never
+    let hasLeft = false
+    const leave = () => {
+      hasLeft = true
+    }
+    const answer = JSON.parse(await answerTo('{"kind":"leave"}', { ...silent, doctor, status, leave }))
+    await new Promise(setImmediate)
+    expect([hasLeft, "error" in answer]).toEqual([leaves, !leaves])
   })
 
   it.each(["", "{}", '{"kind":"later"}'])("that is not known is answered with an error: %s", async (text) => {
