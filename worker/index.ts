@@ -25,13 +25,11 @@ import { type Context, Hono } from "hono"
 import type { RouterRoute } from "hono/types"
 import { expositionType } from "../protocol/exposition.ts"
 import { err, ok, type Result } from "../protocol/result.ts"
-import { wallTime } from "../protocol/units.ts"
 import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
 import { parseConfiguration } from "./arbiter/configuration.ts"
 import { ClusterWitness } from "./cluster/cluster.ts"
 import { type Authorization, hashOf } from "./cluster/credentials.ts"
-import type { Meter } from "./cluster/meter.ts"
-import type { Listed, OverdueCluster } from "./cluster/registry.ts"
+import type { Listed } from "./cluster/registry.ts"
 import { readClock } from "./common/clock.ts"
 import type { Environment } from "./common/environment.ts"
 import type { RequestReason } from "./common/errors.ts"
@@ -46,12 +44,12 @@ import {
   checkAccess,
   clusterNamePattern,
   lookUp,
-  objectAt,
   placeOf,
   registryOf,
 } from "./http/clusters.ts"
 import { runCommand } from "./http/commands.ts"
 import { bearerOf, isClusterCredential, isOperator } from "./http/credential.ts"
+import { visitClusters } from "./http/cron.ts"
 import { assetOf } from "./http/dashboard/assets.ts"
 import { createDashboard } from "./http/dashboard/routes.ts"
 import { claimInvitation, doubtInvitation, invitationRoutes, register } from "./http/invitations.ts"
@@ -321,35 +319,6 @@ const eventsPerPageMax = 1_000
 /** Each cluster takes two requests, and the free plan allows fifty. */
 const clustersPerPageMax = 20
 
-/** The free plan allows fifty requests in one run of the cron trigger. */
-const calledAtOnce = 40
-/** Delay after a failed call, so that the failing cluster does not stay at the front of the queue. */
-const calledAgainMs = 60_000
-
-/**
- * Runs each minute. A cluster whose alarm was lost would otherwise not notice silent sites. Only clusters
- * whose alarm should have fired are called, because each call counts towards the quota. A run that reaches
- * the plan's limit of requests ends there, and the next one continues.
- */
-async function pokeClusters(environment: Environment<ClusterWitness>): Promise<void> {
-  const registry = registryOf(environment)
-  for (let isMore = true; isMore; ) {
-    const overdue: readonly OverdueCluster[] = await registry.overdueClusters(calledAtOnce)
-    const meters: Record<string, Meter> = {}
-    const calls = overdue.map(async ({ name, place, shortage }) => {
-      const later = wallTime(readClock() + calledAgainMs)
-      const visited = await objectAt(environment, place)
-        .visit(shortage)
-        .catch(() => undefined)
-      if (visited?.meter !== undefined) meters[name] = visited.meter
-      return [name, visited?.next ?? later] as const
-    })
-    const next = Object.fromEntries(await Promise.all(calls))
-    if (overdue.length > 0) await registry.noteCalled(next, meters)
-    isMore = overdue.length === calledAtOnce
-  }
-}
-
 /** The airport code of the data centre that received the request. */
 function nearOf(context: Context<Variables>): string | undefined {
   const near: unknown = context.req.raw.cf?.colo
@@ -370,5 +339,5 @@ function refuseOtherMethods(routes: readonly RouterRoute[]): void {
 
 export default {
   fetch: app.fetch,
-  scheduled: (_controller, environment) => pokeClusters(environment),
+  scheduled: ({ cron }, environment) => visitClusters(environment, cron === "embedded"),
 } satisfies ExportedHandler<Environment<ClusterWitness>>

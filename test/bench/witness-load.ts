@@ -3,6 +3,7 @@
  * healthy cluster only send heartbeats. The sites of a split one renew a lease each second, and each renewal writes a row.
  * Every cluster has a full history, and a healthy one sleeps between its posts.
  */
+import { execFileSync } from "node:child_process"
 import { globSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import { monitorEventLoopDelay } from "node:perf_hooks"
@@ -98,6 +99,8 @@ function fillHistories({ layout }: Cluster, clusters: number): number {
       database.prepare("SELECT 1 FROM configuration WHERE cluster LIKE 'load-%'").get() !== undefined
     if (isLoad) database.exec(`BEGIN; ${statements}; COMMIT`)
     database.close()
+    // Otherwise the witness's first writes would wait for gigabytes of ours.
+    execFileSync("sync", [file])
     return isLoad ? [statSync(file).size] : []
   })
   if (sizes.length !== clusters)

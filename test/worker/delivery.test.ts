@@ -473,7 +473,7 @@ describe("the second monitoring service", () => {
     expect(beats.length).toBeGreaterThanOrEqual(4)
     expect(beats.length).toBeLessThanOrEqual(6)
     await cluster.forgetAlarm()
-    await worker.scheduled(undefined as never, environment)
+    await worker.scheduled({ cron: "* * * * *" } as ScheduledController, environment)
     advance(120)
     await runAlarm(cluster)
     expect(beats.length, "again after the cron trigger has set the alarm").toBeGreaterThanOrEqual(5)

@@ -148,7 +148,7 @@ export * from "witness.js";
 export default witness;
 export const cron = {
   async fetch(_request, environment, context) {
-    await witness.scheduled({}, environment, context);
+    await witness.scheduled({ cron: "embedded" }, environment, context);
     return new Response(null, { status: 204 });
   },
 };`

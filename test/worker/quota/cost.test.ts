@@ -68,7 +68,10 @@ describe("a healthy cluster", () => {
       // Members that do not coordinate make sure once an hour that their documents are taken (W17).
       { every: 60 * minute, act: () => post(2) },
       { every: 60 * minute, act: () => post(12) },
-      { every: minute, act: () => worker.scheduled(undefined as never, environment) },
+      {
+        every: minute,
+        act: () => worker.scheduled({ cron: "* * * * *" } as ScheduledController, environment),
+      },
       { every: 15 * minute, act: async () => expect(await alarm()).toBeGreaterThan(Date.now()) },
     ])
     const { quota, events } = await cluster.describe()

@@ -64,7 +64,8 @@ export function agents({ cluster, quiet }: Healthy, phase = 0.5): readonly Visit
   ]
 }
 
-export const cron = (): Promise<void> => worker.scheduled(undefined as never, environment)
+export const cron = (): Promise<void> =>
+  worker.scheduled({ cron: "* * * * *" } as ScheduledController, environment)
 
 export async function scrape({ cluster, credential }: Healthy): Promise<string> {
   const headers = { authorization: `Bearer ${credential}` }
