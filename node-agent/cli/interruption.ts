@@ -1,6 +1,9 @@
 /** Handling of Ctrl-C and of a closed terminal. */
+
+import { once } from "node:events"
 import { constants } from "node:os"
 import { createInterface } from "node:readline/promises"
+import { codeOf } from "../../protocol/result.ts"
 import { CommandFailure, print, textOutput } from "./command.ts"
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const
@@ -35,10 +38,18 @@ export async function onTerminal<T>(
   dialogue: (ask: (question: string) => Promise<string>) => Promise<T>,
 ): Promise<T> {
   const terminal = createInterface({ input: process.stdin, output: textOutput() })
+  // Readline turns Ctrl-C into this event, also while the dialogue works between two questions.
+  const cancelled = once(terminal, "SIGINT").then(() =>
+    Promise.reject(new DOMException("Ctrl-C", "AbortError")),
+  )
   try {
-    return await dialogue(async (question) => (await terminal.question(question)).trim())
+    return await Promise.race([
+      dialogue(async (question) => (await terminal.question(question)).trim()),
+      cancelled,
+    ])
   } catch (cause) {
-    if (!(cause instanceof Error && cause.name === "AbortError")) throw cause
+    const isAborted = cause instanceof Error && cause.name === "AbortError"
+    if (!isAborted && codeOf(cause) !== "ERR_USE_AFTER_CLOSE") throw cause
     print("")
     throw new CommandFailure(interrupted("SIGINT").status, "interrupted; nothing has changed")
   } finally {

@@ -3,6 +3,7 @@ import { err, ok, type Result } from "../../protocol/result.ts"
 import { nodeId } from "../../protocol/units.ts"
 import type { NodeStatus } from "../core/status.ts"
 import type { Question } from "../host/control/history/answers.ts"
+import { waitingFor } from "../host/kernel/progress.ts"
 import { askCore } from "./agent-client.ts"
 import { CommandFailure } from "./command.ts"
 
@@ -17,7 +18,9 @@ export async function askNode<Answer extends object>(
   if (state === "down") return err(`${name} is down`)
   try {
     const text = JSON.stringify(question)
-    const result = await askCore(runtimeDirectory, { kind: "ask", node: nodeId(id), text })
+    const result = await waitingFor(`${name} to answer`, () =>
+      askCore(runtimeDirectory, { kind: "ask", node: nodeId(id), text }),
+    )
     if (result.kind === "refused") return err(result.message)
     const answer: Answer | { readonly error: string } = JSON.parse(result.message)
     return "error" in answer ? err(`${name}: ${answer.error}`) : ok(answer)

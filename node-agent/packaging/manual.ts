@@ -9,7 +9,8 @@ import { profiles } from "../../protocol/configuration/profiles.ts"
 import type { Keys } from "../../protocol/configuration/schema.ts"
 import { type Entry, entriesOf } from "../cli/command-line/description.ts"
 import { type Block, blocksOf } from "../cli/command-line/help.ts"
-import { loadCommands } from "../cli/commands.ts"
+import { firstExamples } from "../cli/command-line/overview.ts"
+import { type Group, loadCommands, loadGroups } from "../cli/commands.ts"
 import { defaultPaths } from "../cli/paths.ts"
 import { kinds } from "../resources/kinds.ts"
 
@@ -17,7 +18,7 @@ import { kinds } from "../resources/kinds.ts"
 export async function manualPages(version: string): Promise<ReadonlyMap<string, string>> {
   const loaded = await loadCommands()
   return new Map([
-    ["quorumbeat.1", overview(version, loaded)],
+    ["quorumbeat.1", overview(version, await loadGroups())],
     ...loaded.map(
       ([name, command]) => [`quorumbeat-${name}.1`, commandPage(version, name, command)] as const,
     ),
@@ -25,17 +26,24 @@ export async function manualPages(version: string): Promise<ReadonlyMap<string, 
   ])
 }
 
-function overview(version: string, loaded: readonly (readonly [string, Entry])[]): string {
+function overview(version: string, groups: readonly Group[]): string {
   return page(version, "quorumbeat", 1, "high-availability cluster", [
     ...section("SYNOPSIS", [".B quorumbeat", ".I COMMAND", "[options]"]),
     ...section("DESCRIPTION", [
       plain("Keeps services running on exactly one of several machines."),
-      ...loaded.flatMap(([name, { description }]) => [
-        ".TP",
-        `.BR ${plain(`quorumbeat-${name}`)} (1)`,
-        plain(description.summary),
+      ...groups.flatMap(({ title, commands }) => [
+        `.SS "${plain(title)}"`,
+        ...commands.flatMap(([name, { description }]) => [
+          ".TP",
+          `.BR ${plain(`quorumbeat-${name}`)} (1)`,
+          plain(description.summary),
+        ]),
       ]),
     ]),
+    ...section(
+      "EXAMPLES",
+      firstExamples.flatMap(([line, purpose]) => entry(`quorumbeat ${line}`, purpose)),
+    ),
     ...section("FILES", [
       ...entry(defaultPaths.config, "The cluster configuration; see quorumbeat(5)."),
       ...entry(defaultPaths.nodeKey, "This node's private key."),

@@ -47,6 +47,8 @@ export interface FaultBound {
   readonly successor?: "node" | "site"
   /** The failover waits until an operator confirms the fencing. */
   readonly isBlocked?: true
+  /** The service itself has failed, and its node has not. */
+  readonly isRestarted?: true
 }
 
 /** The longest automatic failovers; `undefined` if there is none. */
@@ -469,6 +471,7 @@ function serviceFault({ service, times }: Scene): FaultBound {
   return {
     fault: "the service itself fails",
     outcome: "stopped and started again, on another node if possible",
+    isRestarted: true,
     worst: millis(found + stop + 2 * times.order),
     figures: `monitor ${figure(found)} + stop ${figure(stop)} + order ${figure(2 * times.order)}`,
   }

@@ -96,6 +96,13 @@ export const needs: readonly Need[] = [
     package: undefined,
     tests: [...withNamespaces, "ocf-agents", "stored-data", "stored-data-previous", "traffic-class"],
   },
+  {
+    what: "root, to act as another user",
+    isThere: () => process.getuid?.() === 0,
+    package: undefined,
+    tests: ["as-user"],
+  },
+  program("script", "bsdutils", ["as-user"]),
   program("ip", "iproute2", [
     ...withNamespaces,
     "ocf-agents",

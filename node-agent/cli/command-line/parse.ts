@@ -1,6 +1,7 @@
 /** Runs a command line: finds the action, and checks the words and options against its description. */
 import { parseArgs } from "node:util"
 import { nearest } from "../../../protocol/configuration/errors.ts"
+import { requireAgentAccess } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, printJson, usageFailure } from "../command.ts"
 import {
   action,
@@ -69,6 +70,9 @@ function dispatch(
   // A script that asks for JSON must not get text.
   const { json: _, ...ignored } = description.ignoresOtherOptions ? siblingOptions : {}
   const { words, values } = parse(entry, parameters, ignored)
+  // A user without access hears that before any question.
+  const runtimeDirectory = values["runtime-dir"]
+  if (description.changes && typeof runtimeDirectory === "string") requireAgentAccess(runtimeDirectory)
   const isJson = values.json === true
   const show: Show = (data, text) => {
     if (isJson) printJson(data, description.json === "document" ? 2 : undefined)

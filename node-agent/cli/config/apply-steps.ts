@@ -6,6 +6,7 @@ import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { NextStep } from "../../../protocol/configuration/cluster.ts"
 import { type SiteId, siteId } from "../../../protocol/units.ts"
 import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { uninterrupted } from "../interruption.ts"
 import { nameBlocked } from "./absent-owners.ts"
@@ -99,7 +100,9 @@ async function inTurn(
     }
     try {
       if (index > 0) await awaitQuorum(runtimeDirectory, startTimeout)
-      await make(order)
+      const stopped = stoppable(step, order.destroyed)
+      const stops = stopped.length === 0 ? "" : `, after the stop of ${stopped.join(", ")}`
+      await waitingFor(`version ${step.to.version} to become active${stops}`, () => make(order))
     } catch (cause) {
       throw index === 0 ? cause : unfinished(step, cause)
     }

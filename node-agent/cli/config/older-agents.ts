@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { type ServiceName, serviceName } from "../../../protocol/units.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { commandAgent, Refusal } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
@@ -122,17 +123,19 @@ export async function startNoted(runtimeDirectory: string, checksum: string): Pr
 
 /** Retries, because the status may predate the change, after which a lone node asks the witness again. */
 async function start(runtimeDirectory: string, service: ServiceName): Promise<void> {
-  const deadline = performance.now() + ringTimeout
-  for (;;) {
-    try {
-      print((await commandAgent(runtimeDirectory, { kind: "service-start", service })).message)
-      return
-    } catch (cause) {
-      if (!(cause instanceof Refusal && cause.reason === "no-quorum") || performance.now() > deadline)
-        throw cause
+  return waitingFor(`quorum, to start ${service} again`, async () => {
+    const deadline = performance.now() + ringTimeout
+    for (;;) {
+      try {
+        print((await commandAgent(runtimeDirectory, { kind: "service-start", service })).message)
+        return
+      } catch (cause) {
+        if (!(cause instanceof Refusal && cause.reason === "no-quorum") || performance.now() > deadline)
+          throw cause
+      }
+      await sleep(500)
     }
-    await sleep(500)
-  }
+  })
 }
 
 function failure(message: string): CommandFailure {

@@ -4,6 +4,7 @@ import type { NextStep } from "../../../protocol/configuration/cluster.ts"
 import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import type { Step } from "./steps.ts"
@@ -92,10 +93,12 @@ async function untilActive({ step, runtimeDirectory }: Order, before: NodeStatus
 
 /** For a step that another site orders. False if it has not done so in time. */
 export async function awaitStep({ step, runtimeDirectory, timeout }: Order): Promise<boolean> {
-  const deadline = performance.now() + timeout
-  while (!announceActive(step, await freshStatus(runtimeDirectory)))
-    if (performance.now() > deadline) return false
-  return true
+  return waitingFor(`another site to apply version ${step.to.version}`, async () => {
+    const deadline = performance.now() + timeout
+    while (!announceActive(step, await freshStatus(runtimeDirectory)))
+      if (performance.now() > deadline) return false
+    return true
+  })
 }
 
 /** Prints a message if the step is active or superseded. Throws if another change took its version. */
@@ -128,10 +131,12 @@ export async function freshStatus(runtimeDirectory: string): Promise<NodeStatus>
 
 /** Resolves without quorum after `timeout`, because the agent then reports what is wrong. */
 export async function awaitQuorum(runtimeDirectory: string, timeout: number): Promise<NodeStatus> {
-  const deadline = performance.now() + timeout
-  for (;;) {
-    const status = await freshStatus(runtimeDirectory)
-    if (status.membership === "operational" && status.rights.voice.held) return status
-    if (performance.now() > deadline) return status
-  }
+  return waitingFor("this node to have quorum", async () => {
+    const deadline = performance.now() + timeout
+    for (;;) {
+      const status = await freshStatus(runtimeDirectory)
+      if (status.membership === "operational" && status.rights.voice.held) return status
+      if (performance.now() > deadline) return status
+    }
+  })
 }

@@ -1,6 +1,7 @@
 /** A change is active when this site has ordered it. The other sites follow, unless something is wrong. */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, print } from "../command.ts"
 
@@ -13,19 +14,21 @@ export async function nameSitesBehind(
   sites: readonly string[],
   version: number,
 ): Promise<void> {
-  const deadline = performance.now() + followTimeout
-  for (;;) {
-    const behind = (await sitesNow(runtimeDirectory)).filter(
-      // Agents before 0.3.0 do not report the versions of sites.
-      ({ name, state, configuration_version: known = state === "silent" ? 0 : version }) =>
-        sites.includes(name) && known < version,
-    )
-    if (behind.every(({ state }) => state === "silent") || performance.now() > deadline) {
-      for (const site of behind) print(warningFor(site, version))
-      return
+  return waitingFor(`version ${version} to reach ${sites.join(", ")}`, async () => {
+    const deadline = performance.now() + followTimeout
+    for (;;) {
+      const behind = (await sitesNow(runtimeDirectory)).filter(
+        // Agents before 0.3.0 do not report the versions of sites.
+        ({ name, state, configuration_version: known = state === "silent" ? 0 : version }) =>
+          sites.includes(name) && known < version,
+      )
+      if (behind.every(({ state }) => state === "silent") || performance.now() > deadline) {
+        for (const site of behind) print(warningFor(site, version))
+        return
+      }
+      await sleep(100)
     }
-    await sleep(100)
-  }
+  })
 }
 
 function warningFor(

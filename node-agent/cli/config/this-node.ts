@@ -1,16 +1,19 @@
 /** Reads the cluster configuration for a command, and finds this node in it. */
 
+import { constants } from "node:fs"
 import { hostname } from "node:os"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { loadConfigFile } from "../../host/files/toml-file.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { isDenied, needsRoot } from "../command-line/system-errors.ts"
 
 export function readConfiguration(path: string): ClusterConfig {
   const config = loadConfigFile(path)
   if (config.kind === "ok") return config.value
-  throw new CommandFailure(exitStatus.usage, config.error.join("\n"))
+  const advice = isDenied(path, constants.R_OK) ? `; ${needsRoot}` : ""
+  throw new CommandFailure(exitStatus.usage, `${config.error.join("\n")}${advice}`)
 }
 
 /** A new cluster is refused for hazards that are only warnings in an existing one (SPEC C20). */

@@ -7,6 +7,7 @@ import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-ad
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { ok, type Result } from "../../../protocol/result.ts"
 import { conflictsHere, type VirtualIp } from "../../host/kernel/machine-addresses.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
@@ -38,7 +39,9 @@ export async function refuseUsedAddresses(
 
 /** For a machine that is about to become a node with these virtual IPs. */
 export async function refuseOwnAddresses(name: string, ips: readonly VirtualIp[]): Promise<void> {
-  refuseConflicts([[name, await conflictsHere(ips)]])
+  refuseConflicts([
+    [name, await waitingFor("the check that no other machine has the virtual IPs", () => conflictsHere(ips))],
+  ])
 }
 
 type Conflicts = Result<readonly string[], string>

@@ -1,10 +1,11 @@
 /** `quorumbeat doctor`: finds problems that delay heartbeats, lose frames or endanger the next failover. */
 
 import { existsSync } from "node:fs"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { agentOption, Forbidden, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
-import type { Show } from "../command-line/description.ts"
+import { type Highlight, printColoured } from "../colour.ts"
+import { CommandFailure, exitStatus, printJson, usageFailure } from "../command.ts"
 import { command, unknownWord } from "../command-line/parse.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { defaultPaths } from "../paths.ts"
@@ -26,15 +27,21 @@ export interface Row extends Finding {
 
 export const doctor = command("doctor", {
   summary: "check this machine and its cluster for problems that endanger a failover",
-  about: `Checks this machine and its cluster for problems that delay heartbeats, lose frames or endanger the next failover. Each
-  finding says why it matters and how to fix it. A check that could not tell is shown as UNKNOWN. Checks that do not apply
+  about: `Checks this machine and its cluster for problems that delay heartbeats, lose frames or endanger the next failover. It
+  prints the findings, worst first, each with why it matters and how to fix it, and counts the checks that passed.
+  A check that could not tell is shown as UNKNOWN. Checks that do not apply
   are skipped. Run it as root, or it sees less. On a Corosync node it checks the third vote.`,
   options: {
     "before-join": { about: "the machine is not a node yet: check all its network interfaces" },
     all: {
       about: "also run the checks on the other nodes; print the problems and the differences between nodes",
     },
-    only: { multiple: true, value: "ID", about: "run only this check; can be repeated" },
+    passed: { about: "also list the checks that passed, with what they measured" },
+    only: {
+      multiple: true,
+      value: "ID",
+      about: "run only this check, and list it even if it passes; can be repeated",
+    },
     config: { value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
     node: { value: "NAME", about: "name of this node (default: the host name)" },
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory of the agent" },
@@ -47,14 +54,15 @@ export const doctor = command("doctor", {
 ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id }) => id).join(", ")]))}`,
   exitStatus:
     "0 no check failed; 1 a check failed; 2 usage or configuration error; 3 agent unreachable (--all).",
-  async run({ values, show }) {
+  async run({ values, isJson }) {
+    const output = { isJson, listsPassed: values.passed || (values.only.length > 0 && !values.all) }
     const chosen = chosenChecks(values.only)
     const isAgentMeant = values["before-join"] || values.config !== defaultPaths.config
     const socket = isAgentMeant ? values["qnetd-socket"] : serviceSocketHere(values)
     if (socket !== undefined) {
       if (values.all)
         throw usageFailure("--all needs the agent; run `quorumbeat doctor` on each Corosync node")
-      return printRows(await corosyncRows(chosen, socket), values.only, show)
+      return printRows(await corosyncRows(chosen, socket), values.only, output)
     }
     const node = values["before-join"] ? undefined : nodeIn(values.config, values.node)
     const answer = await fetchStatus(values["runtime-dir"]).catch(agentFailure)
@@ -79,16 +87,33 @@ ${definitions(Object.entries(groups).map(([group, all]) => [group, all.map(({ id
           { node: answer.status.node.name, rows },
           ...(await findingsOfOthers(values["runtime-dir"], answer, values.only)),
         ],
-        show,
+        output,
       )
     }
-    return printRows(rows, values.only, show)
+    return printRows(rows, values.only, output)
   },
 })
 
-function printRows(rows: readonly Row[], only: readonly string[], show: Show): number {
+interface Output {
+  readonly isJson: boolean
+  readonly listsPassed: boolean
+}
+
+const highlights: readonly Highlight[] = [
+  [/^FAIL/, "bad"],
+  [/^(WARN|UNKNOWN)/, "warning"],
+  [/^pass|^\d+ passed(?=, 0 with a warning, 0 failed, 0 unknown)/, "good"],
+  [/(?<=^ +)-> .*/, "strong"],
+]
+
+function show({ isJson }: Output, data: unknown, lines: readonly string[]): void {
+  if (isJson) printJson(data, 2)
+  else printColoured(lines.join("\n"), highlights)
+}
+
+function printRows(rows: readonly Row[], only: readonly string[], output: Output): number {
   const skipped = only.filter((id) => !rows.some((row) => row.id === id))
-  show(rows, () => [...skipped.map((id) => `${id} does not apply here`), ...linesOf(rows)])
+  show(output, rows, [...skipped.map((id) => `${id} does not apply here`), ...linesOf(rows, output)])
   return rows.some(({ verdict }) => verdict === "fail") ? exitStatus.failed : exitStatus.done
 }
 
@@ -107,13 +132,13 @@ async function witnessRoute(url: string): Promise<readonly string[] | undefined>
 }
 
 /** A node that does not answer is treated as a failed check. */
-function printAll(all: readonly NodeFindings[], show: Show): number {
+function printAll(all: readonly NodeFindings[], output: Output): number {
   const differences = differencesBetween(all)
   const isComplete = all.every(({ rows }) => typeof rows !== "string")
-  show({ nodes: all, differences }, () => [
+  show(output, { nodes: all, differences }, [
     ...all.flatMap(({ node, rows }) => [
       `${node}:`,
-      ...(typeof rows === "string" ? [`FAIL  ${rows}`] : linesOf(rows, "faults")),
+      ...(typeof rows === "string" ? [`FAIL  ${rows}`] : linesOf(rows, output)),
       "",
     ]),
     differences.length === 0
@@ -150,12 +175,20 @@ export async function rowsOf(chosen: readonly Check[], machine: Machine): Promis
   const rows: Row[] = []
   // One after another, because some measure time.
   for (const { id, why, find } of chosen)
-    for (const finding of await find(machine)) rows.push({ id, ...finding, why })
+    for (const finding of await waitingFor(`the check ${id}`, () => find(machine)))
+      rows.push({ id, ...finding, why })
   return rows
 }
 
-function linesOf(rows: readonly Row[], which: "all" | "faults" = "all"): readonly string[] {
-  const shown = rows.filter(({ verdict }) => which === "all" || verdict !== "pass")
+const worstFirst = ["fail", "warn", "unknown", "pass"]
+
+export function linesOf(
+  rows: readonly Row[],
+  { listsPassed }: Pick<Output, "listsPassed">,
+): readonly string[] {
+  const shown = rows
+    .filter(({ verdict }) => listsPassed || verdict !== "pass")
+    .toSorted((a, b) => worstFirst.indexOf(resultOf(a)) - worstFirst.indexOf(resultOf(b)))
   const count = (wanted: string): number => rows.filter((row) => resultOf(row) === wanted).length
   return [
     ...aligned(

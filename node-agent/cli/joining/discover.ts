@@ -5,6 +5,7 @@ import { discoveryPort } from "../../../protocol/configuration/ports.ts"
 import type { Answer } from "../../host/joining/discovery/messages.ts"
 import { devicesWithoutCarrier } from "../../host/joining/discovery/networks.ts"
 import { Search } from "../../host/joining/discovery/search.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 
@@ -31,10 +32,12 @@ Any host on the network can answer, so an answer proves nothing. To let a machin
   async run({ values, show }) {
     const found = new Map<string, Machine>()
     const search = new Search(undefined, (answer, address) => note(found, answer, address))
-    for (let second = 0; second < values.seconds; second += 1) {
-      search.ask()
-      await sleep(1_000)
-    }
+    await waitingFor(`answers from the local network, for ${values.seconds} s`, async () => {
+      for (let second = 0; second < values.seconds; second += 1) {
+        search.ask()
+        await sleep(1_000)
+      }
+    })
     search.close()
     const machines = [...found.values()]
     const problems = [

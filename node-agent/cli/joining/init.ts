@@ -14,6 +14,7 @@ import { exitStatus, print, usageFailure } from "../command.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
+import { requireWritable } from "../command-line/system-errors.ts"
 import { exampleConfig } from "../config/example.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
 import { onTerminal } from "../interruption.ts"
@@ -79,6 +80,7 @@ then does not vote until any vote that it may have cast has expired.`,
   ],
   exitStatus: "0 ready to start; 1 more steps are needed, as printed; 2 usage or configuration error.",
   async run({ words: [word], values }) {
+    requireWritable(dirname(values.config), values["state-dir"])
     const given = await givenBy(word, values)
     if (isAnswered(word, values) || (mayAsk(values) && (await onTerminal(isNewCluster))))
       return beginCluster(given, values)

@@ -21,6 +21,7 @@ import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
+import { requireWritable } from "../command-line/system-errors.ts"
 import { findSelf, nodeOfHost, readConfiguration } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
 import { defaultPaths } from "../paths.ts"
@@ -83,6 +84,7 @@ starts the agent.`,
   },
   exitStatus: "0 joined; 1 refused or unreachable, with the reason, and nothing has changed; 2 usage error.",
   async run({ words: [word], values }) {
+    requireWritable(dirname(values.config), values["state-dir"])
     const token = word === "-" ? (await textFrom(process.stdin)).trim() : word
     if (values.ensure && hasJoined(token, values)) return exitStatus.done
     const invitation = token ? invitationOf(token) : undefined

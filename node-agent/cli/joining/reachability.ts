@@ -16,6 +16,7 @@ import {
 } from "../../host/joining/reach.ts"
 import type { Path, Welcome } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { wanText } from "../config/text/site-text.ts"
 
@@ -50,7 +51,10 @@ export async function testedAddresses(
     const isProbed = isHere && (welcome.links !== undefined || own.host === caller.ownAddress)
     const listener = await listenAt(own, "--link")
     try {
-      if (other !== undefined && isProbed) await testBothWays(caller, { own, other, index, node }, listener)
+      if (other !== undefined && isProbed)
+        await waitingFor(`test datagrams to and from ${node}`, () =>
+          testBothWays(caller, { own, other, index, node }, listener),
+        )
       else if (path !== undefined && !isKnown)
         await testPath(caller, { path, index: paths.indexOf(path), own, bound: own }, listener)
       else if (!isKnown && welcome.sites.includes(site))
@@ -114,7 +118,11 @@ async function testPath(
   listener.sources.clear()
   const send = () => void sendProbe(inZoneOf(bound, place), bound.host)
   const sending = setInterval(send, probeInterval)
-  const end = valueFrom(await caller.testPath(index, own).finally(() => clearInterval(sending)))
+  const end = valueFrom(
+    await waitingFor(`test datagrams to and from ${node}`, () => caller.testPath(index, own)).finally(() =>
+      clearInterval(sending),
+    ),
+  )
   if (end.kind === "error") return print(`${label}WARNING: the path to ${node} was not tested: ${end.error}`)
   if ("obstacle" in end.value)
     throw failure(`${node} cannot be reached at ${place.host}: ${end.value.obstacle}`)

@@ -1,6 +1,7 @@
 /** Disables the units of a new service at boot, because only the cluster may start them. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { ok, reasonOf } from "../../../protocol/result.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { disableUnit } from "../../resources/systemd/driver.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
@@ -75,7 +76,8 @@ export async function disableAtBoot(
 /** Returns the reason of a failure. */
 async function disableOn(node: string, unit: string, runtimeDirectory: string): Promise<string | undefined> {
   const peer = (await fetchStatus(runtimeDirectory)).status.peers.find(({ name }) => name === node)
-  if (peer === undefined) return disableUnit(unit).then(() => undefined, reasonOf)
+  if (peer === undefined)
+    return waitingFor(`systemd to disable ${unit}`, () => disableUnit(unit)).then(() => undefined, reasonOf)
   const answer = await askNode(runtimeDirectory, peer, { kind: "disable-unit", unit })
   return answer.kind === "error" ? answer.error : undefined
 }

@@ -4,6 +4,7 @@ import { err, ok, type Result } from "../../../protocol/result.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { InstanceAnswer } from "../../host/control/api/instance-requests.ts"
 import type { JobKind, JobsReport } from "../../host/control/services/instance-jobs.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { askOwnNode, fetchStatus, OlderAgent } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { askNode } from "../questions.ts"
@@ -57,19 +58,25 @@ export class Instances {
     return { ...service, primary }
   }
 
-  /** Returns `undefined` if the condition has not held continuously for `steady` ms before the timeout. */
+  /**
+   * Returns `undefined` if the condition has not held continuously for `steady` ms before the timeout. `what`
+   * completes "waiting for".
+   */
   async until(
+    what: string,
     holds: (service: Service) => boolean,
     timeout: number,
     steady = 0,
   ): Promise<Service | undefined> {
-    const deadline = performance.now() + timeout
-    for (let since: number | undefined; performance.now() < deadline; ) {
-      const service = await this.service()
-      since = holds(service) ? (since ?? performance.now()) : undefined
-      if (since !== undefined && performance.now() - since >= steady) return service
-    }
-    return undefined
+    return waitingFor(what, async () => {
+      const deadline = performance.now() + timeout
+      for (let since: number | undefined; performance.now() < deadline; ) {
+        const service = await this.service()
+        since = holds(service) ? (since ?? performance.now()) : undefined
+        if (since !== undefined && performance.now() - since >= steady) return service
+      }
+      return undefined
+    })
   }
 
   async ask(node: string, begin?: JobKind): Promise<Result<JobsReport, string>> {
@@ -86,25 +93,27 @@ export class Instances {
 
   /** Has the node do a job, and prints its new notes meanwhile. Returns the job's advice, if it has any. */
   async run(node: string, kind: JobKind): Promise<string | undefined> {
-    this.#newNotes(await this.service(), node)
-    const begun = await this.ask(node, kind)
-    if (begun.kind === "error") throw failure(begun.error)
-    for (let heardAt = performance.now(); ; ) {
-      for (const text of this.#newNotes(await this.service(), node)) print(`${node}: ${text}`)
-      const answer = await this.ask(node)
-      if (answer.kind === "error") {
-        if (performance.now() - heardAt < silenceMax) continue
-        throw failure(`${answer.error}; the ${kind} may still be running: see quorumbeat status`)
+    return waitingFor(`the ${kind} of ${this.name} on ${node}`, async () => {
+      this.#newNotes(await this.service(), node)
+      const begun = await this.ask(node, kind)
+      if (begun.kind === "error") throw failure(begun.error)
+      for (let heardAt = performance.now(); ; ) {
+        for (const text of this.#newNotes(await this.service(), node)) print(`${node}: ${text}`)
+        const answer = await this.ask(node)
+        if (answer.kind === "error") {
+          if (performance.now() - heardAt < silenceMax) continue
+          throw failure(`${answer.error}; the ${kind} may still be running: see quorumbeat status`)
+        }
+        heardAt = performance.now()
+        const { job } = answer.value
+        if (job?.kind !== kind)
+          throw failure(
+            `the agent of ${node} has started again, and the result of the ${kind} is unknown: see quorumbeat status`,
+          )
+        if (job.state === "failed") throw failure(`${node}: ${job.text}`)
+        if (job.state === "done") return job.text
       }
-      heardAt = performance.now()
-      const { job } = answer.value
-      if (job?.kind !== kind)
-        throw failure(
-          `the agent of ${node} has started again, and the result of the ${kind} is unknown: see quorumbeat status`,
-        )
-      if (job.state === "failed") throw failure(`${node}: ${job.text}`)
-      if (job.state === "done") return job.text
-    }
+    })
   }
 
   #newNotes(service: Service, node: string): readonly string[] {

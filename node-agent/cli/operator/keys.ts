@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises"
 import type { RingKeyStatus } from "../../core/link/rotation-status.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { action } from "../command-line/description.ts"
@@ -61,28 +62,30 @@ const pollInterval = 300
 const timeout = 15_000
 
 async function rotate(_words: readonly string[], runtimeDirectory: string): Promise<number> {
-  print((await commandAgent(runtimeDirectory, { kind: "key-rotate" })).message)
-  const from = performance.now()
-  let shown = ""
-  let changedAt = from
-  for (;;) {
-    const status = await ringKeyOf(runtimeDirectory, from)
-    const text = progressOf(status)
-    if (text !== shown) {
-      print(text)
-      shown = text
-      changedAt = performance.now()
+  return waitingFor("all nodes to change to the new ring key", async () => {
+    print((await commandAgent(runtimeDirectory, { kind: "key-rotate" })).message)
+    const from = performance.now()
+    let shown = ""
+    let changedAt = from
+    for (;;) {
+      const status = await ringKeyOf(runtimeDirectory, from)
+      const text = progressOf(status)
+      if (text !== shown) {
+        print(text)
+        shown = text
+        changedAt = performance.now()
+      }
+      noteFields({ key: status.key })
+      if (status.step === "settled") return exitStatus.done
+      if (performance.now() - changedAt > timeout)
+        throw new CommandFailure(
+          exitStatus.failed,
+          `waiting for ${status.waits_for.join(", ")}; the rotation continues automatically once all nodes are back. ` +
+            "If a node will not return, run: quorumbeat key leave-out NODE",
+        )
+      await sleep(pollInterval)
     }
-    noteFields({ key: status.key })
-    if (status.step === "settled") return exitStatus.done
-    if (performance.now() - changedAt > timeout)
-      throw new CommandFailure(
-        exitStatus.failed,
-        `waiting for ${status.waits_for.join(", ")}; the rotation continues automatically once all nodes are back. ` +
-          "If a node will not return, run: quorumbeat key leave-out NODE",
-      )
-    await sleep(pollInterval)
-  }
+  })
 }
 
 function statusLines(status: RingKeyStatus): readonly string[] {

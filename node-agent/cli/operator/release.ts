@@ -6,6 +6,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises"
 import { type NodeId, serviceName } from "../../../protocol/units.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import { CommandFailure, print } from "../command.ts"
 import { failure, type Instances, type Service } from "./instances.ts"
@@ -70,15 +71,19 @@ async function release(instances: Instances): Promise<{ readonly primary: string
   await commandAgent(runtimeDirectory, { kind: "service-stop", service })
   const isStopped = ({ state, owner }: Service): boolean => state === "stopped" && owner === undefined
   // A failover may have come before the stop.
-  const stopped = await instances.until(isStopped, stopTimeout)
+  const stopped = await instances.until(`${service} to stop`, isStopped, stopTimeout)
   const { nodes } = await fetchConfiguration(runtimeDirectory)
   const primary = nodes.find(({ name }) => name === stopped?.last_primary)
   if (primary === undefined) throw failure(`${service} has not stopped: see quorumbeat status`)
   const isAlone = ({ replicas = [] }: Service): boolean =>
     replicas.every(({ node, in_sync }) => in_sync === (node === primary.name))
-  if (stopped === undefined || !isAlone(stopped)) await reduceSet(instances, primary.id)
+  if (stopped === undefined || !isAlone(stopped))
+    await waitingFor(`${primary.name} to show that it has all writes`, () => reduceSet(instances, primary.id))
   // The primary's agent decides by its own status, which is at most a second old.
-  if ((await instances.until(isAlone, orderTimeout, 1_500)) === undefined)
+  if (
+    (await instances.until("the replicas to leave the in-sync set", isAlone, orderTimeout, 1_500)) ===
+    undefined
+  )
     throw failure(`the replicas of ${service} have not left the in-sync set: see quorumbeat status`)
   return { primary: primary.name, advice: (await instances.run(primary.name, "release")) ?? "" }
 }

@@ -66,7 +66,7 @@ async function untilBack(instances: Instances, before: Service, node: string): P
     service.replicas?.some(({ role }) => role === "primary") === true &&
     ["primary", "following"].includes(replicaOn(service, node)?.role ?? "") &&
     countInSync(service) >= countInSync(before)
-  const service = await instances.until(isBack, syncTimeout, steady)
+  const service = await instances.until(`${node} to run again and catch up`, isBack, syncTimeout, steady)
   if (service === undefined)
     throw failure(`${node} is not back in sync, so no other node is restarted: see quorumbeat status`)
   const rejected = noteOf(replicaOn(service, node), settingsRejected)
@@ -89,7 +89,11 @@ async function switchOver(instances: Instances, from: string): Promise<void> {
   const move = { kind: "service-move", service: serviceName(instances.name), to: to.id, once: true } as const
   await commandAgent(instances.runtimeDirectory, move)
   if (
-    (await instances.until((now) => replicaOn(now, to.name)?.role === "primary", syncTimeout)) === undefined
+    (await instances.until(
+      `${to.name} to become the primary`,
+      (now) => replicaOn(now, to.name)?.role === "primary",
+      syncTimeout,
+    )) === undefined
   )
     throw failure(`${to.name} has not taken over: see quorumbeat status`)
 }
@@ -114,7 +118,8 @@ export async function reinitReplica(instances: Instances, node: string, yes: boo
   print(`${node}: copying from ${service.primary}; this continues if you interrupt the command`)
   await instances.run(node, "reinit")
   const isBack = (now: Service): boolean => replicaOn(now, node)?.in_sync === true
-  const after = (await instances.until(isBack, joinTimeout)) ?? (await instances.service())
+  const after =
+    (await instances.until(`${node} to catch up`, isBack, joinTimeout)) ?? (await instances.service())
   print(`${node}: copied, ${syncWords(after, node)}`)
   return exitStatus.done
 }

@@ -9,6 +9,7 @@ import {
   spareThresholds,
 } from "../../../protocol/configuration/spare-links.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { agentOption, fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { exitStatus, usageFailure } from "../command.ts"
 import { command } from "../command-line/parse.ts"
@@ -122,7 +123,7 @@ async function measure(
   options: Omit<Series, "node">,
 ): Promise<Measured> {
   const series = { ...options, node: node.id }
-  const { links, refusal } = await runSeries(series)
+  const { links, refusal } = await waitingFor(`the pings to ${node.name}`, () => runSeries(series))
   const measured: MeasuredLink[] = []
   const thresholds = config.links ?? linkThresholds
   for (const [index, samples] of links.entries()) {
@@ -136,7 +137,9 @@ async function measure(
       link: index + 1,
       from: from ?? "",
       to: to ?? "",
-      longestFrame: isSilent ? await longestFrame(series, index) : undefined,
+      longestFrame: isSilent
+        ? await waitingFor(`the largest frame that reaches ${node.name}`, () => longestFrame(series, index))
+        : undefined,
     })
   }
   return { node: node.name, refusal, links: measured }

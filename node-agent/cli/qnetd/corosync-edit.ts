@@ -5,6 +5,7 @@ import { dirname } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
@@ -50,26 +51,28 @@ function write(path: string, text: string): void {
 }
 
 async function lockProxmox(): Promise<void> {
-  for (let attempt = 0; attempt < lockAttempts; attempt++) {
-    try {
-      mkdirSync(dirname(proxmoxLock), { recursive: true })
-      mkdirSync(proxmoxLock)
-      return
-    } catch (cause) {
-      if (codeOf(cause) !== "EEXIST")
-        throw failure(
-          `${proxmoxLock}: ${reasonOf(cause)}; /etc/pve is writable only for root, and with quorum`,
-        )
+  return waitingFor("another command to release the lock on corosync.conf", async () => {
+    for (let attempt = 0; attempt < lockAttempts; attempt++) {
+      try {
+        mkdirSync(dirname(proxmoxLock), { recursive: true })
+        mkdirSync(proxmoxLock)
+        return
+      } catch (cause) {
+        if (codeOf(cause) !== "EEXIST")
+          throw failure(
+            `${proxmoxLock}: ${reasonOf(cause)}; /etc/pve is writable only for root, and with quorum`,
+          )
+      }
+      try {
+        // Proxmox takes this as a request to remove the lock if it has expired.
+        utimesSync(proxmoxLock, 0, 0)
+      } catch {
+        // The lock is still valid, or was just released.
+      }
+      await sleep(1_000)
     }
-    try {
-      // Proxmox takes this as a request to remove the lock if it has expired.
-      utimesSync(proxmoxLock, 0, 0)
-    } catch {
-      // The lock is still valid, or was just released.
-    }
-    await sleep(1_000)
-  }
-  throw failure(`another command is changing corosync.conf (${proxmoxLock}); try again in two minutes`)
+    throw failure(`another command is changing corosync.conf (${proxmoxLock}); try again in two minutes`)
+  })
 }
 
 /** With a node missing, a change of the votes can take the quorum of the others. */

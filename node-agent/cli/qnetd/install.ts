@@ -8,6 +8,7 @@ import { type Enrolment, readEnrolments, readToken, writeEnrolment } from "../..
 import { type TrialPost, trialPost } from "../../qnetd/host/trial-post.ts"
 import { exitStatus, print, usageFailure, warn } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
+import { requireWritable } from "../command-line/system-errors.ts"
 import { readInput } from "../input.ts"
 import { authorityFile, trustAuthority } from "../witness/authority.ts"
 import { corosyncFileOf, ownNodeId, runningValues } from "./corosync-file.ts"
@@ -21,6 +22,7 @@ interface InstallValues {
 }
 
 export async function install(token: string, values: InstallValues): Promise<number> {
+  requireWritable(values["config-dir"])
   const read = readToken(secretIn(token))
   if (read.kind === "error") throw usageFailure(read.error)
   const enrolment = read.value

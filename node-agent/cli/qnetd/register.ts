@@ -14,6 +14,7 @@ import {
 import { isAhead, lookUp, registerCorosync } from "../../qnetd/host/registration.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
+import { requireWritable } from "../command-line/system-errors.ts"
 import { readInput } from "../input.ts"
 import { readCredential } from "../witness/client.ts"
 import { corosyncFileOf } from "./corosync-file.ts"
@@ -30,6 +31,7 @@ interface RegisterValues {
 }
 
 export async function register(values: RegisterValues): Promise<number> {
+  requireWritable(values["config-dir"])
   const url = urlIn(values.url)
   const credential = readCredential(values)
   const { path } = corosyncFileOf(values["corosync-conf"])

@@ -10,6 +10,7 @@ import type { CommandResult } from "../../core/step/effects.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import type { ServicePlacement } from "../../host/control/api/rehearsal.ts"
 import { ticketObstacles } from "../../host/control/services/ticket-obstacles.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { CommandFailure } from "../command.ts"
 import { findNode } from "../operator/commands.ts"
@@ -69,14 +70,17 @@ export class RoundTrip {
   /** Returns what could not be restored, one sentence each. */
   async run(): Promise<readonly string[]> {
     try {
-      await this.#goOut()
+      await waitingFor("the services to switch over", () => this.#goOut())
     } catch (cause) {
       if (!(cause instanceof CommandFailure)) throw cause
       this.#fail(cause.message)
     }
     if (this.#before.length === 0) return this.#left
-    const left = await this.#comeBack()
-    if (left.length === 0) await this.#awaitHealth().catch((cause) => this.#fail(reasonOf(cause)))
+    const left = await waitingFor("the services to return", () => this.#comeBack())
+    if (left.length === 0)
+      await waitingFor("the cluster to be healthy again", () => this.#awaitHealth()).catch((cause) =>
+        this.#fail(reasonOf(cause)),
+      )
     return left
   }
 

@@ -2,6 +2,7 @@
 import type { TLSSocket } from "node:tls"
 import { codeOf, err, ok, type Result } from "../../../protocol/result.ts"
 import { https } from "../http/node-http.ts"
+import { waitingFor } from "../kernel/progress.ts"
 import type { FarEnd } from "./far-end.ts"
 import type { NewNode } from "./new-node.ts"
 import type { Place } from "./reach.ts"
@@ -24,7 +25,8 @@ export class Caller {
   }
 
   welcome(): Promise<Result<Welcome, string>> {
-    return this.#ask("GET", "/welcome")
+    const { host, port } = this.#invitation
+    return waitingFor(`the inviting node at ${host}, TCP port ${port}`, () => this.#ask("GET", "/welcome"))
   }
 
   /** Asks the other node to send a probe to this address, over its link with the given index. */
@@ -43,11 +45,11 @@ export class Caller {
 
   /** Whether the inviting node reaches the witness. */
   witness(): Promise<Result<{ readonly isReached: boolean }, string>> {
-    return this.#ask("GET", "/witness")
+    return waitingFor("the inviting node to test the witness", () => this.#ask("GET", "/witness"))
   }
 
   join(node: NewNode): Promise<Result<Admission, string>> {
-    return this.#ask("POST", "/node", node, changeTimeout)
+    return waitingFor("the cluster to add this node", () => this.#ask("POST", "/node", node, changeTimeout))
   }
 
   joined(name: string): Promise<Result<object, string>> {

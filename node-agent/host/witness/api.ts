@@ -5,6 +5,7 @@ import { certificateAdvice } from "../http/certificate-fault.ts"
 import type { PostFault } from "../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../http/http-post.ts"
 import { monotonicNow } from "../kernel/clock.ts"
+import { waitingFor } from "../kernel/progress.ts"
 import { isPinned } from "./certificate-pin.ts"
 import { edgeFault, pathAdvice } from "./path-advice.ts"
 
@@ -99,7 +100,9 @@ export async function fetchWitness(
   const keys = request.publicKey === undefined ? [] : [request.publicKey]
   const client = new HttpClient({ isPinned: (certificate) => isPinned(certificate, keys) })
   try {
-    const answer = await askFollowing(client, url, request)
+    const answer = await waitingFor(`${URL.parse(url)?.host ?? "the witness"} to answer`, () =>
+      askFollowing(client, url, request),
+    )
     if (answer.kind === "error") return err(`${url}: cannot be reached: ${faultText(answer.error, client)}`)
     const { status, headers, body: text } = answer.value
     const edge = edgeFault(answer.value)

@@ -1,6 +1,6 @@
 /** SPEC SL: what happens to a ring when no network is left between its nodes, only a serial line or a disk. */
 import { describe, expect, test } from "vitest"
-import { spareLines } from "../../../node-agent/cli/config/spare-lines.ts"
+import { spareLines } from "../../../node-agent/cli/config/check/spare-lines.ts"
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { node, type Plain } from "../../support/config-builder.ts"

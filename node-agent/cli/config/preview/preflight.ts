@@ -6,6 +6,7 @@ import { ok, type Result } from "../../../../protocol/result.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "../../../host/control/preflight/check.ts"
 import { questionsFor } from "../../../host/control/preflight/questions.ts"
+import { waitingFor } from "../../../host/kernel/progress.ts"
 import { fetchStatus } from "../../agent-client.ts"
 import { askNode } from "../../questions.ts"
 
@@ -40,7 +41,11 @@ export async function preflight(
     )
     .map(async ({ node, checklist }): Promise<NodeFindings> => {
       if (node.id === own.id)
-        return { node, checklist, answer: ok(await checkMachine(next, node, checklist)) }
+        return {
+          node,
+          checklist,
+          answer: ok(await waitingFor("the check of this node", () => checkMachine(next, node, checklist))),
+        }
       const peer = peers.find(({ id }) => id === node.id) ?? { ...node, state: "down" as const }
       let findings: readonly MachineFinding[] = []
       for (const question of questionsFor(text, checklist)) {

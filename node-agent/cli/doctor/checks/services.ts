@@ -18,7 +18,7 @@ function servicesOf({ node }: Machine): readonly CloneConfig[] {
 export const serviceChecks: readonly Check[] = [
   {
     id: "resources",
-    why: "A node that is missing a program, a unit or a network cannot take over the service.",
+    why: "A node that is missing a program, a unit or a network cannot take over, and a unit that starts at boot runs twice.",
     find: async (machine) => {
       const services = servicesOf(machine)
       const config = machine.node?.config
@@ -26,14 +26,20 @@ export const serviceChecks: readonly Check[] = [
       const findings: Finding[] = []
       for (const service of services) {
         const checked = withPointers(service).map(async (resource) => {
-          const { problems, warnings } = await anyDriverOf(resource).checkMachine(resource, service, config)
+          const { problems, warnings, enabled } = await anyDriverOf(resource).checkMachine(
+            resource,
+            service,
+            config,
+          )
           const where = `service ${service.name}, resource ${resource.name}`
           const fix = `correct this on ${machine.node?.self.name}, or remove the node from \`nodes\` of ${service.name}`
           // Only warnings, because a command may be on a disk that is mounted only on the owner.
           return [
-            ...problems.map((text) =>
-              machine.isRoot ? warn(`${where}: ${text}`, fix) : problem(machine, `${where}: ${text}`, fix),
-            ),
+            ...problems.map((text) => {
+              const found = `${where}: ${text}`
+              if (text === enabled?.problem) return warn(found, `systemctl disable ${enabled.unit}`)
+              return machine.isRoot ? warn(found, fix) : problem(machine, found, fix)
+            }),
             ...warnings.map((text) => warn(`${where}: ${text}`, "check whether this applies to the service")),
           ]
         })

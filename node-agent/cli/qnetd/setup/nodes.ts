@@ -3,6 +3,7 @@ import { existsSync } from "node:fs"
 import * as v from "valibot"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { millis } from "../../../../protocol/units.ts"
+import { waitingFor } from "../../../host/kernel/progress.ts"
 import { type Answer, ask } from "../../../host/programs/query.ts"
 import type { CorosyncConfiguration, CorosyncNode } from "../../../qnetd/host/corosync-conf.ts"
 import { CommandFailure, exitStatus } from "../../command.ts"
@@ -11,6 +12,17 @@ import { ownNodeId } from "../corosync-file.ts"
 import { failure } from "../failure.ts"
 import { textOf } from "../route.ts"
 import { answerSchemas, runStep, type StepAnswer, type StepRequest, type Target } from "./steps.ts"
+
+/** Each completes "waiting for NODE to". */
+const tasks: Readonly<Record<StepRequest["step"], string>> = {
+  identify: "answer",
+  check: "check its Corosync",
+  post: "reach the witness",
+  add: "add the quorum device",
+  start: "get the witness's vote",
+  remove: "remove the quorum device",
+  stop: "stop the quorum device",
+}
 
 /** The longest step waits twice for 30 s, and starts a service. */
 const timeLimit = millis(180_000)
@@ -37,7 +49,9 @@ export class ClusterNode {
   /** A failure names the node. */
   async run<Request extends StepRequest>(request: Request): Promise<StepAnswer<Request["step"]>> {
     try {
-      const answer = this.isLocal ? await runStep(this.#target, request) : await this.#overSsh(request)
+      const answer = await waitingFor<unknown>(`${this.name} to ${tasks[request.step]}`, () =>
+        this.isLocal ? runStep(this.#target, request) : this.#overSsh(request),
+      )
       const parsed = v.safeParse(answerSchemas[request.step], answer)
       if (!parsed.success) throw failure("unexpected answer; install the same version on all nodes")
       if (!this.isLocal) noteChange(Object(answer).changed !== false)

@@ -8,6 +8,7 @@ import type { CorosyncConfiguration, DeviceSection } from "../../../qnetd/host/c
 import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/enrolment.ts"
 import { exitStatus, print, usageFailure, warn } from "../../command.ts"
 import { noteFields } from "../../command-line/outcome.ts"
+import { requireWritable } from "../../command-line/system-errors.ts"
 import { uninterrupted } from "../../interruption.ts"
 import { defaultPaths } from "../../paths.ts"
 import { authorityText, trustAuthority } from "../../witness/authority.ts"
@@ -42,6 +43,7 @@ type CheckedNode = StepAnswer<"check"> & { readonly node: ClusterNode }
 
 export async function setup(word: string | undefined, values: SetupValues): Promise<number> {
   const invitation = word === undefined ? undefined : invitationIn(word)
+  requireWritable(defaultPaths.qnetd)
   const { path, isProxmox } = corosyncFileOf(undefined)
   const corosync = readCorosync(path)
   checkOnline(corosync, "set up the device")

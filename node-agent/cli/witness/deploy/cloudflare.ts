@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
+import { waitingFor } from "../../../host/kernel/progress.ts"
 import { fetchWitness } from "../../../host/witness/api.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../../command.ts"
 
@@ -141,7 +142,7 @@ export class Cloudflare {
       if (answer.kind === "ok" && (answer.value.status < 500 || delay === undefined)) return answer.value
       if (answer.kind === "error" && delay === undefined)
         throw new Refusal(`cannot ${call.purpose}: ${answer.error}; ${again}`)
-      await sleep(delay)
+      await waitingFor("Cloudflare to accept requests again", () => sleep(delay))
     }
   }
 }

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises"
 import packageJson from "../../../../package.json" with { type: "json" }
 import { err, ok, type Result } from "../../../../protocol/result.ts"
+import { waitingFor } from "../../../host/kernel/progress.ts"
 import { bearer, fetchWitness, refusalOf } from "../../../host/witness/api.ts"
 import { requestInvitation } from "../../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../../host/witness/keys.ts"
@@ -147,15 +148,17 @@ For a Proxmox or pcs cluster, give the invitation to \`quorumbeat qnetd setup\` 
 
 /** Repeats `attempt` until it succeeds, because a deployment takes time to reach every location. */
 async function until<T>(deadline: number, attempt: () => Promise<Result<T, string>>): Promise<T> {
-  for (let pause = 250; ; pause = Math.min(2 * pause, 5_000)) {
-    const result = await attempt()
-    if (result.kind === "ok") return result.value
-    if (performance.now() > deadline)
-      throw new CommandFailure(
-        exitStatus.failed,
-        `the Worker is uploaded, but does not answer as expected: ${result.error}; run this command again ` +
-          "later. If the address is wrong, use --domain, --set PUBLIC_URL=URL or --unset PUBLIC_URL",
-      )
-    await sleep(pause)
-  }
+  return waitingFor("the new Worker to answer", async () => {
+    for (let pause = 250; ; pause = Math.min(2 * pause, 5_000)) {
+      const result = await attempt()
+      if (result.kind === "ok") return result.value
+      if (performance.now() > deadline)
+        throw new CommandFailure(
+          exitStatus.failed,
+          `the Worker is uploaded, but does not answer as expected: ${result.error}; run this command again ` +
+            "later. If the address is wrong, use --domain, --set PUBLIC_URL=URL or --unset PUBLIC_URL",
+        )
+      await sleep(pause)
+    }
+  })
 }

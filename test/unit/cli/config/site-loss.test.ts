@@ -1,6 +1,6 @@
 /** What `config check` says about a service with replicas at several sites. */
 import { expect, test } from "vitest"
-import { proofSheet } from "../../../../node-agent/cli/config/proof-sheet.ts"
+import { proofSheet } from "../../../../node-agent/cli/config/check/proof-sheet.ts"
 import { siteLossLines } from "../../../../node-agent/cli/config/site-loss.ts"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { accepted, type Plain, parse, sitesOf, witness } from "../../../support/config-builder.ts"

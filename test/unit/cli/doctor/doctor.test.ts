@@ -2,15 +2,17 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { afterAll, describe, expect, it } from "vitest"
-import { resultOf } from "../../../../node-agent/cli/doctor/check.ts"
+import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest"
+import { fail, pass, resultOf, unknown, warn } from "../../../../node-agent/cli/doctor/check.ts"
 import { checks } from "../../../../node-agent/cli/doctor/checks.ts"
-import { rowsOf } from "../../../../node-agent/cli/doctor/doctor.ts"
+import { linesOf, rowsOf } from "../../../../node-agent/cli/doctor/doctor.ts"
 import { type Machine, machineAt } from "../../../../node-agent/cli/doctor/machine.ts"
 import { differencesBetween } from "../../../../node-agent/cli/doctor/other-nodes.ts"
 import { pathsOf } from "../../../../node-agent/cli/doctor/paths.ts"
 import type { StatusAnswer } from "../../../../node-agent/host/control/api/local-api.ts"
+import { drivers } from "../../../../node-agent/resources/drivers.ts"
 import type { ReversePath } from "../../../../node-agent/resources/ip/routing.ts"
+import { checkUnit } from "../../../../node-agent/resources/systemd/unit-properties.ts"
 import { err, ok } from "../../../../protocol/result.ts"
 import { millis } from "../../../../protocol/units.ts"
 import { configOf } from "../../../support/layouts.ts"
@@ -824,4 +826,30 @@ it("--all compares the MTUs of the nodes, but not the names of their interfaces"
   expect(differencesBetween(nodes("eth0: MTU 1500", "eth0: MTU 9000"))).toEqual([
     "mtu: n1 MTU 1500, n2 MTU 9000",
   ])
+})
+
+it("lists the worst findings first, and passed checks only if asked", () => {
+  const rows = [pass("a"), unknown("b", "c"), warn("d", "e"), fail("f", "g")].map((each) => ({
+    ...each,
+    id: "x",
+    why: "",
+  }))
+  const verdicts = (listsPassed: boolean) => linesOf(rows, { listsPassed }).join("\n").match(/^\w+/gm)
+  expect(verdicts(false)).toEqual(["FAIL", "WARN", "UNKNOWN", "1"])
+  expect(verdicts(true)).toEqual(["FAIL", "WARN", "UNKNOWN", "pass", "1"])
+})
+
+it("reports a service's unit that is enabled at boot (systemd's answer is a mock)", async () => {
+  const unit = { kind: "systemd", unit: "nginx.service", stopTimeout: millis(100_000) }
+  const shown = checkUnit(unit, new Map([["UnitFileState", "enabled"]]), [])
+  const asking = vi.spyOn(drivers.systemd, "checkMachine").mockResolvedValue(shown)
+  onTestFinished(() => asking.mockRestore())
+  const machine = machineOf({ id: "resources", finds: "warn", says: /./, more: serviceWith(unit) })
+  const rows = await rowsOf(
+    checks.filter(({ id }) => id === "resources"),
+    machine,
+  )
+  expect(linesOf(rows, { listsPassed: false }).join("\n")).toMatch(
+    /^WARN .*nginx.service is enabled.*-> systemctl disable nginx.service\n/s,
+  )
 })

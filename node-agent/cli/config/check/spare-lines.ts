@@ -1,8 +1,8 @@
 /** For `config check`: the guarantees of a ring that has only one serial line or disk left (SPEC SL4). */
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { linksOf, spareTimings } from "../../../protocol/configuration/spare-links.ts"
-import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
-import { millis, type SiteId } from "../../../protocol/units.ts"
+import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import { linksOf, spareTimings } from "../../../../protocol/configuration/spare-links.ts"
+import { takeoverBounds } from "../../../../protocol/proof-sheet/failover.ts"
+import { millis, type SiteId } from "../../../../protocol/units.ts"
 
 export function spareLines(config: ClusterConfig, site: SiteId): readonly string[] {
   const nodes = config.nodes.filter((node) => node.site === site)

@@ -4,25 +4,25 @@
  * the witness costs.
  */
 
-import { figure, timingProofs } from "../../../protocol/configuration/checks/timings.ts"
-import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import { figure, timingProofs } from "../../../../protocol/configuration/checks/timings.ts"
+import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import {
   expectedVotes,
   siteLayout,
   ticketMajority,
   ticketVoters,
-} from "../../../protocol/configuration/votes.ts"
-import { assumed, type FaultBound, faultBounds } from "../../../protocol/proof-sheet/failover.ts"
-import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
+} from "../../../../protocol/configuration/votes.ts"
+import { assumed, type FaultBound, faultBounds } from "../../../../protocol/proof-sheet/failover.ts"
+import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import {
   cronUse,
   freePlan,
   heartbeatUse,
   type WitnessUse,
   witnessCost,
-} from "../../../protocol/proof-sheet/workers-plan.ts"
-import { type Millis, stretched } from "../../../protocol/units.ts"
-import { aligned } from "../table.ts"
+} from "../../../../protocol/proof-sheet/workers-plan.ts"
+import { type Millis, stretched } from "../../../../protocol/units.ts"
+import { aligned } from "../../table.ts"
 
 export function proofSheet(config: ClusterConfig): string {
   return [
