@@ -62,8 +62,28 @@ export async function withTextOnStderr<T>(work: () => T | Promise<T>): Promise<T
   }
 }
 
+let heldLines: string[] | undefined
+
 export function print(text: string): void {
-  textOutput().write(`${printable(text)}\n`)
+  if (heldLines === undefined) textOutput().write(`${printable(text)}\n`)
+  else heldLines.push(text)
+}
+
+/** Prints the lines of `work` when it ends, after the headlines for its result. It must ask no questions. */
+export async function withHeadlines<T>(
+  work: () => Promise<T>,
+  headlines: (result: T) => readonly string[],
+): Promise<T> {
+  const lines: string[] = []
+  heldLines = lines
+  try {
+    const result = await work()
+    lines.unshift(...headlines(result))
+    return result
+  } finally {
+    heldLines = undefined
+    for (const line of lines) print(line)
+  }
 }
 
 export function printJson(value: unknown, indent?: number): void {

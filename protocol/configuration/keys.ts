@@ -226,7 +226,7 @@ export const nodeKeys = {
   id: required(
     "id",
     whole(1, bounds.nodeId, nodeId),
-    "Unique numeric ID of the node. Never reuse it for another node.",
+    "Unique numeric ID of the node. Another node can have it only after this one has been removed.",
   ),
   name: required("name", plainName, "Unique name of the node."),
   site: required("site", siteName, "Site that the node belongs to."),

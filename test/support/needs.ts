@@ -71,6 +71,7 @@ const withNamespaces = [
   ...[
     "ip-resource",
     "joining",
+    "joining-watchdog",
     "flapping",
     "links",
     "live-state",

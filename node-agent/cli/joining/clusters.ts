@@ -10,12 +10,13 @@ import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import type { NewNode } from "../../host/joining/new-node.ts"
 import { Listener } from "../../host/joining/reach.ts"
-import type { Admission } from "../../host/joining/server.ts"
+import type { Admission, JoinPlan } from "../../host/joining/server.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { makeSteps } from "../config/apply-steps.ts"
+import { downNodes } from "../config/preview/next-failure.ts"
 import { withPublicKey } from "../config/text/cluster-text.ts"
 import type { Wan } from "../config/text/site-text.ts"
 import { readConfiguration } from "../config/this-node.ts"
@@ -65,6 +66,14 @@ export class RunningCluster {
     return (await fetchStatus(this.#files.runtimeDirectory)).host.foreign_datagrams
   }
 
+  async plan(node: NewNode, wans: Wans): Promise<JoinPlan> {
+    const { configFile, runtimeDirectory, replaced } = this.#files
+    const file = await currentFile(runtimeDirectory, configFile)
+    const isKnown = replaced !== undefined || file.active.nodes.some(({ name }) => name === node.name)
+    const down = downNodes((await fetchStatus(runtimeDirectory)).status)
+    return { before: file.text, after: isKnown ? file.text : fileWithNode(file, node, wans), down }
+  }
+
   async admit(node: NewNode, wans: Wans): Promise<Result<Admission, string>> {
     const { configFile, runtimeDirectory, replaced } = this.#files
     const { text, active } = await currentFile(runtimeDirectory, configFile)
@@ -83,7 +92,7 @@ export class RunningCluster {
       const refusal = refusalOfReplacement(replaced, status) ?? refusalOfMachine(node, replaced, active)
       if (refusal !== undefined) return err(refusal)
     }
-    const plan = await this.#plan({ text, active }, node, wans)
+    const plan = await this.#steps({ text, active }, node, wans)
     if (plan.kind === "error") return plan
     const { steps, later } = plan.value
     const last = steps.at(-1) ?? { text, to: active }
@@ -95,7 +104,7 @@ export class RunningCluster {
     return ok(this.#admission({ text: last.text, active: last.to }, node))
   }
 
-  async #plan(file: File, node: NewNode, wans: Wans): Promise<Result<NodeSteps, string>> {
+  async #steps(file: File, node: NewNode, wans: Wans): Promise<Result<NodeSteps, string>> {
     const { self, replaced } = this.#files
     if (replaced === undefined)
       return stepsWithNode(file, node, { own: self.site, wans, continues: await this.#continues(node.site) })
@@ -162,6 +171,13 @@ export class NewCluster {
 
   async arrived(): Promise<number> {
     return this.#listeners.reduce((sum, { arrived }) => sum + arrived, 0)
+  }
+
+  async plan(node: NewNode, wans: Wans): Promise<JoinPlan> {
+    const text = readInput(this.#files.configFile)
+    const active = readConfiguration(this.#files.configFile)
+    const isKnown = active.nodes.some(({ name }) => name === node.name)
+    return { before: text, after: isKnown ? text : fileWithNode({ text, active }, node, wans), down: [] }
   }
 
   async admit(node: NewNode, wans: Wans): Promise<Result<Admission, string>> {

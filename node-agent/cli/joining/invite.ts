@@ -220,6 +220,7 @@ export async function admitOne(invite: Invite): Promise<number> {
         (await fetchWitnessKeys(urlAt(config, self.site), config.witness?.publicKey)).kind === "ok",
       arrived: () => cluster.arrived(),
       testPath: (index, to) => paths.test(config, index, to),
+      plan: (node) => cluster.plan(node, paths.wans),
       admit: async (node: NewNode) => {
         if (node.site !== site && replaced === undefined)
           return err(`this invitation is for site ${site}: install the same version on both machines`)

@@ -14,11 +14,12 @@ import { ringKeyCompanions } from "../../host/files/ring-keys.ts"
 import { stateFileName } from "../../host/files/state.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { Caller } from "../../host/joining/client.ts"
+import type { NewNode } from "../../host/joining/new-node.ts"
 import type { Admission, Welcome } from "../../host/joining/server.ts"
 import { type Invitation, readToken } from "../../host/joining/token.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
-import { exitStatus, print, usageFailure } from "../command.ts"
+import { exitStatus, print, usageFailure, withHeadlines } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
@@ -28,6 +29,7 @@ import { defaultPaths } from "../paths.ts"
 import { authorityFile, storeAuthority, trustAuthority, trustCertificates } from "../witness/authority.ts"
 import { nodeFile, saveWitness } from "../witness/saved.ts"
 import { beInvited } from "./be-invited.ts"
+import { agreeTo, type Fitness, fitnessFor } from "./fitness.ts"
 import { noteNode, prepareNodeKey, prepareState } from "./node-files.ts"
 import { failure, testedAddresses, valueFrom } from "./reachability.ts"
 import { nextSteps } from "./site-checks.ts"
@@ -50,6 +52,7 @@ then, \`quorumbeat discover\` finds this machine.
 Before anything changes, the command checks versions, names and clocks, that this machine has the addresses of --link and
 none of the cluster's virtual IPs, and that full-size datagrams arrive in both directions, over each link and between this
 machine and each node of other sites. It refuses to join if the inviting node reaches the witness and this machine does not.
+It warns if this machine cannot run the cluster's services, watchdog or fence agents, or if a service would lose its failover.
 The witness's private CA and the cluster's credential are copied from the inviting node. On a terminal, the command then
 starts the agent.`,
   words: ["[TOKEN]"],
@@ -78,6 +81,7 @@ starts the agent.`,
     },
     "state-dir": { value: "DIR", default: defaultPaths.state, about: "state directory" },
     "ignore-witness": { about: "join even if only this machine cannot reach the witness" },
+    yes: { about: "do not ask about warnings, and accept a watchdog if a service needs one" },
     ensure: { about: "succeed, and change nothing, if this machine has already joined the token's cluster" },
     code: { about: "without TOKEN: show a code and wait, even without a terminal" },
     "show-name": { about: "without TOKEN: let `quorumbeat discover` show the name of this machine" },
@@ -110,20 +114,16 @@ starts the agent.`,
     const welcome = valueFrom(await caller.welcome())
     const isRepeated = fileWithKey(values.key, welcome.keys?.[name]) !== undefined
     if (!isRepeated) refuseOldFiles(oldFiles)
-    checkWelcome(welcome, name, isRepeated)
-    const site = siteOf(welcome, values.site)
-    const isKnown = isRepeated || welcome.isReplacement === true
-    const addresses = await testedAddresses(caller, welcome, {
-      site,
-      links: values.link,
-      wan: values.wan,
-      isKnown,
-    })
-    if (site === (welcome.invitedTo ?? welcome.site)) await refuseOwnAddresses(name, welcome.virtualIps ?? [])
-    const fault = welcome.witness && (await testWitness(welcome.witness, values["witness-ca"]))
-    if (fault !== undefined) await judgeWitnessFault(fault, caller, welcome.node, values["ignore-witness"])
+    const { node, fitness } = await withHeadlines(
+      () => checkAll(caller, welcome, { name, isRepeated }, values),
+      (checked) => checked.fitness?.losses ?? [],
+    )
+    if (fitness !== undefined) await agreeTo(fitness, values.yes)
+    const { site } = node
     const publicKey = prepareNodeKey(values.key)
-    const admission = valueFrom(await caller.join({ name, site, ...addresses, publicKey }))
+    const admission = valueFrom(
+      await caller.join({ ...node, publicKey, acceptsWatchdog: fitness?.risk !== undefined }),
+    )
     const config = valueFrom(readEditedText(admission.configuration))
     writeRingKeys(admission, values["ring-key"])
     const { witnessAuthority, witnessCredential: credential } = admission
@@ -164,6 +164,40 @@ starts the agent.`,
     return exitStatus.done
   },
 })
+
+interface CheckOptions {
+  readonly site: string | undefined
+  readonly link: readonly string[]
+  readonly wan: string | undefined
+  readonly "witness-ca": string
+  readonly "ignore-witness": boolean
+}
+
+/** Changes nothing. Returns the node that this machine would be. */
+async function checkAll(
+  caller: Caller,
+  welcome: Welcome,
+  { name, isRepeated }: { readonly name: string; readonly isRepeated: boolean },
+  options: CheckOptions,
+): Promise<{ readonly node: Omit<NewNode, "publicKey">; readonly fitness: Fitness | undefined }> {
+  checkWelcome(welcome, name, isRepeated)
+  const site = siteOf(welcome, options.site)
+  const isKnown = isRepeated || welcome.isReplacement === true
+  const addresses = await testedAddresses(caller, welcome, {
+    site,
+    links: options.link,
+    wan: options.wan,
+    isKnown,
+  })
+  if (site === (welcome.invitedTo ?? welcome.site)) await refuseOwnAddresses(name, welcome.virtualIps ?? [])
+  const fault = welcome.witness && (await testWitness(welcome.witness, options["witness-ca"]))
+  if (fault !== undefined) await judgeWitnessFault(fault, caller, welcome.node, options["ignore-witness"])
+  const node = { name, site, ...addresses }
+  if (welcome.hasPlans === true)
+    return { node, fitness: await fitnessFor(valueFrom(await caller.plan(node)), name) }
+  print(`machine     WARNING: not checked, because ${welcome.node} runs a release before 0.3.0`)
+  return { node, fitness: undefined }
+}
 
 /** The token may have expired or be missing, because a cluster does not invite its own nodes. */
 function hasJoined(

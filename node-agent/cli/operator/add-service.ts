@@ -1,7 +1,6 @@
 /** `quorumbeat service add`: a virtual IP, alone or in front of systemd units or PostgreSQL. */
 import { isSameData } from "../../../protocol/canonical.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { takeoverBounds } from "../../../protocol/proof-sheet/failover.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { agentOption } from "../agent-client.ts"
@@ -14,11 +13,11 @@ import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
 import { onTerminal } from "../interruption.ts"
 import { defaultPaths } from "../paths.ts"
-import { duration } from "../status/words.ts"
-import { confirmation, confirmed, hasTerminal } from "./action.ts"
+import { confirmation, hasTerminal } from "./action.ts"
 import { disableAtBoot, enabledUnits, mayDisable, withoutEnabled } from "./enabled-units.ts"
 import { awaitStart } from "./first-start.ts"
 import { addAddress, addressResources, currentFile, refuseUnfinished } from "./services.ts"
+import { accept, type Risk, watchdogRisk } from "./watchdog-risk.ts"
 
 const options = {
   ip: {
@@ -210,26 +209,11 @@ function refuseUnable(name: string, findings: readonly NodeFindings[]): void {
     )
 }
 
-/** What the operator has to know before agreeing: an explanation, and the risk in one sentence. */
-function riskOf({ next, service }: Plan): readonly [explanation: string, risk: string] | undefined {
-  if (service.proof.kind === "watchdog") {
-    const seconds = Math.min(...next.nodes.map(({ watchdog }) => watchdog?.timeout ?? Infinity)) / 1000
-    const { node } = takeoverBounds(next, service)
-    return [
-      `A watchdog fences ${service.name}. The node that runs it is reset if its agent is killed or hangs, or if it ` +
-        `loses quorum and cannot stop the service within ${seconds} s. The agent loads softdog on a node without a device.` +
-        (node === undefined ? "" : ` After a node fails, the failover takes up to ${duration(node)}.`),
-      "a node can be reset without a shutdown",
-    ]
-  }
+function riskOf({ next, service }: Plan): Risk | undefined {
+  if (service.proof.kind === "watchdog") return watchdogRisk(next, service)
   if (service.replicas !== true) return undefined
   return [
     "The cluster takes over the server that has data, and copies it to the nodes whose data directory is empty.",
     "PostgreSQL may be restarted",
   ]
-}
-
-async function accept([explanation, risk]: readonly [string, string], yes: boolean): Promise<void> {
-  print(explanation)
-  if (!yes) await confirmed(risk)
 }

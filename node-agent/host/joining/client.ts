@@ -6,7 +6,7 @@ import { waitingFor } from "../kernel/progress.ts"
 import type { FarEnd } from "./far-end.ts"
 import type { NewNode } from "./new-node.ts"
 import type { Place } from "./reach.ts"
-import { type Admission, sealed, tokenIdentity, type Welcome } from "./server.ts"
+import { type Admission, type JoinPlan, sealed, tokenIdentity, type Welcome } from "./server.ts"
 import type { Invitation } from "./token.ts"
 
 /** In ms. A live configuration change may take several steps, each with up to 35 s of waiting. */
@@ -46,6 +46,10 @@ export class Caller {
   /** Whether the inviting node reaches the witness. */
   witness(): Promise<Result<{ readonly isReached: boolean }, string>> {
     return waitingFor("the inviting node to test the witness", () => this.#ask("GET", "/witness"))
+  }
+
+  plan(node: Omit<NewNode, "publicKey">): Promise<Result<JoinPlan, string>> {
+    return this.#ask("POST", "/plan", node)
   }
 
   join(node: NewNode): Promise<Result<Admission, string>> {

@@ -11,6 +11,8 @@ export interface NewNode {
   /** Only behind a NAT. */
   readonly wanBind?: string | undefined
   readonly publicKey: string
+  /** The operator has agreed to a watchdog, if a service needs one. Machines before 0.3.0 do not ask. */
+  readonly acceptsWatchdog?: boolean | undefined
 }
 
 /** Users write an IPv6 address without brackets if it has no port. The configuration requires them. */

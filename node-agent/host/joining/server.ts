@@ -3,6 +3,7 @@
  * that they know the invitation's secret, so neither needs a certificate, and no third party can read the
  * ring key in transit. The first node that joins consumes the invitation.
  */
+import { generateKeyPairSync } from "node:crypto"
 import type { Server, ServerResponse } from "node:http"
 import type { Socket } from "node:net"
 import * as v from "valibot"
@@ -51,6 +52,8 @@ export interface Welcome {
   readonly invitedTo?: string
   /** What the machine should test, apart from `links`. */
   readonly paths?: readonly Path[]
+  /** The node answers `POST /plan`, which those before 0.3.0 do not. */
+  readonly hasPlans?: true
   /** The witness as the new node's site reaches it, with its private CA. Nodes before 0.3.0 omit it. */
   readonly witness?:
     | { readonly url: string; readonly publicKey: string; readonly authority?: string | undefined }
@@ -62,6 +65,15 @@ export interface Path {
   readonly node: string
   readonly link: number | "wan"
   readonly place: Place
+}
+
+/** What would change if a machine joined. */
+export interface JoinPlan {
+  /** The text of `cluster.toml` now, and with the node. They are equal for a known node. */
+  readonly before: string
+  readonly after: string
+  /** The names of the nodes that are down. */
+  readonly down: readonly string[]
 }
 
 /** Everything that a machine needs to become a node. */
@@ -87,6 +99,8 @@ export interface Host {
   /** Tests the path with this index. An error means that it cannot be tested. */
   readonly testPath: (index: number, to: Place) => Promise<Result<FarEnd, string>>
   readonly reachesWitness: () => Promise<boolean>
+  /** Changes nothing. */
+  readonly plan: (node: NewNode) => Promise<JoinPlan>
   readonly admit: (node: NewNode) => Promise<Result<Admission, string>>
 }
 
@@ -97,6 +111,7 @@ const newNode = v.object({
   wan: v.optional(v.string()),
   wanBind: v.optional(v.string()),
   publicKey: v.string(),
+  acceptsWatchdog: v.optional(v.boolean()),
 })
 const pathTest = v.object({ index: v.number(), to: hostPlace })
 const probe = v.object({
@@ -155,7 +170,7 @@ export class JoinServer {
   async #serve({ method, path, body, remoteAddress }: ReceivedRequest): Promise<object> {
     switch (`${method} ${path}`) {
       case "GET /welcome":
-        return { ...this.#host.welcome(), now: wallNow(), versions: protocolVersions }
+        return { ...this.#host.welcome(), now: wallNow(), versions: protocolVersions, hasPlans: true }
       case "GET /arrived":
         return { arrived: await this.#host.arrived() }
       case "GET /witness":
@@ -166,6 +181,12 @@ export class JoinServer {
       case "POST /path": {
         const { index, to } = v.parse(pathTest, JSON.parse(body))
         return this.#host.testPath(index, to)
+      }
+      case "POST /plan": {
+        const { wan, ...node } = v.parse(v.omit(newNode, ["publicKey"]), JSON.parse(body))
+        // The machine creates its key only when it joins.
+        const publicKey = String(generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }).x)
+        return this.#host.plan({ ...node, wan, publicKey, acceptsWatchdog: true })
       }
       case "POST /node":
         return this.#admit(v.parse(newNode, JSON.parse(body)))

@@ -206,6 +206,7 @@ it("a third machine joins while the service runs, and the service stays as it is
   await machines.must("a1", `quorumbeat invite ${code}`)
   await hasJoined("a3")
   expect(await machines.must("a3", "cat join.log")).toMatch(/network +ok: this machine reaches 10.0.0.1/)
+  expect(await machines.must("a3", "cat join.log")).toMatch(/machine +ok: it can run address/)
   await machines.must("a3", startAgent)
   expect(await healthyService("a3", 3)).toBe(before)
 })

@@ -152,6 +152,7 @@ describe("damaged requests do no harm to", { timeout: 300_000 }, () => {
         reachesWitness: async () => false,
         arrived: async () => 0,
         testPath: async () => err("no"),
+        plan: async () => ({ before: "", after: "", down: [] }),
         admit: async () => err("no"),
       },
       () => undefined,

@@ -412,3 +412,23 @@ describe("[LC2] the idle node of a pair has stopped cleanly, so the owner is unc
     expect(apply(alone(true), 1, of(1, 2))).toContain("is not confirmed stopped on n2")
   })
 })
+
+test("[LC2] a new node gets the id of a removed one, and can take over", () => {
+  const world = started(cluster(3, 1), 1, 2, 3)
+  world.command(1, { kind: "node-standby", node: nodeId(3) })
+  world.run(3_000)
+  world.powerOff(3)
+  world.run(5_000)
+  expect(apply(world, 1, cluster(2, 2))).toContain("done")
+  world.run(5_000)
+  expect(apply(world, 1, cluster(3, 3))).toContain("done")
+  install(world, cluster(3, 3), 3)
+  // `join` leaves the node without a record, so its incarnation comes from the clock (D3).
+  world.loseDisk(3)
+  world.start(3)
+  expect(world.runUntil(() => isWhole(world, 1, 2, 3), 10_000)).toBe(true)
+  world.run(3_000)
+  world.command(1, { kind: "service-move", service: serviceName("ledger"), to: nodeId(3) })
+  expect(world.runUntil(() => world.active("ledger").join() === "3", 60_000)).toBe(true)
+  expect(world.violations).toEqual([])
+})

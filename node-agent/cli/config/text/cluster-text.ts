@@ -98,7 +98,28 @@ export function withNode(text: string, config: ClusterConfig, node: NewNode, ver
   const id = 1 + Math.max(...config.nodes.map((each) => each.id))
   const neighbour = config.nodes.find(({ site }) => site === node.site)
   const file = versioned(text, version).put("node", `${nodeTable(id, node, neighbour)}\n`)
-  return withTieBreaker(file, config, node.site).text
+  const guarded = node.acceptsWatchdog === true ? withWatchdog(file, config, node) : file
+  return withTieBreaker(guarded, config, node.site).text
+}
+
+/**
+ * For a node that becomes one of a service with `proof = "watchdog"` (SPEC WD5). It gets the shortest timeout
+ * of the other nodes, so no failover takes longer. Agents before 0.3.0 cannot read `on_demand`.
+ */
+function withWatchdog(file: TomlEditor, config: ClusterConfig, { name, site }: NewNode): TomlEditor {
+  const tickets = config.tickets.filter(({ sites }) => sites.some((each) => each === site))
+  const isNeeded = config.services.some(
+    (service) =>
+      service.proof.kind === "watchdog" &&
+      tickets.some((ticket) => ticket.name === service.ticket) &&
+      file.get([...pathOf(file, "service", service.name), "nodes"]) === undefined,
+  )
+  if (!isNeeded) return file
+  const others = config.nodes.flatMap(({ watchdog }) => watchdog ?? [])
+  return file.set([...pathOf(file, "node", name), "watchdog"], {
+    timeout_s: Math.min(...others.map(({ timeout }) => timeout)) / 1000,
+    ...(others.some(({ onDemand }) => onDemand === true) && { on_demand: true }),
+  })
 }
 
 /**

@@ -1,0 +1,67 @@
+/** Before a machine joins: can it do its part, and what changes for the next failure? (SPEC LC25). */
+import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
+import { viewOf } from "../../../protocol/configuration/scope.ts"
+import { ok } from "../../../protocol/result.ts"
+import { checkMachine } from "../../host/control/preflight/check.ts"
+import { readEditedText } from "../../host/files/toml-file.ts"
+import type { JoinPlan } from "../../host/joining/server.ts"
+import { print, succeeded } from "../command.ts"
+import { outlookOf } from "../config/preview/next-failure.ts"
+import { findingLines } from "../config/preview/preflight.ts"
+import { confirmed, hasTerminal } from "../operator/action.ts"
+import { accept, type Risk, watchdogRisk } from "../operator/watchdog-risk.ts"
+
+export interface Fitness {
+  /** These lines come before all other output. */
+  readonly losses: readonly string[]
+  readonly lines: readonly string[]
+  /** The machine cannot do a part of its work, or a service loses its automatic failover. */
+  readonly isDoubtful: boolean
+  /** Set if the node gets a watchdog. */
+  readonly risk: Risk | undefined
+}
+
+/** Returns `undefined` if the plan has no such node. The inviting node then refuses it, and says why. */
+export async function fitnessFor(plan: JoinPlan, name: string): Promise<Fitness | undefined> {
+  const active = succeeded(readEditedText(plan.before))
+  const next = succeeded(readEditedText(plan.after))
+  const node = next.nodes.find((each) => each.name === name)
+  if (node === undefined) return undefined
+  const { services, clones } = viewOf(next, node.id)
+  const checklist = {
+    services: [...services, ...clones].map((each) => each.name),
+    fences: fencesUsedBy(next, node),
+    watchdog: node.watchdog !== undefined,
+  }
+  const found = await checkMachine(next, node, checklist)
+  const findings = [{ node, checklist, answer: ok(found) }]
+  const down = plan.down.filter((each) => each !== name)
+  const { losses, changes } = outlookOf(active, next, findings, down)
+  const hasProblem = found.some(({ level }) => level === "problem")
+  const parts = [
+    ...checklist.services,
+    ...checklist.fences.map((device) => `fence device ${device}`),
+    ...(checklist.watchdog ? ["a watchdog"] : []),
+  ]
+  const passed = hasProblem || parts.length === 0 ? [] : [`machine     ok: it can run ${parts.join(", ")}`]
+  const guarded = services.find(({ proof }) => proof.kind === "watchdog")
+  const isNew = !active.nodes.some(({ id }) => id === node.id)
+  return {
+    losses,
+    lines: [...passed, ...findingLines(findings), ...changes],
+    isDoubtful: hasProblem || losses.length > 0,
+    risk: isNew && guarded !== undefined ? watchdogRisk(next, guarded) : undefined,
+  }
+}
+
+/** A node never fences itself. */
+function fencesUsedBy({ fences = [] }: ClusterConfig, { id }: NodeConfig): readonly string[] {
+  return fences.filter(({ nodes }) => nodes.some(({ node }) => node !== id)).map(({ name }) => name)
+}
+
+/** Rejects if the operator does not agree. A script only gets warnings, because it may install more later. */
+export async function agreeTo({ lines, isDoubtful, risk }: Fitness, yes: boolean): Promise<void> {
+  for (const line of lines) print(line)
+  if (isDoubtful && !yes && hasTerminal()) await confirmed("this machine would join despite the warnings")
+  if (risk !== undefined) await accept(risk, yes)
+}
