@@ -9,6 +9,7 @@ import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/
 import { departedDetail } from "../../core/recovery/install.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { notIdle } from "../../host/control/history/answers.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { agentOption, commandAgent, Refusal } from "../agent-client.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
@@ -178,7 +179,7 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
       ({ name, owner, state }) => owner === node.name || (moving.includes(name) && state !== "running"),
     )
   let progressAt = performance.now()
-  const moved = await until(runtimeDirectory, moveTimeout, (status) => {
+  const moved = await until(`the services to leave ${node.name}`, runtimeDirectory, moveTimeout, (status) => {
     if (waiting(status).some(({ state, down }) => !down && state !== "failed")) progressAt = performance.now()
     return waiting(status).length === 0 || performance.now() - progressAt > quorumTimeout
   })
@@ -199,7 +200,12 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
     answer = await askNode(runtimeDirectory, peer, { kind: "leave" })
   }
   const isGone = (status: NodeStatus) => status.ring !== undefined && !isMember(status, node)
-  const end = await until(runtimeDirectory, answer.kind === "ok" ? moveTimeout : 0, isGone)
+  const end = await until(
+    `${node.name} to leave the cluster`,
+    runtimeDirectory,
+    answer.kind === "ok" ? moveTimeout : 0,
+    isGone,
+  )
   if (!isGone(end))
     throw failure(
       `the agent of ${node.name} has not stopped${answer.kind === "error" ? ` (${answer.error})` : ""}. ` +
@@ -215,16 +221,19 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
 }
 
 /** The first status for which the condition holds, or the last one before the timeout. */
-async function until(
+function until(
+  what: string,
   runtimeDirectory: string,
   timeout: number,
   holds: (status: NodeStatus) => boolean,
 ): Promise<NodeStatus> {
   const deadline = performance.now() + timeout
-  for (;;) {
-    const status = await freshStatus(runtimeDirectory)
-    if (holds(status) || performance.now() > deadline) return status
-  }
+  return waitingFor(what, async () => {
+    for (;;) {
+      const status = await freshStatus(runtimeDirectory)
+      if (holds(status) || performance.now() > deadline) return status
+    }
+  })
 }
 
 /** `fence` is called if the node to remove may still run a service. It rejects, or the step is repeated. */
