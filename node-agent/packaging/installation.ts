@@ -61,6 +61,10 @@ export async function install(installation: Installation): Promise<void> {
   for (const name of ["quorumbeat.service", "quorumbeat-qnetd.service"]) installUnit(name, installation)
   for (const [name, text] of await manualPages(version))
     write(join(own, `share/man/man${name.at(-1)}/${name}.gz`), compressed(text))
+  const roles = join(import.meta.dirname, "ansible")
+  for (const path of readdirSync(roles, { recursive: true, encoding: "utf8" }))
+    if (path.endsWith(".yml"))
+      write(join(own, "share/doc/quorumbeat/ansible", path), readFileSync(join(roles, path)))
   const { bash, zsh, fish } = await completions()
   const zshFolder = prefix === "/usr" ? "vendor-completions" : "site-functions"
   write(join(own, "share/bash-completion/completions/quorumbeat"), bash)

@@ -38,6 +38,7 @@ const withCorosync = [
 ]
 
 const withNamespaces = [
+  "ansible",
   ...databasePages,
   ...withNewSites,
   ...withHealthPorts,
@@ -252,7 +253,7 @@ export const needs: readonly Need[] = [
   },
   program("corosync", "corosync", withCorosync),
   program("corosync-qdevice", "corosync-qdevice", withCorosync),
-  program("sshd", "openssh-server", corosyncPages),
+  program("sshd", "openssh-server", [...corosyncPages, "ansible"]),
   program("pcs", "pcs", ["pcs-page"]),
   program("pacemakerd", "pacemaker", ["pcs-page"]),
   program("cibadmin", "pacemaker-cli-utils", ["pcs-page"]),
@@ -260,6 +261,13 @@ export const needs: readonly Need[] = [
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),
   program("lintian", "lintian", ["debian-package", "witness-package"]),
   program("openssl", "openssl", ["own-witness", "witness-package"]),
+  program("ansible-playbook", "ansible-core", ["ansible"]),
+  {
+    what: "apt for Python",
+    isThere: () => existsSync("/usr/lib/python3/dist-packages/apt"),
+    package: "python3-apt",
+    tests: ["ansible"],
+  },
   program("zsh", "zsh", ["completions"]),
   program("fish", "fish", ["completions"]),
   program("systemctl", "systemd", [
@@ -270,7 +278,7 @@ export const needs: readonly Need[] = [
     "debian-package",
     ...corosyncPages,
   ]),
-  program("systemd-nspawn", "systemd-container", ["debian-package", "witness-package"]),
+  program("systemd-nspawn", "systemd-container", ["ansible", "debian-package", "witness-package"]),
   {
     what: "an x64 processor",
     isThere: () => process.arch === "x64",

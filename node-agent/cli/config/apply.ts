@@ -1,15 +1,16 @@
 /** `quorumbeat config apply`: changes the configuration of the running cluster (SPEC LC). */
 
 import { dirname } from "node:path"
-import type { ConfigChange } from "../../../protocol/configuration/change/change.ts"
+import { type ConfigChange, configChange } from "../../../protocol/configuration/change/change.ts"
 import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { hasScopes, nodesAffected } from "../../../protocol/configuration/scope.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
+import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
 import { noteChange, noteFields } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
@@ -22,6 +23,7 @@ import { findingLines, type NodeFindings, preflight } from "./preview/preflight.
 import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { withVersion } from "./text/cluster-text.ts"
+import { mergedText } from "./text/wanted-text.ts"
 import { refuseUsedAddresses } from "./used-addresses.ts"
 import { warningsOf } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
@@ -33,6 +35,8 @@ export interface Change {
   readonly runtimeDirectory: string
   /** An operator wrote the file, and not a command such as `service remove`. */
   readonly isByHand?: true
+  /** It is a success if nothing differs. */
+  readonly mayBeSame?: true
   /** The result of `preflight`, if the command has already asked the nodes. */
   readonly findings?: readonly NodeFindings[]
 }
@@ -53,6 +57,24 @@ export function applyConfiguration(
   consent: Consent,
 ): Promise<number> {
   return applyText({ text: readInput(file), file, runtimeDirectory, isByHand: true }, consent)
+}
+
+/** `config apply --ensure`. During an unfinished change, the file is merged into that change's goal. */
+export async function ensureConfiguration(
+  file: string,
+  runtimeDirectory: string,
+  consent: Consent,
+): Promise<number> {
+  const wanted = readInput(file)
+  const active = await fetchConfiguration(runtimeDirectory)
+  const goal = stepsLeft(active).at(-1)?.text ?? (await fetchConfigurationText(runtimeDirectory))
+  const merged = mergedText(goal, wanted)
+  if (merged.kind === "error") throw usageFailure(formatConfigErrors(file, merged.error).join("\n"))
+  for (const warning of merged.value.warnings) warn(`${file}: ${warning}`)
+  const [before, after] = [goal, merged.value.text].map((text) => atVersion(text, active.version)?.config)
+  const isSame = before && after && configChange(before, after, kinds, []).differences.length === 0
+  const text = isSame ? withVersion(goal, active.version) : withVersion(merged.value.text, active.version + 1)
+  return applyText({ text, file, runtimeDirectory, isByHand: true, mayBeSame: true }, consent)
 }
 
 /**
@@ -87,8 +109,9 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   noteFields({ differs: steps.length > 0 || noted.length > 0 })
   if (steps.length === 0) {
     const same = `no differences from the active configuration, version ${active.version}`
-    if (noted.length === 0) throw new CommandFailure(exitStatus.failed, same)
+    if (noted.length === 0 && !change.mayBeSame) throw new CommandFailure(exitStatus.failed, same)
     print(same)
+    if (noted.length === 0) return exitStatus.done
   }
   const here = stepsAt(steps, own)
   const isPossible = steps.length > 0 && steps.every((step) => step.change.refusals.length === 0)

@@ -9,7 +9,7 @@ import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { hasText } from "../input.ts"
-import { applyConfiguration, resumeChange } from "./apply.ts"
+import { applyConfiguration, ensureConfiguration, resumeChange } from "./apply.ts"
 import { checkAction } from "./check/check.ts"
 
 export const config = command("config", {
@@ -29,6 +29,11 @@ abandons the change, and restarts the services. You can repeat the command at an
       words: ["FILE"],
       options: {
         yes: { about: "apply the change" },
+        ensure: {
+          about:
+            "for automation: merge FILE into the active configuration, and succeed if nothing differs. FILE needs no " +
+            "version. Its top-level keys replace the active ones; all others stay, as do all nodes, sites and public keys",
+        },
         destroyed: {
           value: "SITE",
           multiple: true,
@@ -40,8 +45,11 @@ abandons the change, and restarts the services. You can repeat the command at an
       },
       exitStatus:
         "0 active, or without --yes: can be applied; 1 refused, with the reason; 2 invalid; 3 agent unreachable.",
-      run: ({ words: [file], values: { yes, destroyed, "runtime-dir": directory } }) =>
-        applyConfiguration(file, directory, { yes, destroyed: destroyed.map(siteId) }),
+      run: ({ words: [file], values: { yes, ensure, destroyed, "runtime-dir": directory } }) =>
+        (ensure ? ensureConfiguration : applyConfiguration)(file, directory, {
+          yes,
+          destroyed: destroyed.map(siteId),
+        }),
     }),
     resume: action({
       summary: "apply the remaining steps of an unfinished change, or show what they wait for",

@@ -51,16 +51,21 @@ it("five commands give the cluster its third vote, witness and installation incl
   await hosts.must("n2", "systemctl is-enabled quorumbeat-qnetd corosync-qdevice")
 })
 
+async function setUpAgain(): Promise<unknown> {
+  return JSON.parse(await hosts.must("n2", "quorumbeat qnetd setup --json 2>setup.log"))
+}
+
 it("repeated on another node, it restarts nothing, and the services are still answered", async () => {
   const state = () => Promise.all(nodes.map((node) => hosts.must(node, `cat /run/starts ${sharedFile}`)))
   const before = await state()
   expect(await hosts.must("n2", "quorumbeat qnetd setup")).toMatch(/\ndone\n$/)
+  expect(await setUpAgain()).toMatchObject({ changed: false })
   expect(await state()).toEqual(before)
 })
 
 it("it sets up a node that was reinstalled", async () => {
   await hosts.must("n2", `systemctl stop corosync-qdevice quorumbeat-qnetd; ${forget}`)
-  await hosts.must("n2", "quorumbeat qnetd setup")
+  expect(await setUpAgain()).toMatchObject({ changed: true })
   await hosts.haveVotes(nodes, 3)
 })
 

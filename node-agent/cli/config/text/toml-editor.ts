@@ -92,6 +92,27 @@ export class TomlEditor {
     return this.#edited(path, edits, this.#elements(path).toSpliced(index + 1, 0, value))
   }
 
+  /** Replaces or adds a top-level key, with the text and comments that it has in `other`. */
+  copy(key: string, other: TomlEditor): TomlEditor {
+    const rest = this.remove([key])
+    const headers = other.#syntax.items.filter(({ node }) => node.type === "TOMLTable")
+    const hasHeader = ([from, to]: Range): boolean =>
+      headers.some(({ node }) => from <= node.range[0] && node.range[0] < to)
+    const { pairs = [], tables = [] } = Object.groupBy(other.#syntax.extentsOf([key]), (range) =>
+      hasHeader(range) ? "tables" : "pairs",
+    )
+    const linesOf = (range: Range): string => `${other.text.slice(...range).trimEnd()}\n`
+    // Below a header, a pair would belong to that table.
+    const top = rest.#syntax.topEnd()
+    const edits = [
+      ...(tables.length === 0
+        ? []
+        : [rest.#linesAt(rest.text.length, `\n${tables.map(linesOf).join("\n")}`)]),
+      ...(pairs.length === 0 ? [] : [rest.#linesAt(top, pairs.map(linesOf).join(""))]),
+    ]
+    return rest.#edited([key], edits, other.get([key]))
+  }
+
   /** A table of an array of tables with its header and comments, also if it is written inline. */
   tableText(path: ConfigPath): string {
     const table = this.get(path)

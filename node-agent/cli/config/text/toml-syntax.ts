@@ -77,6 +77,12 @@ export class TomlSyntax {
     return [from, to]
   }
 
+  /** After the line of the last key that is above all headers. */
+  topEnd(): number {
+    const last = this.#program.body[0].body.findLast(({ type }) => type === "TOMLKeyValue")
+    return last === undefined ? 0 : this.lineEnd(last.range[1])
+  }
+
   commaAfter({ range }: Item["node"]): Range | undefined {
     const next = this.#program.tokens.find((token) => token.range[0] >= range[1])
     return next?.value === "," ? next.range : undefined
