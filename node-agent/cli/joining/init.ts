@@ -186,9 +186,9 @@ async function beginCluster(given: Given, values: InitValues): Promise<number> {
   if (values["no-wait"]) return ready(config, self)
   const files = { configFile, ringKeyFile: values["ring-key"], runtimeDirectory: defaultPaths.runtime }
   const status = await admitOne({ self, ...files, ...inviteDefaults, changed, authorityFile })
-  if (!startAgent(readConfiguration(configFile), self.name, values))
-    print("start the agent on this node too: systemctl start quorumbeat")
-  else print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
+  if (await startAgent(readConfiguration(configFile), self.name, values))
+    print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
+  else print("start the agent on this node too: systemctl start quorumbeat")
   return status
 }
 

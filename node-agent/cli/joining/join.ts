@@ -156,7 +156,7 @@ starts the agent.`,
       ? ""
       : `write QUORUMBEAT_OPTIONS="--node ${name}" to /etc/default/quorumbeat, then `
     print("")
-    if (!startAgent(config, name, values))
+    if (!(await startAgent(config, name, values)))
       print(
         `${name} is a node of cluster ${config.name}; ${naming}start its agent: systemctl enable --now quorumbeat`,
       )

@@ -4,6 +4,7 @@ import { hostname } from "node:os"
 import { resolve } from "node:path"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { print, warn } from "../command.ts"
+import { awaitQuorum } from "../config/ordering.ts"
 import { nodeOfHost } from "../config/this-node.ts"
 import { hasTerminal } from "../operator/action.ts"
 import { defaultPaths } from "../paths.ts"
@@ -22,15 +23,33 @@ type Paths = Readonly<Record<keyof typeof unitPaths, string>>
  * Returns whether the agent runs. It is started only if the next boot would start it in the same way, and not
  * for scripts, which may have more to set up first.
  */
-export function startAgent(config: ClusterConfig, name: string, paths: Paths): boolean {
+export async function startAgent(config: ClusterConfig, name: string, paths: Paths): Promise<boolean> {
   const needsNoOptions =
     nodeOfHost(config, hostname())?.name === name &&
     Object.entries(unitPaths).every(([option, path]) => resolve(paths[option as keyof Paths]) === path)
   if (!needsNoOptions || !hasTerminal() || !hasSystemd() || !systemctl("is-enabled")) return false
-  const isStarted = systemctl("start")
-  if (isStarted) print(`${name} is a node of cluster ${config.name}, and its agent is running`)
-  else warn("the agent did not start; see journalctl -u quorumbeat")
-  return isStarted
+  if (!systemctl("start")) {
+    warn("the agent did not start; see journalctl -u quorumbeat")
+    return false
+  }
+  print(`${name} is a node of cluster ${config.name}, and its agent is running`)
+  // The node has joined, whatever its agent answers.
+  const missing = await awaitPeers().catch(() => [])
+  if (missing.length > 0) print(`it does not hear ${missing.join(", ")} yet; see quorumbeat status`)
+  return true
+}
+
+/** In ms. The first two nodes start their agents at about the same time. */
+const peerTimeout = 15_000
+
+/** Waits so that the next command finds the site complete. Returns the nodes that are still missing. */
+async function awaitPeers(): Promise<readonly string[]> {
+  const deadline = performance.now() + peerTimeout
+  for (;;) {
+    const { node, peers } = await awaitQuorum(defaultPaths.runtime, deadline - performance.now())
+    const missing = peers.filter(({ site, state }) => site === node.site && state !== "alive")
+    if (missing.length === 0 || performance.now() > deadline) return missing.map(({ name }) => name)
+  }
 }
 
 function systemctl(action: string): boolean {
