@@ -85,6 +85,10 @@ export interface MachineCheck {
   readonly changes?: readonly string[]
   /** One of `problems`, which `systemctl disable` solves. */
   readonly enabled?: { readonly unit: string; readonly problem: string }
+  /** One of `warnings`: a stop may take `time` ms, which is longer than `stop_timeout_ms`. */
+  readonly slowStop?: { readonly time: number; readonly warning: string }
+  /** Data that the cluster has not adopted yet. `conflict` is the problem if another node's `id` differs. */
+  readonly data?: { readonly id: string; readonly conflict: string }
 }
 
 /** The reason why a verb failed, or `undefined` if it succeeded. */

@@ -1,5 +1,6 @@
 /** `quorumbeat service add`: a virtual IP, alone or in front of systemd units or PostgreSQL. */
 import { isSameData } from "../../../protocol/canonical.ts"
+import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
@@ -8,9 +9,10 @@ import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { applyText, noteConfiguration } from "../config/apply.ts"
-import { type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
+import { findingLines, type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
+import { refuseUsedAddresses } from "../config/used-addresses.ts"
 import { onTerminal } from "../interruption.ts"
 import { defaultPaths } from "../paths.ts"
 import { confirmation, hasTerminal } from "./action.ts"
@@ -82,21 +84,31 @@ async function add(name: string, asked: Asked): Promise<number> {
   refuseUnfinished(active)
   const existing = active.services.find((each) => each.name === name)
   const rest = existing === undefined ? current : withoutService(current, name, active.version)
+  const planOf = (parts: NewService): Plan =>
+    readPlan(withService(rest, parts, active.version + 1), name, active)
+  const check = async (plan: Plan): Promise<readonly NodeFindings[]> => {
+    const found = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
+    if (existing !== undefined || asked.force || unableNodes(found, [name]).length === 0) return found
+    // A node whose own address was given finds no network for it, which would be the wrong reason.
+    await refuseUsedAddresses(active, plan.next, runtimeDirectory)
+    throw notAdded(name, found)
+  }
   const parts = partsOf(name, asked, active)
-  const planned = (keys: NewService["keys"]): Plan =>
-    planOf(withService(rest, { ...parts, keys: { ...parts.keys, ...keys } }, active.version + 1), name)
-  const plain = planned({})
-  refuseUsedParts(active, plain.service)
-  const plan = asked.unit.length === 0 ? plain : await fenced(planned, asked, existing)
+  let plan = planOf(parts)
+  refuseUsedParts(active, plan.service)
+  if (asked.unit.length > 0) {
+    // A mistyped unit is found before the question.
+    const timed = withStopTimeouts(parts, existing ? stopTimeoutsOf(existing) : slowStops(await check(plan)))
+    plan = await fenced((keys) => planOf({ ...timed, keys: { ...timed.keys, ...keys } }), asked, existing)
+  }
   if (existing !== undefined && !isSameData(existing, plan.service))
     throw usageFailure(
       `service ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
     )
-  const findings = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
+  const findings = await check(plan)
   const enabled = enabledUnits(findings)
   let disables = false
   const confirm = async (): Promise<void> => {
-    if (existing === undefined && !asked.force) refuseUnable(name, findings)
     const risk = existing === undefined ? riskOf(plan) : undefined
     if (risk !== undefined) await accept(risk, asked.yes)
     disables = await mayDisable(enabled, asked.yes)
@@ -111,11 +123,17 @@ async function add(name: string, asked: Asked): Promise<number> {
     await applyText(change, { yes: true, confirm })
   } else {
     print(`service ${name} already exists with these settings`)
+    for (const line of findingLines(withoutEnabled(findings))) print(line)
     noteChange(false)
     noteConfiguration(active)
     await confirm()
   }
   if (disables) await disableAtBoot(enabled, runtimeDirectory)
+  const unchecked = findings.flatMap(({ node, answer }) => (answer.kind === "error" ? [node.name] : []))
+  if (unchecked.length > 0 && asked.unit.length > 0)
+    print(
+      `repeat this command when ${unchecked.join(", ")} is back, because systemd may still start the unit there at boot`,
+    )
   return existing === undefined ? awaitStart(name, runtimeDirectory) : exitStatus.done
 }
 
@@ -125,12 +143,31 @@ interface Plan {
   readonly service: ServiceConfig
 }
 
-function planOf(text: string, name: string): Plan {
+function readPlan(text: string, name: string, active: ClusterConfig): Plan {
   const read = readEditedText(text)
-  if (read.kind === "error") throw usageFailure(read.error)
+  if (read.kind === "error") throw usageFailure(withOptionNames(read.error, name, active))
   const service = read.value.services.find((each) => each.name === name)
   if (service === undefined) throw usageFailure(`${name} cannot be the name of a service`)
   return { text, next: read.value, service }
+}
+
+const optionOfKey: Readonly<Record<string, string>> = {
+  address: "--ip",
+  device: "--device",
+  unit: "--unit",
+  data: "--postgresql",
+}
+
+/** The operator has typed options, and has not seen the file. The new service is its last one. */
+function withOptionNames(errors: string, name: string, active: ClusterConfig): string {
+  const others = active.services.filter((each) => each.name !== name)
+  return errors.replaceAll(
+    /service\[(\d+)\]\.resource\[\d+\]\.(\w+)/g,
+    (path, index: string, key: string) => {
+      const other = others[Number(index)]
+      return other === undefined ? (optionOfKey[key] ?? path) : `service ${other.name}`
+    },
+  )
 }
 
 /** The addresses come before the units, which may listen on them. A database always comes first. */
@@ -159,6 +196,35 @@ function partsOf(
 
 /** Other dots belong to the name, as in `php8.2-fpm`. */
 const unitTypes = /\.(service|socket|target|mount|automount|swap|timer|path|slice|scope|device)$/
+
+/** In ms. After `TimeoutStopSec`, systemd still has to kill the unit's processes. */
+const killTime = 10_000
+
+/** `stop_timeout_ms` by resource, so that the cluster waits for as long as systemd does on the slowest node. */
+function slowStops(findings: readonly NodeFindings[]): ReadonlyMap<string, number> {
+  const stops = findings
+    .flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
+    .flatMap(({ slowStop }) => slowStop ?? [])
+    .toSorted((a, b) => a.time - b.time)
+  return new Map(
+    stops.map(({ resource, time }) => [
+      resource,
+      Math.min(Math.ceil(time) + killTime, bounds.resourceTimeout),
+    ]),
+  )
+}
+
+function stopTimeoutsOf({ resources }: ServiceConfig): ReadonlyMap<string, number> {
+  return new Map(resources.map(({ name, stopTimeout }) => [name, stopTimeout]))
+}
+
+function withStopTimeouts(parts: NewService, timeouts: ReadonlyMap<string, number>): NewService {
+  const resources = parts.resources.map((each) => ({
+    ...each,
+    stop_timeout_ms: timeouts.get(String(each.name)),
+  }))
+  return { ...parts, resources }
+}
 
 /** Two services with one unit would stop it for each other. */
 function refuseUsedParts({ services, clones = [] }: ClusterConfig, added: ServiceConfig): void {
@@ -200,20 +266,26 @@ async function fenced(
     : planned({ proof: "watchdog" })
 }
 
-function refuseUnable(name: string, findings: readonly NodeFindings[]): void {
+function notAdded(name: string, findings: readonly NodeFindings[]): CommandFailure {
   const unable = unableNodes(findings, [name]).map((node) => node.name)
-  if (unable.length > 0)
-    throw new CommandFailure(
-      exitStatus.failed,
-      `${name} was not added, because ${unable.join(", ")} cannot run it. Fix that and repeat the command, or add --force`,
-    )
+  const reasons = findings.flatMap(({ node, answer }) =>
+    (answer.kind === "ok" ? answer.value : [])
+      .filter(({ prevents }) => prevents.includes(name))
+      .map(({ text }) => ({ node: node.name, text })),
+  )
+  const lines = [...Map.groupBy(reasons, ({ text }) => text)].map(
+    ([text, same]) => `  on ${same.map(({ node }) => node).join(", ")}: ${text}`,
+  )
+  const verdict = `${name} was not added, because ${unable.join(", ")} cannot run it:`
+  const advice = "Fix that and repeat the command, or add --force."
+  return new CommandFailure(exitStatus.failed, [verdict, ...lines, advice].join("\n"))
 }
 
 function riskOf({ next, service }: Plan): Risk | undefined {
   if (service.proof.kind === "watchdog") return watchdogRisk(next, service)
   if (service.replicas !== true) return undefined
   return [
-    "The cluster takes over the server that has data, and copies it to the nodes whose data directory is empty.",
+    "The cluster takes over the server that has data, and copies it to the other nodes. If no node has data, it creates a database.",
     "PostgreSQL may be restarted",
   ]
 }

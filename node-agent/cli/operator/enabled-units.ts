@@ -1,12 +1,12 @@
 /** Disables the units of a new service at boot, because only the cluster may start them. */
 import { setTimeout as sleep } from "node:timers/promises"
-import { ok, reasonOf } from "../../../protocol/result.ts"
+import { reasonOf } from "../../../protocol/result.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { disableUnit } from "../../resources/systemd/driver.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
-import type { NodeFindings } from "../config/preview/preflight.ts"
+import { filterFindings, type NodeFindings } from "../config/preview/preflight.ts"
 import { onTerminal } from "../interruption.ts"
 import { askNode } from "../questions.ts"
 import { hasTerminal } from "./action.ts"
@@ -26,10 +26,7 @@ export function enabledUnits(findings: readonly NodeFindings[]): readonly Enable
 
 /** The other findings. */
 export function withoutEnabled(findings: readonly NodeFindings[]): readonly NodeFindings[] {
-  return findings.map(({ answer, ...rest }) => ({
-    ...rest,
-    answer: answer.kind === "ok" ? ok(answer.value.filter((each) => each.enabledUnit === undefined)) : answer,
-  }))
+  return filterFindings(findings, ({ enabledUnit }) => enabledUnit === undefined)
 }
 
 function listed(enabled: readonly EnabledUnit[]): string {

@@ -7,7 +7,9 @@ import { whereaboutsIn } from "../status/whereabouts.ts"
 /** In ms. It covers the stop of a unit that was running on several nodes, and the start on one. */
 const timeout = 60_000
 /** In ms. Reasons that pass sooner are not worth a line. */
-const patience = 3_000
+const quietTime = 3_000
+/** In ms. Applies while the nodes report that they are unable to run the service. */
+const refusalTimeout = 10_000
 
 export async function awaitStart(name: string, runtimeDirectory: string): Promise<number> {
   const from = performance.now()
@@ -22,13 +24,16 @@ export async function awaitStart(name: string, runtimeDirectory: string): Promis
     else {
       const state = [service?.state ?? "unknown", service?.reason].filter(Boolean).join(": ")
       const waited = performance.now() - from
-      if (waited > timeout || service?.state === "failed")
+      const isRefused = service?.down === true && service.unable.length > 0
+      if (waited > (isRefused ? refusalTimeout : timeout) || service?.state === "failed")
         throw new CommandFailure(
           exitStatus.failed,
           `${name} was added, but is not running (${state}); see quorumbeat explain ${name}`,
         )
-      if (waited > patience && !shown.has(state)) print(`waiting for ${name} (${state})`)
-      if (waited > patience) shown.add(state)
+      if (waited > quietTime && !isRefused && !shown.has(state)) {
+        print(`waiting for ${name} (${state})`)
+        shown.add(state)
+      }
       await sleep(200)
       continue
     }

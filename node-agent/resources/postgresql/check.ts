@@ -13,6 +13,7 @@ import { layoutWarnings } from "./data/layout.ts"
 import type { PostgresqlResource } from "./description.ts"
 import { automaticStart, installationOf, knownData, notInstalled } from "./installation.ts"
 import { Instance, type ServerNetwork } from "./instance.ts"
+import { readControlFile } from "./standby/control-file.ts"
 
 export async function checkPostgresql(
   config: PostgresqlResource,
@@ -30,7 +31,16 @@ export async function checkPostgresql(
   // The agent keeps running a server that it has adopted.
   if (instance.isManaged) return { problems: installed.problems, warnings: [...obstacles, ...warnings] }
   const changes = instance.hasData ? describeChanges(found, instance.isRunning) : []
-  return { problems: [...installed.problems, ...obstacles], warnings, changes }
+  return { problems: [...installed.problems, ...obstacles], warnings, changes, ...dataOf(config) }
+}
+
+/** Debian's package creates a database on each machine, so two fresh installations always conflict. */
+function dataOf({ data }: PostgresqlResource): Pick<MachineCheck, "data"> {
+  if (!existsSync(join(data, "global/pg_control"))) return {}
+  const conflict =
+    `${data} holds a different database than on another node, and the cluster never overwrites one; ` +
+    "choose the node whose data to keep, and on the others stop the server and move that directory away"
+  return { data: { id: readControlFile(data).system, conflict } }
 }
 
 /** The part of the check that needs no server. */

@@ -44,8 +44,9 @@ export function checkUnit(
 ): MachineCheck {
   const of = (name: string): string => properties.get(name) ?? ""
   const state = of("UnitFileState")
+  if (state === "")
+    return { problems: [`${unit}: systemd has no such unit, or does not run on this machine`], warnings: [] }
   const problems: string[] = []
-  if (state === "") problems.push(`${unit}: systemd has no such unit, or does not run on this machine`)
   const problem = `${unit} is enabled: systemd would start it at boot without asking the cluster; run \`systemctl disable ${unit}\``
   if (state === "enabled") problems.push(problem)
   if (state.startsWith("masked"))
@@ -59,12 +60,18 @@ export function checkUnit(
     problems.push(
       `${unit} has Type=oneshot, so it is treated as stopped as soon as its process exits; set RemainAfterExit=yes`,
     )
+  const slowStop = slowStopOf(unit, stopTimeout, of("TimeoutStopUSec"))
   const warnings = [
     ...unwatchedParts(unit, properties),
     ...otherStarts(unit, properties, starters),
-    ...slowStop(unit, stopTimeout, of("TimeoutStopUSec")),
+    ...(slowStop ? [slowStop.warning] : []),
   ]
-  return { problems, warnings, ...(state === "enabled" && { enabled: { unit, problem } }) }
+  return {
+    problems,
+    warnings,
+    ...(state === "enabled" && { enabled: { unit, problem } }),
+    ...(slowStop && { slowStop }),
+  }
 }
 
 /** Debian's postgresql.service runs /bin/true and is only an umbrella for the units of the servers. */
@@ -109,13 +116,12 @@ function startsAutomatically(starter: UnitProperties): boolean {
   return starter.get("ActiveState") === "active" && starter.get("Id")?.endsWith(".service") === false
 }
 
-function slowStop(unit: string, stopTimeout: Millis, span: string): readonly string[] {
-  const longest = milliseconds(span)
-  if (longest <= stopTimeout) return []
-  const limit = longest === Number.POSITIVE_INFINITY ? "no limit" : `${longest} ms`
-  return [
-    `${unit} has ${limit} to stop (TimeoutStopSec), but stop_timeout_ms is ${stopTimeout}; a slower stop is treated as failed, so make TimeoutStopSec the shorter one`,
-  ]
+function slowStopOf(unit: string, stopTimeout: Millis, span: string): MachineCheck["slowStop"] {
+  const time = milliseconds(span)
+  if (time <= stopTimeout) return undefined
+  const limit = time === Number.POSITIVE_INFINITY ? "no limit" : `${time} ms`
+  const warning = `${unit} has ${limit} to stop (TimeoutStopSec), but stop_timeout_ms is ${stopTimeout}; a slower stop is treated as failed, so make TimeoutStopSec the shorter one`
+  return { time, warning }
 }
 
 /** Milliseconds in each unit that systemd prints (systemd.time(7)). */

@@ -19,7 +19,7 @@ const textsOf = (page: string): readonly string[] =>
       .replaceAll("postgresql/18/", `postgresql/${newest}/`)
       .replaceAll("/opt/pg18/bin", programs),
   )
-const [oldService = ""] = textsOf("docs/postgresql.md")
+const [, oldService = ""] = textsOf("docs/postgresql.md")
 const [install = "", restart = "", ...major] = textsOf("docs/postgresql-upgrades.md")
 const [prepare = "", remove = "", upgrade = "", newService = "", add = "", analyze = "", ...rest] = major
 const [dropOld = "", abort = "", changeBack = "", acceptLoss = "", reinit = ""] = rest

@@ -95,7 +95,9 @@ async function findingsHere(whole: ClusterConfig, node: string | undefined): Pro
     for (const text of await fenceProblemsHere(device)) findings.push({ level: "problem", subject, text })
   }
   for (const service of [...services, ...clones])
-    for (const { level, subject, text } of await checkService(config, service))
+    for (const { level, subject, text } of (await checkService(config, service)).filter(
+      ({ dataId }) => dataId === undefined,
+    ))
       findings.push({ level, subject, text })
   return findings
 }

@@ -59,7 +59,26 @@ export async function preflight(
       }
       return { node, checklist, answer: ok(findings) }
     })
-  return Promise.all(checks)
+  return withDataCompared(await Promise.all(checks))
+}
+
+/** A node's data is a problem only if another node has different data. */
+function withDataCompared(all: readonly NodeFindings[]): readonly NodeFindings[] {
+  const found = all.flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))
+  const applies = ({ subject, dataId }: MachineFinding): boolean =>
+    dataId === undefined ||
+    found.some((other) => other.subject === subject && (other.dataId ?? dataId) !== dataId)
+  return filterFindings(all, applies)
+}
+
+export function filterFindings(
+  all: readonly NodeFindings[],
+  isKept: (finding: MachineFinding) => boolean,
+): readonly NodeFindings[] {
+  return all.map(({ answer, ...rest }) => ({
+    ...rest,
+    answer: answer.kind === "ok" ? ok(answer.value.filter(isKept)) : answer,
+  }))
 }
 
 function checklistOf({ active, next, also = [] }: Proposal, { id, watchdog }: NodeConfig): Checklist {

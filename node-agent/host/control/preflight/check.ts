@@ -27,6 +27,10 @@ export interface MachineFinding {
   readonly prevents: readonly string[]
   /** The finding is that systemd starts this unit at boot. */
   readonly enabledUnit?: string | undefined
+  /** The finding is that a stop of this resource may take `time` ms, which is longer than its timeout. */
+  readonly slowStop?: { readonly resource: string; readonly time: number } | undefined
+  /** Identifies the node's data. The finding applies only if another node has other data for the subject. */
+  readonly dataId?: string | undefined
 }
 
 export async function checkMachine(
@@ -64,7 +68,7 @@ export async function checkService(
   const findings: MachineFinding[] = []
   for (const resource of withPointers(service)) {
     const subject = `service ${service.name}, resource ${resource.name}`
-    const { problems, warnings, changes, enabled } = await anyDriverOf(resource)
+    const { problems, warnings, changes, enabled, slowStop, data } = await anyDriverOf(resource)
       .checkMachine(resource, service, config)
       .catch((cause): MachineCheck => ({ problems: [`the check failed: ${reasonOf(cause)}`], warnings: [] }))
     // A service runs without its pointers.
@@ -76,7 +80,12 @@ export async function checkService(
           : { level: "problem", subject, text, prevents },
       )
     for (const text of changes ?? []) findings.push({ level: "note", subject, text, prevents: [] })
-    for (const text of warnings) findings.push({ level: "warning", subject, text, prevents: [] })
+    for (const text of warnings) {
+      const isSlow = text === slowStop?.warning && Number.isFinite(slowStop.time)
+      const more = isSlow ? { slowStop: { resource: resource.name, time: slowStop.time } } : {}
+      findings.push({ level: "warning", subject, text, prevents: [], ...more })
+    }
+    if (data) findings.push({ level: "problem", subject, text: data.conflict, prevents, dataId: data.id })
   }
   return findings
 }
