@@ -28,6 +28,8 @@ const withNewSites = ["adding-sites", "new-site", "two-sites-page"]
 
 const corosyncPages = ["proxmox-page", "pcs-page"]
 
+const withContainers = ["readme", "readme-own-witness", "service-add"]
+
 const withCorosync = [
   "qnetd",
   "qnetd-heuristics",
@@ -39,6 +41,7 @@ const withCorosync = [
 
 const withNamespaces = [
   "ansible",
+  ...withContainers,
   ...databasePages,
   ...withNewSites,
   ...withHealthPorts,
@@ -151,6 +154,7 @@ export const needs: readonly Need[] = [
     isThere: () => existsSync("/usr/lib/postgresql/15/bin/postgres"),
     package: "postgresql-15",
     tests: [
+      "service-add",
       "adding-sites",
       "chaos",
       "driver-contract",
@@ -193,7 +197,8 @@ export const needs: readonly Need[] = [
     ],
   },
   program("dnsmasq", "dnsmasq-base", ["chaos"]),
-  program("curl", "curl", ["witness-package", ...withHealthPorts, ...databasePages]),
+  program("nginx", "nginx", withContainers),
+  program("curl", "curl", [...withContainers, "witness-package", ...withHealthPorts, ...databasePages]),
   program("patroni", "patroni", ["patroni-haproxy", "patroni-answers", "postgresql-from-patroni"]),
   program("etcd", "etcd-server", ["patroni-answers", "postgresql-from-patroni"]),
   program("named", "bind9", ["two-sites-page", "chaos", "dns-name-server", "dns-sites", "ways"]),
@@ -260,7 +265,6 @@ export const needs: readonly Need[] = [
   program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-setup", "qnetd-tls"]),
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),
   program("lintian", "lintian", ["debian-package", "witness-package"]),
-  program("openssl", "openssl", ["own-witness", "witness-package"]),
   program("ansible-playbook", "ansible-core", ["ansible"]),
   {
     what: "apt for Python",
@@ -268,6 +272,7 @@ export const needs: readonly Need[] = [
     package: "python3-apt",
     tests: ["ansible"],
   },
+  program("openssl", "openssl", [...withContainers, "own-witness", "witness-package"]),
   program("zsh", "zsh", ["completions"]),
   program("fish", "fish", ["completions"]),
   program("systemctl", "systemd", [
@@ -278,7 +283,13 @@ export const needs: readonly Need[] = [
     "debian-package",
     ...corosyncPages,
   ]),
-  program("systemd-nspawn", "systemd-container", ["ansible", "debian-package", "witness-package"]),
+  program("runlevel", "systemd-sysv", ["service-add"]),
+  program("systemd-nspawn", "systemd-container", [
+    ...withContainers,
+    "ansible",
+    "debian-package",
+    "witness-package",
+  ]),
   {
     what: "an x64 processor",
     isThere: () => process.arch === "x64",

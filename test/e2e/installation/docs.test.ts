@@ -1,16 +1,12 @@
-// The README's smallest real cluster, set up step by step with the commands and the configuration shown there, and then the
-// commands of the manual on it.
+// The commands of the manual, on a cluster like the README's. `readme.test.ts` runs the README itself.
 
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
-import { waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
 import { blocksOf } from "../../support/pages/pages.ts"
 import { ReadmeCluster } from "../../support/pages/readme-cluster.ts"
 import { termsIn, unexplainedIn } from "../../support/pages/status-terms.ts"
-
-const timeout = 30_000
 
 let workplace: Workplace
 let cluster: ReadmeCluster
@@ -25,15 +21,6 @@ afterAll(async () => {
   await cluster.end()
   removeWorkplace(workplace)
 })
-
-async function addressAnswers(): Promise<void> {
-  await waitFor({ what: "the floating address answers", limit: timeout }, async () => {
-    const { status } = await cluster.on("own", "ping -c 1 -W 1 10.0.0.50")
-    return status === 0 || undefined
-  })
-}
-
-it("the README's cluster answers at its virtual IP", addressAnswers)
 
 it("its status has the lines and columns of the example in docs/operating.md", async () => {
   const labelsOf = (text: string): readonly string[] =>
@@ -74,10 +61,3 @@ it.each(["docs/operating.md", "docs/alerts.md", "docs/http-api.md"])(
     await cluster.healthy()
   },
 )
-
-it("the other machine has the address after the owner's power is cut", async () => {
-  const { output } = await cluster.on("a1", "quorumbeat status --json")
-  const [{ owner }] = JSON.parse(output).status.services
-  await cluster.cutPower(owner)
-  await addressAnswers()
-})

@@ -116,6 +116,19 @@ export class Container {
     return output
   }
 
+  /** Repeats `commands` until they succeed, and returns what they then print. */
+  until(commands: string): Promise<string> {
+    let last = ""
+    return waitFor(
+      { what: `${commands} on ${this.name}`, limit: 90_000, interval: 500, instead: () => last },
+      async () => {
+        const { status, output } = await this.run(commands)
+        last = output
+        return status === 0 ? output : undefined
+      },
+    )
+  }
+
   atTerminal(command: string): Terminal {
     return new Terminal(this.#spawn(["script", "-qfec", `stty cols 500; exec ${command}`, "/dev/null"]))
   }

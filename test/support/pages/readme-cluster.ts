@@ -1,19 +1,20 @@
-/** The README's smallest real cluster, set up as the page says. */
+/**
+ * A cluster with the names and addresses of the README's, for the commands of the manual. It has no systemd, so its service is
+ * the virtual IP alone, and the witness is deployed from the operator's computer.
+ */
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { waitFor } from "../cluster/waiting.ts"
 import type { Workplace } from "../cluster/workplace.ts"
 import type { Outcome } from "./machines.ts"
-import { type MachineName, PageMachines } from "./machines.ts"
-import { type Block, blocksOf } from "./pages.ts"
+import { PageMachines } from "./machines.ts"
+import type { Block } from "./pages.ts"
 
 const machineNames = ["own", "a1", "a2"] as const
 
 export class ReadmeCluster {
   readonly #workplace: Workplace
   readonly #machines: PageMachines
-  /** Printed by `quorumbeat init`, for the page's TOKEN. */
-  #token = ""
   /** What `quorumbeat witness deploy` printed. */
   #deployed = ""
 
@@ -22,10 +23,7 @@ export class ReadmeCluster {
     this.#machines = new PageMachines(workplace, machineNames)
   }
 
-  /** All of README.md, in its order. */
   async setUp(): Promise<void> {
-    const blocks = blocksOf("README.md")
-    const questions = blocks.find(({ text }) => text.startsWith("Name of the cluster"))?.text ?? ""
     await this.#machines.start("*.example.workers.dev", {
       EDITOR: this.#makeEditor(),
       NODE_EXTRA_CA_CERTS: "",
@@ -37,17 +35,16 @@ export class ReadmeCluster {
         name,
         `mkdir -p /etc/quorumbeat; cp ${certificate} /etc/quorumbeat/witness-ca.pem`,
       )
-    for (const block of blocks) {
-      if (block.text === "quorumbeat witness deploy\n") await this.#deploy(block)
-      else if (block.text === "quorumbeat init INVITATION\n") await this.#initialise(questions)
-      else await this.run({ ...block, text: block.text.replace("TOKEN", this.#token) })
-      // With systemd, the command returns when the agent is ready.
-      if (block.text.startsWith("systemctl start"))
-        await this.#machines.must(
-          "a1",
-          "until quorumbeat status --json; do [ $? != 3 ] && break; sleep 1; done",
-        )
-    }
+    for (const name of machineNames) await this.#machines.must(name, "apt install")
+    this.#deployed = await this.#machines.deployWitness("quorumbeat witness deploy", ["a1", "a2"])
+    // The manual's examples have the credential in the home directory.
+    await this.#machines.must("own", "cp ~/.config/quorumbeat/cloudflare/*/*/operator.credential ~")
+    const init = /quorumbeat init qbw1\S+/.exec(this.#deployed)?.[0] ?? ""
+    const token = await this.#machines.tokenFrom("a1", init, ["office", "berlin", ""])
+    await this.#machines.must("a2", `quorumbeat join ${token}`)
+    for (const name of ["a1", "a2"] as const) await this.#machines.must(name, "systemctl start quorumbeat")
+    await this.healthy()
+    await this.#machines.must("a1", "quorumbeat service add ip 10.0.0.50/24 web")
     await this.healthy()
     const configuration = await this.#machines.must("a1", "cat /etc/quorumbeat/cluster.toml")
     await this.#machines.must("own", `cat >/etc/quorumbeat/cluster.toml <<'END'\n${configuration}END`)
@@ -80,11 +77,6 @@ export class ReadmeCluster {
     return this.#machines.on(name, commands)
   }
 
-  /** Simulates a power failure. */
-  cutPower(name: MachineName): Promise<void> {
-    return this.#machines.cutPower(name)
-  }
-
   end(): Promise<void> {
     return this.#machines.end()
   }
@@ -98,21 +90,5 @@ sed -i "s/^version = .*/version = $((version + 1))/; s/^voice_ttl_ms = .*/voice_
     const path = join(this.#workplace.directory, "editor")
     writeFileSync(path, script, { mode: 0o755 })
     return path
-  }
-
-  async #deploy({ text }: Block): Promise<void> {
-    this.#deployed = await this.#machines.deployWitness(text, ["a1", "a2"])
-    // The manual's examples have the credential in the home directory.
-    await this.#machines.must("own", "cp ~/.config/quorumbeat/cloudflare/*/*/operator.credential ~")
-  }
-
-  /** Types the answers that follow the page's questions. */
-  async #initialise(questions: string): Promise<void> {
-    const command = /quorumbeat init qbw1\S+/.exec(this.#deployed)?.[0] ?? ""
-    const answers = questions
-      .trimEnd()
-      .split("\n")
-      .map((line) => (/:$/.test(line) ? "" : (line.split(" ").at(-1) ?? "")))
-    this.#token = await this.#machines.tokenFrom("a1", command, answers)
   }
 }

@@ -26,6 +26,7 @@ export const longest: readonly string[] = [
   "test/e2e/links.test.ts",
   "test/e2e/qnetd/qnetd.test.ts",
   "test/e2e/databases/postgresql.test.ts",
+  "test/e2e/installation/readme.test.ts",
   "test/e2e/installation/npm-install.test.ts",
   "test/e2e/installation/debian-package.test.ts",
   "test/e2e/witness/false-witness.test.ts",

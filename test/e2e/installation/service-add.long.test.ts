@@ -1,0 +1,201 @@
+// `quorumbeat service add` on the README's pair, with real systemd and with nginx and PostgreSQL as Debian installs them.
+
+import { afterAll, beforeAll, describe, expect, it } from "vitest"
+import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
+import { Containers, nginx, postgresql } from "../../support/containers/containers.ts"
+import { blocksOf } from "../../support/pages/pages.ts"
+import { ReadmeWalk, stepsOf } from "../../support/pages/readme-walk.ts"
+
+const workplace = await createWorkplace("service-add")
+const containers = new Containers(workplace, { names: ["a1", "a2"], configured: [...nginx, ...postgresql] })
+const [a1, a2] = [containers.of("a1"), containers.of("a2")]
+const add = "quorumbeat service add"
+const web = `${add} web --ip 10.0.0.50/24 --unit nginx`
+const sleeper = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n"
+
+beforeAll(async () => {
+  await containers.start()
+  await containers.startCloudflare()
+  const steps = stepsOf("## nginx with failover")
+  await new ReadmeWalk(containers).follow(
+    steps.slice(
+      0,
+      steps.findIndex(({ command }) => command === web),
+    ),
+  )
+}, 600_000)
+
+afterAll(async () => {
+  await containers.end()
+  removeWorkplace(workplace)
+})
+
+/** For a1 and a2. */
+function states(verb: "is-active" | "is-enabled", unit: string): Promise<readonly string[]> {
+  return Promise.all(
+    [a1, a2].map(async (node) => (await node.run(`systemctl ${verb} ${unit}`)).output.trim()),
+  )
+}
+
+async function installEnabled(unit: string): Promise<void> {
+  for (const node of [a1, a2]) {
+    node.write(`/etc/systemd/system/${unit}.service`, sleeper)
+    await node.must(`systemctl enable --now ${unit}`)
+  }
+}
+
+const configuration = (): Promise<string> => a1.must("cat /etc/quorumbeat/cluster.toml")
+
+/** Returns the output of a command that must change nothing. */
+async function refused(command: string, status: number): Promise<string> {
+  const before = await configuration()
+  const outcome = await a1.run(command)
+  expect(outcome.status, outcome.output).toBe(status)
+  expect(await configuration()).toBe(before)
+  return outcome.output
+}
+
+describe("nothing changes", () => {
+  it.each([
+    ["without an answer to the question", web, 2, /Answer with --shared-data yes or --shared-data no/],
+    [
+      "without consent to disable the unit",
+      `${web} --shared-data no`,
+      2,
+      /nginx.service on a1, a2 at boot.*--yes/,
+    ],
+    ["for an address without a prefix", web.replace("/24", ""), 2, /^--ip: found "10.0.0.50"/m],
+    ["for a node's address", `${web.replace(".50", ".2")} --shared-data no --yes`, 1, /node a2: the virtual IP 10.0.0.2/],
+  ])("%s", async (_, command, status, message) => {
+    expect(await refused(command, status)).toMatch(message)
+    expect(await states("is-enabled", "nginx")).toEqual(["enabled", "enabled"])
+  })
+
+  it.each([
+    ["a mistyped unit", web.replace("nginx", "ngnix"), "a1, a2", "ngnix.service: systemd has no such unit"],
+    [
+      "a unit that one node lacks",
+      web.replace("nginx", "lone"),
+      "a2",
+      "lone.service: systemd has no such unit",
+    ],
+    ["another subnet", web.replace(".0.50", ".7.50"), "a1, a2", "no interface has an address in the network"],
+    [
+      "shared data without a watchdog",
+      `${web} --shared-data yes --yes`,
+      "a1, a2",
+      "there is no /dev/watchdog",
+    ],
+  ])("for %s, and only the reason is shown", async (_, command, nodes, reason) => {
+    a1.write("/etc/systemd/system/lone.service", sleeper)
+    expect((await refused(command, 1)).trimEnd().split("\n")).toEqual([
+      `quorumbeat: web was not added, because ${nodes} cannot run it:`,
+      expect.stringContaining(`  on ${nodes}: ${reason}`),
+      "Fix that and repeat the command, or add --force.",
+    ])
+  })
+
+  it.each(["[y/n] ", "[Y/n] "])("after Ctrl-C at the question that ends with %s", async (question) => {
+    const before = await configuration()
+    const terminal = a1.atTerminal(web)
+    if (question === "[Y/n] ") await terminal.answer("[y/n] ", "n")
+    await terminal.shows(question)
+    terminal.pressCtrlC()
+    expect(await terminal.ended).toEqual({
+      status: 130,
+      output: expect.stringContaining("nothing has changed"),
+    })
+    expect(await configuration()).toBe(before)
+    expect(await states("is-active", "nginx")).toEqual(["active", "active"])
+  })
+})
+
+it("the question has no default, and a unit that runs on both nodes ends up on one, without an alert", async () => {
+  const terminal = a1.atTerminal(web)
+  await terminal.answer("[y/n] ", "")
+  await terminal.answer("[y/n] ", "no")
+  await terminal.answer("[Y/n] ", "n")
+  expect(await terminal.ended).toEqual({
+    status: 0,
+    output: expect.stringContaining("warning: after a reboot"),
+  })
+  expect((await states("is-active", "nginx")).toSorted()).toEqual(["active", "inactive"])
+  expect(await states("is-enabled", "nginx")).toEqual(["enabled", "enabled"])
+  expect(await a1.must("quorumbeat alerts list")).toBe("no incidents\n")
+})
+
+it("repeating the command disables what is still enabled, and changes nothing else", async () => {
+  expect(await refused(`${web} --yes`, 0)).toContain("disabled at boot: nginx.service on a1, a2")
+  expect(await states("is-enabled", "nginx")).toEqual(["disabled", "disabled"])
+  expect(await refused(web, 0)).toBe("service web already exists with these settings\n")
+  expect(await refused(web.replace(".50", ".51"), 2)).toContain("already exists with other settings")
+  expect(await refused(`${add} other --ip 10.0.0.50/24`, 2)).toContain("already used by service web")
+})
+
+it("`config apply` of a unit without `proof` says in its first line that failover is lost", async () => {
+  const edit = `awk '/^version = / { $3 += 1 } !/^proof = /' /etc/quorumbeat/cluster.toml >new.toml`
+  expect(await refused(`${edit}; quorumbeat config apply new.toml`, 0)).toMatch(
+    /^warning: this change loses the automatic failover of web/,
+  )
+})
+
+it("an interrupted command is completed by repeating it, with a stop timeout above systemd's default", async () => {
+  await installEnabled("job")
+  const command = `${add} job --ip 10.0.0.51/24 --unit job --shared-data no --yes`
+  const terminal = a1.atTerminal(command)
+  await terminal.shows("is active")
+  terminal.pressCtrlC()
+  expect((await terminal.ended).output).not.toContain("warning")
+  expect(await refused(command, 0)).not.toContain("warning")
+  expect(await states("is-enabled", "job")).toEqual(["disabled", "disabled"])
+  expect(await configuration()).toContain('unit = "job.service"\nstop_timeout_ms = 100000')
+  await a1.until("quorumbeat status | grep '^job  *running'")
+})
+
+it("an address that another machine has is reported as the reason why the service does not run", async () => {
+  expect(await a1.run(`${add} taken --ip 10.0.0.9/24`)).toEqual({
+    status: 1,
+    output: expect.stringMatching(/taken was added, but is not running.*duplicate address/),
+  })
+  await a1.must("quorumbeat service remove taken --yes")
+})
+
+it("a node that is down is named, and repeating the command later disables its unit", async () => {
+  await installEnabled("late")
+  await a2.cutPower()
+  await a1.until("quorumbeat status | grep 'quorum depends on its vote'")
+  const command = `${add} late --ip 10.0.0.52/24 --unit late --shared-data no --yes`
+  const output = await a1.must(command)
+  expect(output).toContain("unknown, because a2 could not be checked")
+  expect(output).toContain("repeat this command when a2 is back")
+  await a2.turnOn()
+  await a1.until("quorumbeat status")
+  expect(await a1.must(command)).toContain("disabled at boot: late.service on a2")
+  expect(await states("is-active", "late")).toEqual(["active", "inactive"])
+})
+
+describe("PostgreSQL on two fresh installations", () => {
+  const command = blocksOf("docs/postgresql.md")[0]?.text.trim() ?? ""
+  const psql = (sql: string): string => `cd /; runuser -u postgres -- psql -Atc "${sql}"`
+
+  it("is refused with all that has to be done first", async () => {
+    expect(await states("is-active", "postgresql@15-main")).toEqual(["active", "active"])
+    expect((await refused(`${command} --yes`, 1)).trimEnd().split("\n").slice(1, -1)).toEqual([
+      expect.stringMatching(/on a1, a2: .*write manual to \/etc\/postgresql\/15\/main\/start.conf/),
+      expect.stringMatching(/on a1, a2: .*different database.*stop the server and move that directory away/),
+    ])
+  })
+
+  it("is added after that, and keeps its rows through a power cut", { timeout: 300_000 }, async () => {
+    await a1.must(psql("CREATE TABLE kept AS SELECT 42"))
+    for (const node of [a1, a2]) await node.must("echo manual >/etc/postgresql/15/main/start.conf")
+    await a2.must("pg_ctlcluster 15 main stop; mv /var/lib/postgresql/15/main /var/lib/postgresql/15/old")
+    expect(await refused(command, 2)).toContain("PostgreSQL may be restarted")
+    const added = await a1.must(`${command} --yes`)
+    expect(added).toContain("accounts runs on a1")
+    await a1.until("quorumbeat status")
+    await a1.cutPower()
+    await a2.until(psql("INSERT INTO kept VALUES (43)"))
+    expect(await a2.must(psql("TABLE kept"))).toBe("42\n43\n")
+  })
+})
