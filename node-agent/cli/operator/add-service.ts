@@ -200,7 +200,7 @@ const unitTypes = /\.(service|socket|target|mount|automount|swap|timer|path|slic
 /** In ms. After `TimeoutStopSec`, systemd still has to kill the unit's processes. */
 const killTime = 10_000
 
-/** `stop_timeout_ms` by resource, so that the cluster waits for as long as systemd does on the slowest node. */
+/** `stop_timeout_ms` by resource, so that the cluster waits as long as systemd does on any node. */
 function slowStops(findings: readonly NodeFindings[]): ReadonlyMap<string, number> {
   const stops = findings
     .flatMap(({ answer }) => (answer.kind === "ok" ? answer.value : []))

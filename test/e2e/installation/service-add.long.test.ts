@@ -65,7 +65,12 @@ describe("nothing changes", () => {
       /nginx.service on a1, a2 at boot.*--yes/,
     ],
     ["for an address without a prefix", web.replace("/24", ""), 2, /^--ip: found "10.0.0.50"/m],
-    ["for a node's address", `${web.replace(".50", ".2")} --shared-data no --yes`, 1, /node a2: the virtual IP 10.0.0.2/],
+    [
+      "for a node's address",
+      `${web.replace(".50", ".2")} --shared-data no --yes`,
+      1,
+      /node a2: the virtual IP 10.0.0.2/,
+    ],
   ])("%s", async (_, command, status, message) => {
     expect(await refused(command, status)).toMatch(message)
     expect(await states("is-enabled", "nginx")).toEqual(["enabled", "enabled"])
