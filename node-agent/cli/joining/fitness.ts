@@ -33,7 +33,8 @@ export async function fitnessFor(plan: JoinPlan, name: string): Promise<Fitness 
     fences: fencesUsedBy(next, node),
     watchdog: node.watchdog !== undefined,
   }
-  const found = await checkMachine(next, node, checklist)
+  // There is no other node's data here to compare with.
+  const found = (await checkMachine(next, node, checklist)).filter(({ dataId }) => dataId === undefined)
   const findings = [{ node, checklist, answer: ok(found) }]
   const down = plan.down.filter((each) => each !== name)
   const { losses, changes } = outlookOf(active, next, findings, down)
