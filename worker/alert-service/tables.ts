@@ -191,6 +191,10 @@ export class AlertTables {
     this.#sql.run("INSERT OR REPLACE INTO settings (name, text) VALUES (?, ?)", name, text)
   }
 
+  removeSetting(name: string): void {
+    this.#sql.run("DELETE FROM settings WHERE name = ?", name)
+  }
+
   /** Removes all alert data, credentials and events of a deleted cluster. */
   clear(): void {
     const history = ["incidents", "letters", "events", "counters"]

@@ -64,7 +64,7 @@ export class AccessCopy {
     clearTimeout(timer)
   }
 
-  /** The registry drops the copy of a deleted cluster. */
+  /** The next call sends the copy again, so that a registration also repairs it. */
   forget(): void {
     this.#sent = ""
   }

@@ -156,6 +156,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     // No `await` separates the two writes, so the platform commits both or neither.
     if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
     if (invitation !== undefined && stored === undefined) this.#changes.clear()
+    this.#accessCopy.forget()
     await this.#copyAccess("keep")
     return { kind: "configured", witness: record.witness, created: stored === undefined }
   }

@@ -97,7 +97,9 @@ export class Invitations {
     if (found.cluster !== undefined && found.cluster !== cluster)
       return err({ reason: "credential-invalid", detail: `it belongs to cluster ${found.cluster}` })
     if (found.state === "used") return err({ reason: "credential-invalid", detail: "it was revoked" })
-    if (found.cluster === undefined && this.#tables.isRegistered(cluster))
+    // Whoever has an invitation for that name would become an admin of this cluster.
+    const isReserved = this.open(now).some((each) => each.isNamed && each.cluster === cluster)
+    if (found.cluster === undefined && (isReserved || this.#tables.isRegistered(cluster)))
       return err({ reason: "cluster-exists" })
     return this.#store({ ...found, state: "claimed", cluster })
   }

@@ -49,7 +49,8 @@ export class Registry {
   unregister(name: string): void {
     if (!this.#tables.exist()) return
     this.#tables.unregisterCluster(name)
-    this.noteAccess(name, { keys: [], credentials: [] })
+    // Without a copy the Worker asks the object, so this cannot lock out a cluster that is being recreated.
+    this.#settings.removeSetting(`access:${name}`)
   }
 
   noteAccess(cluster: string, access: Access): void {

@@ -124,10 +124,15 @@ function accessesFor(
   if (credential !== undefined && url !== undefined && configuredKey !== undefined)
     return [{ url, publicKey: configuredKey, credential }]
   const saved = readAllSaved(values.config).filter((each) => url === undefined || isSameUrl(each.url, url))
-  if (credential !== undefined)
-    return url === undefined
-      ? saved.map(({ url, publicKey }) => ({ url, publicKey, credential }))
-      : [{ url, publicKey: saved[0]?.publicKey, credential }]
+  if (credential !== undefined && url !== undefined)
+    return [{ url, publicKey: saved[0]?.publicKey, credential }]
+  if (credential !== undefined) {
+    // Any other saved witness may belong to somebody else.
+    const same = saved.filter((each) => each.credential === credential)
+    if (same.length === 0 && saved.length > 0)
+      throw usageFailure(`--credential-file ${file}: add --url URL, to say which witness it is for`)
+    return same
+  }
   // The configuration follows a rotation of the witness key.
   const keyOf = (each: SavedWitness): string | undefined =>
     (isSameUrl(each.url, own?.witness?.url ?? "") ? configuredKey : undefined) ?? each.publicKey

@@ -8,15 +8,14 @@
  * must not wait. If a write is still running when the next one is due, the next one is skipped. If a write
  * hangs, the device fires, which is the intended result.
  */
-import { close, constants, openSync, readFileSync, write, writeSync } from "node:fs"
-import { basename } from "node:path"
+import { close, constants, openSync, write, writeSync } from "node:fs"
 import type { WatchdogConfig } from "../../../protocol/configuration/cluster.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
 import type { Millis } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { NodeEvent } from "../../core/step/events.ts"
 import { int32, type Native } from "./native.ts"
-import { lacksWatchdog, loadSoftdog } from "./softdog.ts"
+import { described, lacksWatchdog, loadSoftdog } from "./watchdog-device.ts"
 
 export interface WatchdogReport {
   readonly device: string
@@ -92,7 +91,7 @@ export class Watchdog {
       kind: "unknown",
       identity: "",
       timeout_s: undefined,
-      nowayout: described(this.#options, device, "nowayout") === "1",
+      nowayout: described(device, "nowayout", this.#options.descriptions) === "1",
       caused_last_boot: false,
       feeds: 0,
       reason: "",
@@ -227,7 +226,7 @@ export class Watchdog {
   #checkTimeout(timeout: Millis): void {
     if (this.#options.native === undefined)
       throw new Error("its timeout cannot be set: the C library cannot be called")
-    const longest = Number(described(this.#options, this.#report.device, "max_timeout") ?? 0)
+    const longest = Number(described(this.#report.device, "max_timeout", this.#options.descriptions) ?? 0)
     if (longest > 0 && timeout > longest * 1000)
       throw new Error(`the device allows a timeout of ${longest} s at most, not ${timeout / 1000} s`)
   }
@@ -295,21 +294,6 @@ export class Watchdog {
       }
     }
     close(descriptor)
-  }
-}
-
-/** Reads the kernel's description of the device without opening it. `undefined` if there is none. */
-function described(
-  { descriptions = "/sys/class/watchdog" }: WatchdogOptions,
-  device: string,
-  attribute: string,
-): string | undefined {
-  const name = basename(device) === "watchdog" ? "watchdog0" : basename(device)
-  try {
-    return readFileSync(`${descriptions}/${name}/${attribute}`, "utf8").trim()
-  } catch {
-    // An old kernel, or a driver that bypasses the watchdog core. The device is queried when it is opened.
-    return undefined
   }
 }
 

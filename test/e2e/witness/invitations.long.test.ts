@@ -177,3 +177,12 @@ it("saved credentials work after a rotation of the witness key, which also repla
   await machines.must("a1", "quorumbeat alerts list")
   await machines.must("own", "quorumbeat alerts list --cluster office")
 })
+
+it("a credential from a file is not sent to a saved witness that it may not belong to", async () => {
+  const command =
+    "(umask 077; echo of-another-witness >other); quorumbeat alerts list --credential-file other"
+  expect(await machines.on("own", command)).toEqual({
+    status: 2,
+    output: expect.stringContaining("add --url URL, to say which witness it is for"),
+  })
+})

@@ -181,6 +181,13 @@ it("[W22] takes an existing cluster only if it was made for that name", async ()
   expect(await second.ask("GET", pathOf(cluster))).toBe(200)
 })
 
+it("[W22] for a name keeps other invitations from taking that name", async () => {
+  const cluster = await TestCluster.unregistered()
+  const [named, other] = [await invite({ cluster: cluster.name }), await invite()]
+  expect(await other.register(cluster)).toBe("cluster-exists")
+  expect(await named.register(cluster)).toBe(201)
+})
+
 it("[W22] expires only while it is unused", async () => {
   const [used, cluster] = await invitedCluster()
   const [unused, longer] = [await invite(), await invite({ expires_in_days: 8 })]

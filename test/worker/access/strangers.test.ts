@@ -135,6 +135,14 @@ describe("the registry's copy of a cluster's keys", () => {
     expect((await registry().placeOf(cluster.name))?.access?.keys).toHaveLength(4)
   })
 
+  it("is restored when the cluster is registered again", async () => {
+    stopClock()
+    const cluster = await TestCluster.create()
+    await registry().noteAccess(cluster.name, { keys: [], credentials: [] })
+    await cluster.configure()
+    await cluster.node(1).post()
+  })
+
   it("is restored by the cron trigger within a day if the registry has lost it", async () => {
     stopClock()
     const cluster = await TestCluster.create()

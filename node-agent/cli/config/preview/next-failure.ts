@@ -31,12 +31,10 @@ export function outlookOf(
     const before = old && survivalOf(active, old)
     const able = withoutUnable(service, findings)
     const after = survivalOf(next, able)
-    const unchecked = findings
-      .filter(({ answer, checklist }) => answer.kind === "error" && checklist.services.includes(service.name))
-      .map(({ node }) => node.name)
+    const doubt = doubtAbout(service, findings)
     for (const lost of ["node", "site"] as const) {
       const [was, is] = [before?.[lost], after[lost]]
-      const [from, to] = [was && wordsFor(was, []), is ? wordsFor(is, unchecked) : "NOT SURVIVED"]
+      const [from, to] = [was && wordsFor(was, undefined), is ? wordsFor(is, doubt) : "NOT SURVIVED"]
       const subject = `next failure: ${service.name}, loss of a ${lost}`
       const isSame = from === to || (was === undefined && is === undefined)
       if (!isSame) changes.push(`${subject}: ${from === undefined ? "" : `${from} -> `}${to}`)
@@ -89,8 +87,26 @@ function withoutUnable(service: ServiceConfig, findings: readonly NodeFindings[]
   return { ...service, nodes: service.nodes.filter((id) => !unable.includes(id)) }
 }
 
-function wordsFor(survival: Survival, unchecked: readonly string[]): string {
+/** Why the checks do not show that the service and its fencing would work. */
+function doubtAbout({ name, proof }: ServiceConfig, findings: readonly NodeFindings[]): string | undefined {
+  const needsDevices = proof.kind === "operator"
+  const unchecked = findings.filter(
+    ({ answer, checklist: { services, watchdog, fences } }) =>
+      answer.kind === "error" &&
+      (services.includes(name) ||
+        (watchdog && proof.kind === "watchdog") ||
+        (needsDevices && fences.length > 0)),
+  )
+  const unfenced = findings.filter(
+    ({ answer }) => needsDevices && answer.kind === "ok" && answer.value.some(({ isFencing }) => isFencing),
+  )
+  const namesOf = (all: readonly NodeFindings[]): string => all.map(({ node }) => node.name).join(", ")
+  if (unfenced.length > 0) return `${namesOf(unfenced)} cannot use a fence device`
+  return unchecked.length > 0 ? `${namesOf(unchecked)} could not be checked` : undefined
+}
+
+function wordsFor(survival: Survival, doubt: string | undefined): string {
   if (survival.kind === "not-survived") return "NOT SURVIVED"
-  if (unchecked.length > 0) return `unknown, because ${unchecked.join(", ")} could not be checked`
+  if (doubt !== undefined) return `unknown, because ${doubt}`
   return `survived within ${duration(survival.within)}`
 }

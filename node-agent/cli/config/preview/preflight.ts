@@ -4,6 +4,7 @@ import type { ClusterConfig, NodeConfig } from "../../../../protocol/configurati
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { ok, type Result } from "../../../../protocol/result.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
+import type { NodeReport } from "../../../host/control/history/answers.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "../../../host/control/preflight/check.ts"
 import { questionsFor } from "../../../host/control/preflight/questions.ts"
 import { waitingFor } from "../../../host/kernel/progress.ts"
@@ -59,7 +60,28 @@ export async function preflight(
       }
       return { node, checklist, answer: ok(findings) }
     })
-  return withDataCompared(await Promise.all(checks))
+  const all = checks.map(async (check) => withOwnWatchdog(await check, next, runtimeDirectory))
+  return withDataCompared(await Promise.all(all))
+}
+
+/** Only the node's agent knows whether a watchdog that it already has is working. */
+async function withOwnWatchdog(
+  found: NodeFindings,
+  { services }: ClusterConfig,
+  runtimeDirectory: string,
+): Promise<NodeFindings> {
+  const { node, checklist, answer } = found
+  const prevents = services
+    .filter(({ name, proof }) => proof.kind === "watchdog" && checklist.services.includes(name))
+    .map(({ name }) => name)
+  if (answer.kind === "error" || checklist.watchdog || prevents.length === 0) return found
+  const own = await fetchStatus(runtimeDirectory)
+  const peer = own.status.peers.find(({ id }) => id === node.id)
+  const report = peer ? await askNode<NodeReport>(runtimeDirectory, peer, { kind: "status" }) : ok(own)
+  if (report.kind === "error") return { ...found, answer: report }
+  const { state, reason = "" } = report.value.host.watchdog ?? {}
+  const problem = { level: "problem", subject: "watchdog", text: reason, prevents } as const
+  return state === "failed" ? { ...found, answer: ok([problem, ...answer.value]) } : found
 }
 
 /** A node's data is a problem only if another node has different data. */
@@ -101,7 +123,9 @@ function checklistOf({ active, next, also = [] }: Proposal, { id, watchdog }: No
 function workOf(config: ClusterConfig, node: NodeId): ReadonlyMap<string, object> {
   const { services, clones } = viewOf(config, node)
   return new Map<string, object>([
-    ...services.map(({ name, resources, pointers }) => [name, { resources, pointers }] as const),
+    ...services.map(
+      ({ name, resources, pointers, proof }) => [name, { resources, pointers, proof: proof.kind }] as const,
+    ),
     ...clones.map(({ name, resources }) => [name, { resources }] as const),
   ])
 }

@@ -5,7 +5,7 @@ import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
 import type { MachineCheck } from "../../../resources/resource.ts"
-import { watchdogProblem } from "../../kernel/softdog.ts"
+import { isUnstoppable, watchdogProblem } from "../../kernel/watchdog-device.ts"
 import { fenceProblemsHere } from "../fence/installed.ts"
 
 /** The parts of a configuration that a node is asked to check. */
@@ -29,6 +29,8 @@ export interface MachineFinding {
   readonly enabledUnit?: string | undefined
   /** The finding is that a stop of this resource may take `time` ms, which is longer than its timeout. */
   readonly slowStop?: { readonly resource: string; readonly time: number } | undefined
+  /** The finding is about a fence device. */
+  readonly isFencing?: true | undefined
   /** Identifies the node's data. The finding applies only if another node has other data for the subject. */
   readonly dataId?: string | undefined
 }
@@ -50,12 +52,17 @@ export async function checkMachine(
           subject: `fence device ${device.name}`,
           text,
           prevents: [],
+          isFencing: true,
         }),
       ),
     ),
   ])
   const device = checklist.watchdog ? self.watchdog?.device : undefined
   const text = device === undefined ? undefined : await watchdogProblem(device)
+  if (device !== undefined && isUnstoppable(device)) {
+    const warning = `${device} has nowayout, so stopping the agent resets this node, even if it is idle`
+    found.unshift([{ level: "warning", subject: "watchdog", text: warning, prevents: [] }])
+  }
   if (text === undefined) return found.flat()
   const prevents = services.filter(({ proof }) => proof.kind === "watchdog").map(({ name }) => name)
   return [{ level: "problem", subject: "watchdog", text, prevents }, ...found.flat()]

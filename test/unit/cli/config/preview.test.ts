@@ -88,6 +88,20 @@ describe("[LC25] the outlook of a change", () => {
     })
   })
 
+  test("is unknown if a node cannot use the fence device that the service relies on", () => {
+    const device = { name: "bmc", agent: "fence_dummy", nodes: ["n1", "n2"] }
+    const finding = {
+      level: "problem",
+      subject: "s",
+      text: "missing",
+      prevents: [],
+      isFencing: true,
+    } as const
+    expect(outlookOf(pair({}), pair({}, { witness, fence: [device] }), found(ok([finding]))).changes).toEqual(
+      ["next failure: web, loss of a node: NOT SURVIVED -> unknown, because n2 cannot use a fence device"],
+    )
+  })
+
   test("is unknown if a node does not answer", () => {
     expect(outlookOf(pair(undefined), pair(ipService), found(err("n2 is down"))).changes).toEqual([
       "next failure: web, loss of a node: unknown, because n2 could not be checked",

@@ -1,4 +1,4 @@
-/** The kernel's own watchdog timer, for machines that have no other (SPEC WD1). */
+/** Finds out about a watchdog without opening it, and loads softdog if there is none (SPEC WD1). */
 import { execFile } from "node:child_process"
 import { existsSync, readFileSync } from "node:fs"
 import { basename } from "node:path"
@@ -25,7 +25,7 @@ export async function loadSoftdog(): Promise<string | undefined> {
 /** Why the agent could not arm this device, which it does not have open. Opening it would start it. */
 export async function watchdogProblem(device: string): Promise<string | undefined> {
   if (existsSync(device))
-    return isRunning(device)
+    return described(device, "state") === "active"
       ? `${device} is in use, perhaps by systemd (RuntimeWatchdogSec) or a watchdog daemon`
       : undefined
   if (!lacksWatchdog(device)) return `there is no ${device}`
@@ -40,8 +40,21 @@ export async function watchdogProblem(device: string): Promise<string | undefine
   return isLoadable ? undefined : `there is no ${device}, and modprobe does not find softdog`
 }
 
-function isRunning(device: string): boolean {
+export function isUnstoppable(device: string): boolean {
+  return described(device, "nowayout") === "1"
+}
+
+/** Reads the kernel's description of the device without opening it. `undefined` if there is none. */
+export function described(
+  device: string,
+  attribute: string,
+  folder = "/sys/class/watchdog",
+): string | undefined {
   const name = basename(device) === "watchdog" ? "watchdog0" : basename(device)
-  const state = `/sys/class/watchdog/${name}/state`
-  return existsSync(state) && readFileSync(state, "utf8").trim() === "active"
+  try {
+    return readFileSync(`${folder}/${name}/${attribute}`, "utf8").trim()
+  } catch {
+    // An old kernel, or a driver that bypasses the watchdog core.
+    return undefined
+  }
 }
