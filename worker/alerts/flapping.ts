@@ -8,6 +8,8 @@ export const flapWindowMs = millis(3_600_000)
 const flapsFrom = 3
 const flapStepMs = 600_000
 const flapHoldMaxMs = 1_800_000
+const recoveryMinMs = 30_000
+const recoveryFactor = 4
 const beginningsKept = 16
 
 /** When an incident started or recurred; only the most recent times. */
@@ -25,6 +27,14 @@ export function isFlapping({ beginnings }: { readonly beginnings: Beginnings }, 
 export function clearHold(beginnings: Beginnings, base: number, now: WallTime): Millis {
   const excess = recent(beginnings, now) - flapsFrom + 1
   return millis(excess <= 0 ? base : Math.max(base, Math.min(flapHoldMaxMs, excess * flapStepMs)))
+}
+
+/**
+ * How long a flapping condition must be absent for its return to page again. The time grows with each such
+ * relapse, so that at most three fit into an hour.
+ */
+export function recoveryTime(relapses: Beginnings, base: number, now: WallTime): Millis {
+  return millis(Math.max(base, recoveryMinMs) * recoveryFactor ** recent(relapses, now))
 }
 
 function recent(beginnings: Beginnings, now: WallTime): number {

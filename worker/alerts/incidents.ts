@@ -8,6 +8,7 @@
  *   open         -- ended ------------------------> clearing      (still firing, because it may come back)
  *   open         -- operator acknowledges --------> open, acknowledged
  *   clearing     -- came back --------------------> open          (the same incident, with a higher count)
+ *   clearing     -- came back after a recovery ---> resolved, then open again (`relapse`)
  *   clearing     -- did not come back ------------> resolved
  *   resolved     -- back within `flapWindowMs` ---> open          (the same incident)
  *
@@ -21,7 +22,7 @@ import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { ReportedEvent, Severity } from "../../protocol/witness/summaries.ts"
 import { type Evidence, isBefore, noEvidence, type Origin, originOf, type Standing } from "./evidence.ts"
-import { clearHold, flapWindowMs, withBeginning } from "./flapping.ts"
+import { clearHold, flapWindowMs, recoveryTime, withBeginning } from "./flapping.ts"
 import { newEvent } from "./new-event.ts"
 import { newIncident, subjectOf } from "./new-incident.ts"
 import type { Labels } from "./rules/matchers.ts"
@@ -61,6 +62,10 @@ export interface Incident {
   readonly reported?: Origin | undefined
   /** Set if an operator caused the condition, for example by a reboot. Nothing is sent before this time. */
   readonly plannedUntil?: WallTime | undefined
+  /** While it is `clearing`: from this time on, a return of the condition pages again. */
+  readonly recoveredAt?: WallTime | undefined
+  /** When such returns happened; only the most recent times. */
+  readonly relapses?: readonly WallTime[] | undefined
 }
 
 /** By symptom. There is one incident at a time for each kind and subject. */
@@ -212,6 +217,32 @@ export function resolvedBy(incident: Incident, by: string, now: WallTime): Incid
   return resolved(incident, `resolved by ${by}`, now)
 }
 
+/** Whether the change from `was` to `is` is the return of a condition after a recovery (SPEC A6.7). */
+export function isRelapse(was: Incident, is: Incident, now: WallTime): boolean {
+  return was.phase === "clearing" && is.phase === "open" && (was.recoveredAt ?? Infinity) <= now
+}
+
+/** The first half of a relapse. Only a resolution ends an acknowledgement that was given at a pager. */
+export function recovered(incident: Incident, now: WallTime): Incident {
+  return resolved(incident, "it had recovered before it returned", now)
+}
+
+/** The second half: `was` is the recovered incident, and `is` has the news about the condition. */
+export function relapse(was: Incident, is: Incident, { rules }: Judgement, now: WallTime): Incident {
+  const entry = entryOfKind(is.kind, "warning")
+  const forMs = rules[is.kind]?.forMs ?? (entry.effect === "opens" ? entry.forMs : 0)
+  const again: Incident = {
+    ...is,
+    ...(forMs > 0 ? { phase: "pending", dueAt: wallTime(now + forMs) } : { openedAt: now }),
+    acknowledged: undefined,
+    count: was.count + 1,
+    beginnings: withBeginning(was.beginnings, now),
+    relapses: withBeginning(was.relapses ?? [], now),
+    notes: was.notes,
+  }
+  return noted(again, { at: now, receiver: undefined, text: `happened again (${again.count} times)` })
+}
+
 /** Adds a note, unless the last note for the same receiver has the same text. */
 export function noted(incident: Incident, note: Note): Incident {
   const last = incident.notes.findLast(({ receiver }) => receiver === note.receiver)
@@ -347,7 +378,8 @@ function ended(
   const hold = Math.max(clearHold(known.beginnings, base, now), atLeast)
   if (hold === 0) return resolved(known, "it ended", now)
   const text = `ended; will be resolved if it does not recur within ${Math.round(hold / 1_000)} s`
-  const clearing: Incident = { ...known, phase: "clearing", dueAt: wallTime(now + hold) }
+  const recoveredAt = wallTime(now + Math.max(recoveryTime(known.relapses ?? [], base, now), atLeast))
+  const clearing: Incident = { ...known, phase: "clearing", dueAt: wallTime(now + hold), recoveredAt }
   return noted(clearing, { at: now, receiver: undefined, text })
 }
 

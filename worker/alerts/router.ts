@@ -14,10 +14,14 @@ import {
   type Incident,
   type Incidents,
   isFiring,
+  isRelapse,
+  type Judgement,
   type KindRule,
   nextExpiry,
   noted,
   type PlacedEvent,
+  recovered,
+  relapse,
   type Signal,
   takeSignal,
 } from "./incidents.ts"
@@ -62,7 +66,32 @@ export function advance(
     incidents = withWan(takeSignal(incidents, signal, judgement, now), signal)
   }
   incidents = correct(incidents)
-  return settle({ incidents, groups: state.groups }, state.incidents, circumstances, now)
+  return settleWithRelapses(state, incidents, { circumstances, judgement }, now)
+}
+
+/** An incident that has returned after a recovery is first resolved at its receivers, and then sent again. */
+function settleWithRelapses(
+  { incidents: before, groups }: AlertState,
+  incidents: Incidents,
+  { circumstances, judgement }: { readonly circumstances: Circumstances; readonly judgement: Judgement },
+  now: WallTime,
+): Advanced {
+  const ended = [...before].flatMap(([symptom, was]) =>
+    isRelapse(was, incidents.get(symptom) ?? was, now) ? [[symptom, recovered(was, now)] as const] : [],
+  )
+  if (ended.length === 0) return settle({ incidents, groups }, before, circumstances, now)
+  const between = new Map([...before, ...ended])
+  // Other groups are left alone, because the returning incidents still inhibit what they explain.
+  const closed = settle({ incidents: between, groups }, before, circumstances, now, {
+    only: new Set(ended.map(([, { id }]) => id)),
+  })
+  const next = new Map(incidents)
+  for (const [symptom, was] of ended) {
+    const closedOne = closed.state.incidents.get(symptom) ?? was
+    next.set(symptom, relapse(closedOne, incidents.get(symptom) ?? was, judgement, now))
+  }
+  const { state, notifications } = settle({ ...closed.state, incidents: next }, between, circumstances, now)
+  return { state, notifications: [...closed.notifications, ...notifications] }
 }
 
 /** Applies an operator's change to one incident. */
@@ -99,7 +128,7 @@ export function reroute(
     if (kept === undefined) closing.push(group.lead)
     else groups.set(kept.key, kept)
   }
-  return settle({ incidents: state.incidents, groups }, new Map(), circumstances, now, closing)
+  return settle({ incidents: state.incidents, groups }, new Map(), circumstances, now, { closing })
 }
 
 /** Checks all groups again, after a silence was created or ended. */
@@ -140,14 +169,14 @@ function kindRules({ kind }: AlertRules): Readonly<Record<string, KindRule>> {
 
 /**
  * Adds firing incidents to their groups, then checks all groups that are due or have changed. No new group
- * gets a lead in `closing`.
+ * gets a lead in `closing`. With `only`, no group is checked unless it has one of these incidents.
  */
 function settle(
   state: AlertState,
   before: Incidents,
   circumstances: Circumstances,
   now: WallTime,
-  closing: readonly string[] = [],
+  { closing = [], only }: { readonly closing?: readonly string[]; readonly only?: ReadonlySet<string> } = {},
 ): Advanced {
   const changed = [...state.incidents].filter(([symptom, incident]) => before.get(symptom) !== incident)
   const changedIds = new Set(changed.map(([, { id }]) => id))
@@ -162,6 +191,7 @@ function settle(
   const notifications: Notification[] = []
   const remarks: Remark[] = [...unrouted]
   for (const [key, group] of enrolled) {
+    if (only !== undefined && !Object.keys(group.members).some((id) => only.has(id))) continue
     const due = group.lookAt !== undefined && group.lookAt <= now
     if (!due && !shifted && !Object.keys(group.members).some((id) => changedIds.has(id))) continue
     const isTaken = (lead: string): boolean =>

@@ -3,6 +3,7 @@
  *
  * - A waiting update, repeat or acknowledgement is replaced, because the new notification contains its
  *   information.
+ * - A waiting resolution is never replaced. A pager would add the next trigger to an acknowledged alert.
  * - If all incidents end before the first notification was tried, neither it nor the end is sent, so that
  *   nobody is woken for nothing. If it was tried, the receiver may have received it, so the end is sent.
  */
@@ -23,7 +24,7 @@ export interface Supersession {
 }
 
 export function supersede(next: Notification, waiting: readonly Waiting[]): Supersession {
-  const untried = waiting.filter(({ tried }) => !tried)
+  const untried = waiting.filter(({ tried, notification }) => !tried && notification.action !== "resolve")
   const opening = untried.find(({ notification }) => isFirst(notification))
   if (next.action === "resolve") {
     return { dropped: untried.map(({ id }) => id), sent: opening === undefined }

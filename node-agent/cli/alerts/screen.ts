@@ -9,6 +9,7 @@ interface IncidentAnswer {
   readonly detail: string
   readonly count: number
   readonly since_ms: number
+  readonly opened_at_ms?: number
   readonly acknowledged_by?: string
 }
 
@@ -161,7 +162,8 @@ function line({
   severity,
   title,
   count,
-  since_ms: since,
+  since_ms,
+  opened_at_ms: since = since_ms,
   acknowledged_by: by,
 }: IncidentAnswer): string {
   const times = count > 1 ? `  ${count} times` : ""

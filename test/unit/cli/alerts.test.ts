@@ -185,3 +185,10 @@ it("add names a witness that is too old for it, and quotes no word that may be a
     expect(String(failure)).toMatch(/expected(?!.*s3cret)/)
   }
 })
+
+it("lists a reopened incident with the time when it last opened", async () => {
+  const incident = { id: "25b352e8", state: "open", severity: "critical", title: "node c is down", count: 2 }
+  const { run, printed } = await witness({ incidents: [{ ...incident, since_ms: 0, opened_at_ms: 600_000 }] })
+  await run("list")
+  expect(printed.join("")).toContain("1970-01-01T00:10:00Z")
+})

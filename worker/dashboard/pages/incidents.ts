@@ -12,6 +12,7 @@ export interface IncidentRow {
   readonly title: string
   readonly detail: string
   readonly since_ms: number
+  readonly opened_at_ms?: number
   readonly acknowledged_by?: string
 }
 
@@ -40,7 +41,7 @@ export function incidents(rows: readonly IncidentRow[], options: IncidentsOption
 }
 
 function card(row: IncidentRow, { now, canOperate }: IncidentsOptions): Element {
-  const { id, state, severity, title, detail, since_ms, acknowledged_by } = row
+  const { id, state, severity, title, detail, since_ms, opened_at_ms = since_ms, acknowledged_by } = row
   const act = (verb: string) => ({ method: "POST", path: `incidents/${id}/${verb}` })
   const isOpen = state === "open" || state === "acknowledged"
   return h(
@@ -50,7 +51,7 @@ function card(row: IncidentRow, { now, canOperate }: IncidentsOptions): Element 
     badge(severity, tones[severity] ?? "between"),
     h("span", null, state),
     facts([
-      ["since", `${timeText(since_ms)}, ${agoText(since_ms, now)}`],
+      ["since", `${timeText(opened_at_ms)}, ${agoText(opened_at_ms, now)}`],
       ["by", acknowledged_by],
       ["detail", detail],
     ]),

@@ -1,9 +1,11 @@
 import { describe, expect, it } from "vitest"
 import { wallTime } from "../../../../protocol/units.ts"
+import { noEvidence } from "../../../../worker/alerts/evidence.ts"
 import { incidentId } from "../../../../worker/alerts/identity.ts"
 import { acknowledged, resolvedBy } from "../../../../worker/alerts/incidents.ts"
 import { recheckGroups, reroute, withIncident } from "../../../../worker/alerts/router.ts"
 import { rehearse } from "../../../../worker/alerts/rules/rehearsal.ts"
+import { supersede } from "../../../../worker/alerts/supersession.ts"
 import type { Silence } from "../../../../worker/alerts/suppression.ts"
 import { circumstances, Router, receiverToml, signal } from "./alert-builder.ts"
 
@@ -289,5 +291,72 @@ describe("a rehearsal", () => {
       "trigger 3661000",
       "resolve 5030000",
     ])
+  })
+})
+
+describe("[A6] a flapping incident that returns after a recovery", () => {
+  function flapping(rules = ""): Router {
+    const router = new Router(circumstances(rules + pager))
+    for (let time = 1; time < 3; time += 1) {
+      router.take(down("a2")).wait(60)
+      router.take(up("a2")).wait(60)
+    }
+    router.take(down("a2")).wait(60)
+    return router
+  }
+  const again = ["resolve", "trigger"]
+  const actionsOf = (router: Router, from: number) => router.sent.slice(from).map(({ action }) => action)
+
+  it.each(["at the witness", "at the pager"])("pages again if it was acknowledged %s", (where) => {
+    const router = where === "at the witness" ? acknowledge(flapping(), "node-down") : flapping()
+    router.take(up("a2")).wait(48)
+    const from = router.sent.length
+    expect(router.take(down("a2")).wait(10)).toEqual(["pager trigger: node a2 is down (4 times)"])
+    expect(actionsOf(router, from)).toEqual(again)
+    expect(router.incident("node-down")).toMatchObject({ phase: "open", acknowledged: undefined })
+  })
+
+  it("pages again if only the site's report shows it", () => {
+    const router = acknowledge(flapping(), "node-down")
+    router.take(up("a2")).wait(48)
+    router.circumstances = { ...router.circumstances, evidence: { ...noEvidence, standing: () => "lasts" } }
+    expect(router.take().wait(10)).toEqual(["pager trigger: node a2 is down (4 times)"])
+  })
+
+  it("keeps its resolution while both wait in the outbox", () => {
+    const router = acknowledge(flapping('group_wait = "0s"\n'), "node-down")
+    router.take(up("a2")).wait(48)
+    const from = router.sent.length
+    router.take(down("a2")).take(up("a2")).wait(3_600)
+    expect(actionsOf(router, from)).toEqual([...again, "resolve"])
+    const queued = router.sent
+      .slice(from)
+      .map((notification) => ({ id: notification.id, notification, tried: false }))
+    const dropped = queued.flatMap(
+      ({ notification }, at) => supersede(notification, queued.slice(0, at)).dropped,
+    )
+    expect(dropped).toEqual([queued[1]?.id])
+  })
+
+  it("must last for its `for` duration again", () => {
+    const router = acknowledge(flapping('[kind.node-down]\nfor = "40s"\n'), "node-down")
+    router.take(up("a2")).wait(48)
+    expect(router.take(down("a2")).wait(45)).toEqual([])
+    expect(router.wait(5)).toEqual(["pager trigger: node a2 is down (4 times)"])
+  })
+
+  it.each([
+    [20, 0],
+    [48, 1],
+    [150, 2],
+    [500, 3],
+  ])("with pauses of %i s pages %i more times in 50 minutes, though each is acknowledged", (pause, pages) => {
+    const router = flapping()
+    const [from, end] = [router.sent.length, router.now + 3_000_000]
+    while (router.now < end) {
+      acknowledge(router, "node-down").take(up("a2")).wait(pause)
+      router.take(down("a2")).wait(20)
+    }
+    expect(actionsOf(router, from).filter((action) => action === "trigger")).toHaveLength(pages)
   })
 })
