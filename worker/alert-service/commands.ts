@@ -45,7 +45,7 @@ export type AlertCommand =
   | ({ readonly kind: "list-deliveries"; readonly state: string } & PageQuery)
   | { readonly kind: "replay"; readonly id: string }
   | { readonly kind: "replay-dead"; readonly receiver: string }
-  | { readonly kind: "test"; readonly receiver: string }
+  | { readonly kind: "test" | "remove-receiver"; readonly receiver: string }
 
 export type AlertAnswer =
   | { readonly kind: "ok"; readonly body: object }

@@ -1,5 +1,5 @@
 /**
- * Replaces the alert rules, or adds a receiver to them. Rules, secrets and the effects on open groups are
+ * Replaces the alert rules, or adds or removes a receiver. Rules, secrets and the effects on open groups are
  * stored in one transaction. Secrets are encrypted before it, so a change starts again if another one was
  * stored in the meantime.
  */
@@ -10,6 +10,7 @@ import { movedAway } from "../alerts/outbox/former.ts"
 import { formerName } from "../alerts/outbox/state.ts"
 import { addReceiver, behindNewRoute } from "../alerts/rules/addition.ts"
 import { adviceOnReceiver, type KnownNames } from "../alerts/rules/advice.ts"
+import { removeReceiver } from "../alerts/rules/removal.ts"
 import {
   type AlertRules,
   type AlertSecrets,
@@ -72,10 +73,7 @@ export async function takeReceiver(
   settings: Readonly<Record<string, unknown>>,
 ): Promise<AlertAnswer> {
   const { previous, isCurrent } = await readSecrets(parts)
-  if (previous === undefined) {
-    const advice = "restore RECEIVER_KEY, or apply a file with all rules"
-    return refused("rules-malformed", `the stored receivers cannot be decrypted; ${advice}`)
-  }
+  if (previous === undefined) return undecryptable
   const policy = parts.policy()
   const added = addReceiver({ rules: parts.incidents.rules, receivers: previous.receivers }, settings, policy)
   if (added.kind === "error") return refused("rules-malformed", added.error.join("\n"))
@@ -90,6 +88,27 @@ export async function takeReceiver(
     body: { name: receiver.name, kind: receiver.kind, change, routed: isRouted, warnings },
   }
 }
+
+export async function dropReceiver(parts: RuleParts, name: string): Promise<AlertAnswer> {
+  const { previous, isCurrent } = await readSecrets(parts)
+  if (previous === undefined) return undecryptable
+  const receivers = previous.receivers.filter((each) => each.name !== name)
+  const changed = receivers.length < previous.receivers.length
+  if (changed) {
+    const removal = removeReceiver(parts.incidents.rules, name)
+    if (removal.kind === "error") return refused("receiver-needed", removal.error)
+    const secrets = { receivers, heartbeat: previous.heartbeat }
+    if (!(await store(parts, { ...removal.value, secrets, previous, isCurrent })))
+      return dropReceiver(parts, name)
+  }
+  const warnings = receivers.length === 0 ? ["no receiver is left, so nobody is notified of anything"] : []
+  return { kind: "ok", body: { name, changed, receivers: receivers.map((each) => each.name), warnings } }
+}
+
+const undecryptable = refused(
+  "rules-malformed",
+  "the stored receivers cannot be decrypted; restore RECEIVER_KEY, or apply a file with all rules",
+)
 
 /** Deletes the secrets of former receivers that have nothing left to deliver. */
 export async function forgetFormer(parts: RuleParts): Promise<void> {

@@ -33,7 +33,7 @@ import { isPingNews, notePing } from "./heartbeat-failures.ts"
 import { IncidentsStore, silencesMax } from "./incidents-store.ts"
 import { StoredOutbox } from "./outbox.ts"
 import { describeDelivery, describeIncident, describeSilence, explain } from "./overview.ts"
-import { forgetFormer, type RuleParts, takeReceiver, takeRules } from "./rule-changes.ts"
+import { dropReceiver, forgetFormer, type RuleParts, takeReceiver, takeRules } from "./rule-changes.ts"
 import { StoredSecrets } from "./secrets.ts"
 import { AlertTables } from "./tables.ts"
 
@@ -192,6 +192,8 @@ export class AlertService {
         return takeRules(this.#ruleParts, command.kind, command.text)
       case "add-receiver":
         return takeReceiver(this.#ruleParts, command.settings)
+      case "remove-receiver":
+        return dropReceiver(this.#ruleParts, command.receiver)
       case "list-events":
         return this.#listEvents(command, now)
       case "list-deliveries":

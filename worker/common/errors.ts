@@ -58,6 +58,7 @@ const requestErrors = {
   "unknown-silence": { status: 404, message: "no such silence, or it has ended" },
   "unknown-receiver": { status: 404, message: "no such receiver" },
   "unknown-delivery": { status: 404, message: "no such delivery" },
+  "receiver-needed": { status: 409, message: "the receiver is still needed" },
   "delivery-pending": { status: 409, message: "the notification is still being sent" },
   "unknown-credential": { status: 404, message: "no such credential" },
   "unknown-node": { status: 404, message: "no such node" },

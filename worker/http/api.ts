@@ -180,6 +180,14 @@ export const apiRoutes: readonly ApiRoute[] = [
     command: ({ body }) => alerts({ kind: "add-receiver", settings: v.parse(settingsSchema, body) }),
   },
   {
+    id: "removeReceiver",
+    method: "delete",
+    path: "/alerts/receivers/{receiver}",
+    scope: "admin",
+    summary: "Removes a receiver from the alert rules, if they have it, and resolves its open alerts",
+    command: ({ path }) => alerts({ kind: "remove-receiver", receiver: path.receiver ?? "" }),
+  },
+  {
     id: "testReceiver",
     method: "post",
     path: "/alerts/receivers/{receiver}/test",

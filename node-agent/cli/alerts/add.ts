@@ -1,4 +1,7 @@
-/** `quorumbeat alerts add`: makes a receiver from one URL or key, stores it at the witness and tests it. */
+/**
+ * `quorumbeat alerts add` makes a receiver from one URL or key, stores it at the witness and tests it.
+ * `quorumbeat alerts remove` undoes that.
+ */
 import { readFileSync } from "node:fs"
 import { printable, withOneLineTexts } from "../../../protocol/printable.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "../../host/witness/api.ts"
@@ -77,6 +80,32 @@ export const add = action({
     if (test.attempts[0]?.outcome === "delivered") return exitStatus.done
     const advice = `correct it by running this command again with --name ${printable(added.name)}`
     throw new CommandFailure(exitStatus.failed, `${stored} the test was not delivered; ${advice}`)
+  },
+})
+
+interface Removed {
+  readonly name: string
+  readonly changed: boolean
+  readonly receivers: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+export const remove = action({
+  summary: "remove a receiver from the alert rules, and resolve its open alerts",
+  words: ["RECEIVER"],
+  options: witnessOptions,
+  examples: ["alerts remove slack"],
+  changes: true,
+  async run({ words: [word], values, show }) {
+    const path = `/alerts/receivers/${encodeURIComponent(word)}`
+    const removed = await ask<Removed>(await findWitnessHere(values), { method: "DELETE", path })
+    noteChange(removed.changed)
+    const { name, changed, receivers, warnings } = withOneLineTexts(removed)
+    show(removed, () => [
+      ...warnings.map((warning) => `warning: ${warning}`),
+      `${changed ? `receiver ${name}: removed` : `there is no receiver ${name}`}; remaining: ${receivers.join(", ") || "none"}`,
+    ])
+    return exitStatus.done
   },
 })
 

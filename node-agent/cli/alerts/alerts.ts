@@ -18,7 +18,7 @@ import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
 import { readDuration, readTime } from "../time.ts"
 import { findWitnessHere, witnessOptions } from "../witness/client.ts"
-import { add } from "./add.ts"
+import { add, remove } from "./add.ts"
 import { rehearseFile } from "./dry-run.ts"
 import { checkRules, putRules, readRulesFile, withFileName } from "./rules-file.ts"
 import * as screen from "./screen.ts"
@@ -42,6 +42,7 @@ export const alerts = command("alerts", {
   ignoresOtherOptions: true,
   actions: {
     add,
+    remove,
     list: request({
       summary: "list the open incidents",
       options: { all: { about: "include incidents that have ended" } },

@@ -300,6 +300,7 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
     routed: v.boolean(),
     warnings,
   }),
+  removeReceiver: v.strictObject({ name: text, changed: v.boolean(), receivers: v.array(text), warnings }),
   testReceiver: v.strictObject({
     receiver: text,
     attempts: v.array(

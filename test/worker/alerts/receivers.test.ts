@@ -168,3 +168,35 @@ describe("[A19] a receiver that is added", () => {
     expect(await cluster.ask("GET", "/alerts/rules")).toMatchObject({ receivers: { length: 4 } })
   })
 })
+
+describe("[A19] a receiver that is removed", () => {
+  const remove = (cluster: TestCluster, name: string) => cluster.ask("DELETE", `/alerts/receivers/${name}`)
+  const route = (names: string) => `[[route]]\nreceivers = [${names}]\nrepeat_interval = "10m"\n`
+
+  it("takes its own route and its incident with it, and the others keep their secrets and groups", async () => {
+    const caught = intercepted(({ url }) => (url.includes("mistyped") ? 404 : 202))
+    const cluster = await paged(pagerduty(oldKey) + route('"duty"'))
+    const before = await cluster.ask("GET", "/alerts/rules")
+    await cluster.ask("POST", "/alerts/receivers", { kind: "slack", url: "https://mistyped.example.com/" })
+    await pass(cluster, 11, 100, 100, 11)
+    expect(await live(cluster)).toContain("receiver-failing")
+    expect(await remove(cluster, "slack")).toMatchObject({ changed: true, receivers: ["duty"] })
+    expect(await remove(cluster, "slack")).toMatchObject({ changed: false })
+    expect(await cluster.ask("GET", "/alerts/rules")).toEqual(before)
+    await pass(cluster, 600, 600)
+    expect(await live(cluster)).not.toContain("receiver-failing")
+    const same = caught.filter(({ body }) => body.dedup_key === caught[0]?.body.dedup_key)
+    expect(actions(same)).toEqual(["trigger a", "trigger a", "trigger a"])
+  })
+
+  it("has its alerts resolved, unless a route would then notify nobody", async () => {
+    const caught = intercepted()
+    const cluster = await paged(pagerduty(oldKey) + hook() + route('"duty"'))
+    await expect(remove(cluster, "duty")).rejects.toThrow("route[0] has no other receiver")
+    await cluster.rules(pagerduty(oldKey) + hook() + route('"duty", "hook"'))
+    expect(await remove(cluster, "duty")).toMatchObject({ receivers: ["hook"], warnings: [] })
+    await pass(cluster, 1, 11)
+    expect(actions(caught)).toContain("resolve a")
+    expect(await remove(cluster, "hook")).toMatchObject({ warnings: [expect.stringContaining("nobody")] })
+  })
+})

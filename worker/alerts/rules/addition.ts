@@ -63,10 +63,13 @@ function appended(
   return ok({ rules: next, receivers: [...receivers, receiver], receiver, change: "added", isRouted })
 }
 
-/** An open group after a route was put before all others. Its key starts with its route (`groupKey`). */
+/** An open group after a route was put before all others. */
 export function behindNewRoute(group: Group): Group {
-  if (group.route < 0) return group
-  const route = group.route + 1
+  return group.route < 0 ? group : onRoute(group, group.route + 1)
+}
+
+/** An open group whose route has a new index. Its key starts with that index (`groupKey`). */
+export function onRoute(group: Group, route: number): Group {
   return { ...group, route, key: group.key.replace(/^\[\d+/, `[${route}`) }
 }
 
