@@ -100,6 +100,16 @@ export class AddressBook {
   }
 }
 
+/** Answers from the files of other processes, without a name server. `undefined` if they are all empty. */
+export function storedLookup(files: readonly string[]): LookupFunction | undefined {
+  const stored = new Map(files.toReversed().flatMap((file) => Object.entries(readAddresses(file))))
+  if (stored.size === 0) return undefined
+  return (host, _options, callback) => {
+    const found = (stored.get(host) ?? []).map((address) => ({ address, family: isIP(address) }))
+    callback(found.length > 0 ? null : Object.assign(new Error(), { code: "ENOTFOUND" }), found)
+  }
+}
+
 function readAddresses(file: string): Readonly<Record<string, readonly string[]>> {
   try {
     return v.parse(fileSchema, JSON.parse(readFileSync(file, "utf8")))

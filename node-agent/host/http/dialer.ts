@@ -36,6 +36,8 @@ export interface Trust {
 export interface DialerOptions extends Trust {
   /** Replaces the system resolver for servers, but not for proxies. It may reject addresses. */
   readonly lookup?: LookupFunction | undefined
+  /** Replaces the system resolver for proxies, if `lookup` is given. */
+  readonly proxyLookup?: LookupFunction | undefined
   /** Keeps the addresses over a restart. */
   readonly addressFile?: string | undefined
   /** Replaces the environment. */
@@ -75,7 +77,7 @@ export class Dialer {
   constructor(options: DialerOptions) {
     this.#variables = options.proxies ?? proxyVariables()
     this.#servers = new AddressBook(options.lookup, options.addressFile)
-    this.#proxies = options.lookup === undefined ? this.#servers : new AddressBook()
+    this.#proxies = options.lookup === undefined ? this.#servers : new AddressBook(options.proxyLookup)
     this.#datacenterFile = options.datacenterFile
     this.#trust = options
   }

@@ -62,6 +62,8 @@ function variable(variables: ProxyVariables, name: string): string | undefined {
 function parseProxy(text: string): ProxyServer | undefined {
   const url = URL.parse(text.includes("://") ? text : `http://${text}`)
   if (url === null || !["http:", "https:"].includes(url.protocol)) return undefined
+  // A bare `/`, `?` or `#` in the password ends the host early, so the user would be taken for the proxy.
+  if (`${url.pathname}${url.search}${url.hash}`.includes("@")) return undefined
   const { username, password } = url
   if (username === "" && password === "") return { url, headers: {} }
   const bytes = `${username}:${password}`.replace(/%([\da-f]{2})/gi, (_, hex: string) =>

@@ -1,7 +1,9 @@
 /** The command line's client for the witness's operator API. Each error is one line that says what to do. */
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { after, millis } from "../../../protocol/units.ts"
+import { addressFileName, storedLookup } from "../http/addresses.ts"
 import { certificateAdvice } from "../http/certificate-fault.ts"
+import type { Trust } from "../http/dialer.ts"
 import type { PostFault } from "../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../http/http-post.ts"
 import { monotonicNow } from "../kernel/clock.ts"
@@ -37,6 +39,12 @@ export interface ApiCall {
 /** In ms. Testing a receiver may take two attempts of 20 seconds each. */
 const defaultTimeout = 50_000
 const bytesMax = 64 * 1024 * 1024
+/** Those of the agent and of `qnetd`, in their default state directories. */
+const defaultAddressFiles = ["/var/lib/quorumbeat", "/var/lib/quorumbeat/qnetd"].map(
+  (folder) => `${folder}/${addressFileName}`,
+)
+/** How long a command tries the stored addresses before it asks the name server. */
+const storedAddressTimeout = millis(3_000)
 
 /** Returns the parsed JSON response. */
 export async function callWitness(api: WitnessAccess, call: ApiCall): Promise<Result<unknown, string>> {
@@ -90,6 +98,7 @@ export interface CommandRequest {
   readonly redirect?: "error" | "follow"
   /** In ms. */
   readonly timeout?: number
+  readonly addressFiles?: readonly string[]
 }
 
 /** One request of a command. A refusal by a proxy or by Cloudflare's edge is an error, with advice. */
@@ -97,8 +106,7 @@ export async function fetchWitness(
   url: string,
   request: CommandRequest,
 ): Promise<Result<WitnessAnswer, string>> {
-  const keys = request.publicKey === undefined ? [] : [request.publicKey]
-  const client = new HttpClient({ isPinned: (certificate) => isPinned(certificate, keys) })
+  const client = await clientFor(url, request)
   try {
     const answer = await waitingFor(`${URL.parse(url)?.host ?? "the witness"} to answer`, () =>
       askFollowing(client, url, request),
@@ -115,6 +123,27 @@ export async function fetchWitness(
   } finally {
     client.close()
   }
+}
+
+/**
+ * Prefers the addresses that this node has stored, because its name server may have failed with another node.
+ * No lookup runs beside them: it cannot be cancelled, and would keep the command from exiting.
+ */
+async function clientFor(
+  url: string,
+  { publicKey, addressFiles = defaultAddressFiles, timeout = defaultTimeout }: CommandRequest,
+): Promise<HttpClient> {
+  const keys = publicKey === undefined ? [] : [publicKey]
+  const trust: Trust = { isPinned: (certificate) => isPinned(certificate, keys) }
+  const target = URL.parse(url)
+  // Only TLS notices that an old address now belongs to another server.
+  const lookup = target?.protocol === "https:" ? storedLookup(addressFiles) : undefined
+  if (target === null || lookup === undefined) return new HttpClient(trust)
+  const client = new HttpClient({ ...trust, lookup, proxyLookup: lookup })
+  if ((await client.connect(target, millis(Math.min(timeout, storedAddressTimeout)))) === undefined)
+    return client
+  client.close()
+  return new HttpClient(trust)
 }
 
 async function askFollowing(

@@ -51,7 +51,7 @@ export const pathAdvice: Readonly<Record<EdgeFault | ProxyFault, { means: string
   },
   "proxy-invalid": {
     means: "The proxy setting is not the URL of an HTTP proxy, and a direct connection failed.",
-    advice: `Set ${variable} to http://HOST:PORT; SOCKS is not supported.`,
+    advice: `Set ${variable} to http://HOST:PORT, and percent-encode characters such as # and / in a password; SOCKS is not supported.`,
   },
   "proxy-unreachable": {
     means: "The proxy cannot be reached.",

@@ -1,11 +1,13 @@
 import { execFileSync } from "node:child_process"
 import { generateKeyPairSync, type X509Certificate } from "node:crypto"
+import dns from "node:dns"
 import { readFileSync, writeFileSync } from "node:fs"
 import { createServer } from "node:http"
 import { createServer as createHttpsServer } from "node:https"
+import { syncBuiltinESMExports } from "node:module"
 import { join } from "node:path"
 import { buffer } from "node:stream/consumers"
-import { describe, expect, it } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { proxyFor, proxyVariables } from "../../../../node-agent/host/http/proxy.ts"
 import { askWitness, fetchWitness } from "../../../../node-agent/host/witness/api.ts"
 import { isPinned, pinOf } from "../../../../node-agent/host/witness/certificate-pin.ts"
@@ -82,6 +84,8 @@ describe("a proxy", () => {
     ["proxy-refused", "https://forbidden.test", "http://ha:p%40ss@127.0.0.1:PORT"],
     ["proxy-unreachable", "https://witness.test", "http://127.0.0.1:1"],
     ["proxy-invalid", "https://witness.test:1", "socks5://127.0.0.1:PORT"],
+    ["proxy-invalid", "https://witness.test:1", "http://localhost:1#ss@127.0.0.1:PORT"],
+    ["proxy-invalid", "https://witness.test:1", "http://localhost:1/ss@127.0.0.1:PORT"],
   ])("causes %s for %s if it is %s", async (fault, url, setting) => {
     const value = setting.replace("PORT", String((await proxyTo(1)).port))
     expect(await clientWith({ proxies: { http_proxy: value, https_proxy: value } }).get(url)).toBe(fault)
@@ -158,5 +162,36 @@ describe("a request of a command", () => {
       kind: "error",
       error: expect.stringContaining(advice),
     })
+  })
+})
+
+describe("a command on a node", () => {
+  async function asked(stored: string, names: NameServer) {
+    const { port, publicKey } = await pinnedServer()
+    const file = join(temporaryDirectory(), "addresses.json")
+    const text = JSON.stringify({ "witness.test": [stored] })
+    writeFileSync(file, text)
+    vi.stubEnv("no_proxy", "*")
+    const lookup = vi.spyOn(dns, "lookup").mockImplementation(names.lookup as typeof dns.lookup)
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      lookup.mockRestore()
+      syncBuiltinESMExports()
+      vi.unstubAllEnvs()
+    })
+    const request = { method: "GET", publicKey, addressFiles: [`${file}.missing`, file] }
+    const answer = await fetchWitness(`https://witness.test:${port}`, request)
+    expect(readFileSync(file, "utf8"), "the file belongs to the agent").toBe(text)
+    return answer
+  }
+
+  it("uses the agent's addresses, and starts no lookup that would delay its exit", async () => {
+    const names = new NameServer()
+    expect(await asked("127.0.0.1", names)).toMatchObject({ value: { text: "pinned" } })
+    expect(names.lookups).toBe(0)
+  })
+
+  it("asks the name server if they are outdated", async () => {
+    expect(await asked("127.0.0.2", new NameServer("127.0.0.1"))).toMatchObject({ value: { text: "pinned" } })
   })
 })
