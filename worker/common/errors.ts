@@ -66,7 +66,12 @@ const requestErrors = {
   "rate-limited": { status: 429, message: "too many requests for this cluster" },
   "scope-too-small": { status: 403, message: "the credential's scope does not allow this" },
   "credential-missing": { status: 401, message: "a credential is required: Authorization: Bearer ..." },
-  "credential-invalid": { status: 403, message: "the credential is not valid for this cluster" },
+  "credential-invalid": {
+    status: 403,
+    message:
+      "the credential is not valid for this cluster; if it was revoked or has expired, get a new invitation " +
+      "and run `quorumbeat witness login INVITATION`",
+  },
   "invitation-invalid": {
     status: 403,
     message: "the invitation has expired or was revoked; `quorumbeat witness invite` prints a new one",

@@ -114,7 +114,7 @@ it("a computer without cluster.toml needs no options after a login, until the in
   await refused("a3", "quorumbeat witness invite", 2, "needs the operator credential")
   await refused("a3", "quorumbeat alerts list --url https://127.0.0.1:9", 2, "no saved credential")
   await machines.must("own", `quorumbeat witness revoke ${laptop}`)
-  await refused("a3", "quorumbeat alerts list", 1, "not valid for this cluster")
+  await refused("a3", "quorumbeat alerts list", 1, "not valid for this cluster; if it was revoked")
   await machines.must("a3", `quorumbeat witness logout ${url}`)
   await machines.must("a2", "quorumbeat alerts list")
 })

@@ -188,7 +188,9 @@ it("takes the credential on another computer, replaces a lost one, and sets rece
 
 it("serves a domain as wrangler does, and does not enable workers.dev beside it", async () => {
   expect(invitationIn(await lab.deploy("--domain w.example.com")).url).toBe("https://w.example.com")
-  expect(invitationIn(await lab.deploy()).url).toBe("https://w.example.com")
+  const repeated = await lab.deploy()
+  expect(invitationIn(repeated).url).toBe("https://w.example.com")
+  expect(repeated).toMatch(/from an earlier deployment.*--unset PUBLIC_URL/)
   const { worker } = lab
   expect(worker.isOnWorkersDev).toBe(false)
   worker.bindings = worker.bindings.filter(({ name }) => name !== "PUBLIC_URL")

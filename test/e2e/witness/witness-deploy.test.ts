@@ -1,11 +1,12 @@
 // `quorumbeat witness deploy` against a mock of Cloudflare's API, which runs the uploaded Worker in real workerd.
 
-import { readFileSync, statSync } from "node:fs"
+import { readFileSync, statSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import packageJson from "../../../package.json" with { type: "json" }
 import { accountId, apiToken, type MockWorker } from "../../support/cloudflare/account.ts"
 import { waitFor } from "../../support/cluster/waiting.ts"
+import { cluster, tomlOf } from "../../support/configurations.ts"
 import { DeploymentLab, invitationIn } from "./deployment.ts"
 
 const lab = new DeploymentLab()
@@ -37,7 +38,8 @@ it("a second run keeps keys and settings, also on another computer, and never do
   await lab.deploy("--set JURISDICTION=eu --set POSTS_PER_SECOND=9")
   const { POSTS_PER_SECOND, ...kept } = lab.values
   expect(POSTS_PER_SECOND).toBe("9")
-  expect(invitationIn(await lab.deploy("--unset POSTS_PER_SECOND")).url).toBe(kept.PUBLIC_URL)
+  const { url, publicKey } = invitationIn(await lab.deploy("--unset POSTS_PER_SECOND"))
+  expect(url).toBe(kept.PUBLIC_URL)
   expect(await lab.deploy("", lab.computer())).toContain("does not have the operator credential")
   expect(lab.values).toEqual(kept)
 
@@ -46,8 +48,15 @@ it("a second run keeps keys and settings, also on another computer, and never do
     each.name === "QUORUMBEAT_VERSION" ? { ...each, text: "10.0.0" } : each,
   )
   expect(await lab.refused()).toContain(`runs 10.0.0, and this program is ${packageJson.version}`)
-  await lab.deploy("--force")
+  writeFileSync(
+    join(lab.own.home, "cluster.toml"),
+    tomlOf(cluster(2, 1, { witness: { url, public_key: publicKey } })),
+  )
+  expect(await lab.own.quorumbeat("witness register --config cluster.toml")).toMatchObject({ status: 0 })
+  const upgraded = await lab.deploy("--force")
   expect(lab.values).toEqual(kept)
+  expect(upgraded, "a witness with a cluster issues no invitation").not.toContain("quorumbeat init")
+  expect(upgraded).toContain("`quorumbeat witness invite`")
 })
 
 it("sends what the pinned wrangler sends, and takes over the Worker that wrangler made", async () => {

@@ -26,8 +26,8 @@ export const deployAction = action({
   summary: "create or upgrade the witness on Cloudflare",
   changes: true,
   about: `Deploys the witness to your Cloudflare account, saves its address and the operator credential for later commands, and
-prints an invitation for a cluster. If the account has a witness, upgrades it and keeps its keys, settings and data. After an
-interruption, run it again.`,
+prints an invitation if it has no cluster yet. If the account has a witness, upgrades it and keeps its keys, settings and data.
+After an interruption, run it again.`,
   options: deployOptions,
   examples: ["witness deploy", "witness deploy --domain witness.example.com --set JURISDICTION=eu"],
   exitStatus: "0 the witness answers; 1 failed, with the reason; 2 usage error.",
@@ -77,6 +77,8 @@ async function deploy(values: DeployValues): Promise<number> {
   await script.schedule()
 
   print(`waiting for ${url}; a new address can take some minutes`)
+  if (url !== workersDev && !changes.has("PUBLIC_URL"))
+    print("This address is from an earlier deployment. If it is wrong, use --domain or --unset PUBLIC_URL.")
   const deadline = performance.now() + values.timeout * 1_000
   const publicKey = await until(deadline, () => askForKey(url, plan))
   print(`the witness answers, with the public key ${publicKey}`)
@@ -121,7 +123,7 @@ async function invite({ url, publicKey, deployment, plan, deadline }: Deployed):
     print(`This computer does not have the operator credential. To save it and get an invitation, ${advice}.`)
     return exitStatus.done
   }
-  await until(deadline, async () => {
+  const listed = await until(deadline, async () => {
     const headers = { authorization: bearer(credential) }
     const answer = await fetchWitness(`${url}/v1/witness/clusters?limit=1`, { method: "GET", headers })
     if (answer.kind === "error" || answer.value.isOk) return answer
@@ -134,6 +136,11 @@ async function invite({ url, publicKey, deployment, plan, deadline }: Deployed):
   deployment.keepCredential(credential)
   const witness = { url, publicKey, credential }
   saveWitness(witness)
+  // Each invitation is a secret that stays valid for days, so an upgrade issues none.
+  if (JSON.parse(listed.text).clusters.length > 0) {
+    print("For another cluster, get an invitation with `quorumbeat witness invite`.")
+    return exitStatus.done
+  }
   const invitation = await until(deadline, () => requestInvitation(witness))
   noteFields({ invitation })
   print(`
