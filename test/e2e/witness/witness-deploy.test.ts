@@ -32,14 +32,24 @@ it("creates a witness in a new account, with a token that is typed and not shown
   const credential = readFileSync(join(folder, "operator.credential"), "utf8").trim()
   for (const secret of [apiToken, key.d, credential]) expect(output).not.toContain(secret)
   expect(statSync(join(folder, "witness.key")).mode & 0o777).toBe(0o400)
+
+  own.environment.CLOUDFLARE_API_TOKEN = apiToken
+  writeFileSync(
+    join(own.home, "cluster.toml"),
+    tomlOf(cluster(2, 1, { witness: { url, public_key: key.x } })),
+  )
+  const registered = await own.quorumbeat("witness register --config cluster.toml")
+  expect(registered.status, registered.output).toBe(0)
+  const upgraded = await lab.deploy()
+  expect(upgraded, "a witness with a cluster issues no invitation").not.toContain("quorumbeat init")
+  expect(upgraded).toContain("`quorumbeat witness invite`")
 })
 
 it("a second run keeps keys and settings, also on another computer, and never downgrades silently", async () => {
   await lab.deploy("--set JURISDICTION=eu --set POSTS_PER_SECOND=9")
   const { POSTS_PER_SECOND, ...kept } = lab.values
   expect(POSTS_PER_SECOND).toBe("9")
-  const { url, publicKey } = invitationIn(await lab.deploy("--unset POSTS_PER_SECOND"))
-  expect(url).toBe(kept.PUBLIC_URL)
+  expect(invitationIn(await lab.deploy("--unset POSTS_PER_SECOND")).url).toBe(kept.PUBLIC_URL)
   expect(await lab.deploy("", lab.computer())).toContain("does not have the operator credential")
   expect(lab.values).toEqual(kept)
 
@@ -48,15 +58,8 @@ it("a second run keeps keys and settings, also on another computer, and never do
     each.name === "QUORUMBEAT_VERSION" ? { ...each, text: "10.0.0" } : each,
   )
   expect(await lab.refused()).toContain(`runs 10.0.0, and this program is ${packageJson.version}`)
-  writeFileSync(
-    join(lab.own.home, "cluster.toml"),
-    tomlOf(cluster(2, 1, { witness: { url, public_key: publicKey } })),
-  )
-  expect(await lab.own.quorumbeat("witness register --config cluster.toml")).toMatchObject({ status: 0 })
-  const upgraded = await lab.deploy("--force")
+  await lab.deploy("--force")
   expect(lab.values).toEqual(kept)
-  expect(upgraded, "a witness with a cluster issues no invitation").not.toContain("quorumbeat init")
-  expect(upgraded).toContain("`quorumbeat witness invite`")
 })
 
 it("sends what the pinned wrangler sends, and takes over the Worker that wrangler made", async () => {

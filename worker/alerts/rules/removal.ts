@@ -35,7 +35,7 @@ export function removeReceiver(rules: AlertRules, name: string): Result<Removal,
   ]
   if (emptied !== undefined && receiver.length > 0)
     return err(
-      `${emptied} has no other receiver; replace ${name} with \`quorumbeat alerts add --name ${name}\`, or apply a file with new rules`,
+      `${emptied} has no other receiver; replace ${name} with \`quorumbeat alerts add KIND URL-OR-KEY --name ${name}\`, or apply a file with new rules`,
     )
   const escalation = rules.escalation.map((each) => ({ ...each, step: each.step.map(without) }))
   const indices = rules.route.map((each) => kept.indexOf(each))

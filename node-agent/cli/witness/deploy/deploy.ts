@@ -7,7 +7,7 @@ import packageJson from "../../../../package.json" with { type: "json" }
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { waitingFor } from "../../../host/kernel/progress.ts"
 import { bearer, fetchWitness, refusalOf } from "../../../host/witness/api.ts"
-import { requestInvitation } from "../../../host/witness/invitation.ts"
+import { fetchReach, requestInvitation } from "../../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../../host/witness/keys.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../command.ts"
 import { action } from "../../command-line/description.ts"
@@ -123,7 +123,7 @@ async function invite({ url, publicKey, deployment, plan, deadline }: Deployed):
     print(`This computer does not have the operator credential. To save it and get an invitation, ${advice}.`)
     return exitStatus.done
   }
-  const listed = await until(deadline, async () => {
+  await until(deadline, async () => {
     const headers = { authorization: bearer(credential) }
     const answer = await fetchWitness(`${url}/v1/witness/clusters?limit=1`, { method: "GET", headers })
     if (answer.kind === "error" || answer.value.isOk) return answer
@@ -136,8 +136,9 @@ async function invite({ url, publicKey, deployment, plan, deadline }: Deployed):
   deployment.keepCredential(credential)
   const witness = { url, publicKey, credential }
   saveWitness(witness)
+  const { clusters } = await until(deadline, () => fetchReach(witness))
   // Each invitation is a secret that stays valid for days, so an upgrade issues none.
-  if (JSON.parse(listed.text).clusters.length > 0) {
+  if (clusters.length > 0) {
     print("For another cluster, get an invitation with `quorumbeat witness invite`.")
     return exitStatus.done
   }
