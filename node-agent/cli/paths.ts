@@ -17,6 +17,9 @@ export const defaultPaths = {
   qnetdSocket: "/run/corosync-qnetd/corosync-qnetd.sock",
 } as const
 
+/** Where the packages install docs/. The archives install it, like the program, below /usr/local. */
+export const docsDirectory = `${process.execPath.startsWith("/usr/local/lib/quorumbeat/") ? "/usr/local" : "/usr"}/share/doc/quorumbeat/docs`
+
 export const configOption = {
   config: { value: "FILE", default: defaultPaths.config, about: "cluster configuration" },
 } as const satisfies Options

@@ -5,12 +5,9 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Commit } from "./commit.ts"
 import { compressed, write } from "./installation.ts"
-import type { Package, PackageOptions } from "./packages.ts"
+import { type CompressedOptions, installOptionsFile, type Package } from "./packages.ts"
 
-export interface DebianOptions extends PackageOptions {
-  /** `gzip` and `none` are faster, for tests. */
-  readonly compression: "xz" | "gzip" | "none"
-}
+export type DebianOptions = CompressedOptions
 
 const levels = { xz: 2, gzip: 1, none: 0 } as const
 
@@ -22,10 +19,10 @@ export async function buildDebianPackage(options: DebianOptions): Promise<string
     readFileSync(join(import.meta.dirname, "debian", name, file), "utf8")
   await install({ ...options, root, prefix: "/usr" })
   if (name === "quorumbeat") mkdirSync(join(root, "etc/quorumbeat"), { recursive: true })
-  write(join(root, "etc/default", name), textOf("default"))
+  installOptionsFile(name, root)
   write(join(root, "usr/share/lintian/overrides", name), textOf("lintian-overrides"))
   write(join(root, "usr/share/doc", name, "changelog.gz"), compressed(changelog(version, commit)))
-  for (const script of ["postinst", "prerm", "postrm"]) {
+  for (const script of [...(name === "quorumbeat" ? ["preinst"] : []), "postinst", "prerm", "postrm"]) {
     write(join(root, "DEBIAN", script), textOf(script))
     chmodSync(join(root, "DEBIAN", script), 0o755)
   }
@@ -76,7 +73,7 @@ function changelog(version: string, { author, time }: Commit): string {
   const date = new Date(time * 1000).toUTCString().replace("GMT", "+0000")
   return `quorumbeat (${version}) unstable; urgency=medium
 
-  * See CHANGELOG.md.gz.
+  * See /usr/share/doc/quorumbeat/CHANGELOG.md.
 
  -- ${author}  ${date}
 `

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs"
 import { tmpdir } from "node:os"
-import { basename, dirname, join, resolve } from "node:path"
+import { basename, dirname, join, relative, resolve } from "node:path"
 import { gzipSync } from "node:zlib"
 import { build } from "../build.ts"
 import { completions } from "./completions.ts"
@@ -75,10 +75,23 @@ export async function install(installation: Installation): Promise<void> {
       join(own, "share/quorumbeat", name),
       readFileSync(join(import.meta.dirname, "monitoring", name), "utf8"),
     )
-  write(
-    join(own, "share/doc/quorumbeat/CHANGELOG.md.gz"),
-    compressed(readFileSync(join(sources, "CHANGELOG.md"), "utf8")),
-  )
+  installDocuments(join(own, "share/doc/quorumbeat"))
+}
+
+/** The documents keep their paths and are not compressed, so that the links between them work. */
+function installDocuments(to: string): void {
+  const pages = readdirSync(join(sources, "docs"), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => relative(sources, join(entry.parentPath, entry.name)))
+  const others = [
+    "README.md",
+    "ARCHITECTURE.md",
+    "CHANGELOG.md",
+    "LICENSE",
+    "protocol/SPEC.md",
+    "worker/openapi.json",
+  ]
+  for (const path of [...pages, ...others]) write(join(to, path), readFileSync(join(sources, path)))
 }
 
 /** Adds workerd and the witness's service to the files of `install`. */

@@ -18,13 +18,13 @@ export function licences(runtime: string): string {
 }
 
 const own = `Quorumbeat is licensed under the Apache License, Version 2.0. On Debian systems its text is in
-/usr/share/common-licenses/Apache-2.0.
+/usr/share/common-licenses/Apache-2.0, and on all systems in share/doc/quorumbeat/LICENSE below /usr or /usr/local.
 
 Quorumbeat contains the following programs and libraries, each with its own licence.
 `
 
 export const witnessLicences = `Quorumbeat and workerd are licensed under the Apache License, Version 2.0. On Debian systems its text is in
-/usr/share/common-licenses/Apache-2.0.
+/usr/share/common-licenses/Apache-2.0, and on all systems in share/doc/quorumbeat/LICENSE below /usr or /usr/local.
 
 The program workerd is Cloudflare's unmodified build of version ${packageJson.dependencies.workerd}. Its source, and the list of the
 libraries that it contains, are at https://github.com/cloudflare/workerd.

@@ -1,6 +1,8 @@
 /** The packages, independent of their format. */
+import { readFileSync } from "node:fs"
+import { join, resolve } from "node:path"
 import type { Commit } from "./commit.ts"
-import { type Installation, install, installWitness } from "./installation.ts"
+import { type Installation, install, installWitness, write } from "./installation.ts"
 
 export interface Package {
   readonly name: "quorumbeat" | "quorumbeat-witness"
@@ -16,6 +18,18 @@ export interface PackageOptions extends Omit<Installation, "root" | "prefix"> {
   readonly workplace: string
   readonly outdir: string
   readonly commit: Commit
+}
+
+export interface CompressedOptions extends PackageOptions {
+  /** `gzip` and `none` are faster. */
+  readonly compression: "xz" | "gzip" | "none"
+}
+
+export const packagesDirectory = resolve(import.meta.dirname, "../../dist/packages")
+
+/** The file with the service's options. Its path is the same on all distributions, because messages name it. */
+export function installOptionsFile(name: Package["name"], root: string): void {
+  write(join(root, "etc/default", name), readFileSync(join(import.meta.dirname, `${name}.default`)))
 }
 
 const product = `Quorumbeat keeps a service running on exactly one of a few machines. When a

@@ -26,9 +26,20 @@ runs_on() { [ "$(cd /run && echo job.a?)" = "job.$1" ]; }
 runs() { runs_on a1 || runs_on a2; }
 runs_anew() { [ "$(shows ActiveState)" = active ] && [ "$(shows MainPID)" != "$1" ]; }
 
+# The same steps for both formats. The libraries are not in rpm's database.
+if [ -e /packages/old.rpm ]; then
+  add() { rpm -U --nodeps "/packages/$1.rpm"; }
+  remove() { rpm -e quorumbeat; }
+  version() { rpm -q --queryformat '%{VERSION}' quorumbeat; }
+else
+  add() { dpkg -i "/packages/$1.deb"; }
+  remove() { dpkg -r quorumbeat; }
+  version() { dpkg-query -W -f='${Version}' quorumbeat; }
+fi
+
 say booted "$(cat /proc/1/comm)"
-dpkg -i /packages/old.deb
-say "installed $(dpkg-query -W -f='${Status}' quorumbeat), $(systemctl is-enabled quorumbeat.service), $(shows ActiveState)"
+add old
+say "installed $? $(version), $(systemctl is-enabled quorumbeat.service), $(shows ActiveState)"
 
 qnetd() { systemctl show --value --property="$1" quorumbeat-qnetd.service; }
 quorumbeat qnetd install "$(cat /packages/qnetd.token)"
@@ -65,8 +76,8 @@ await service-after-the-crash 60 runs
 
 before=$(shows MainPID)
 : >/run/job.log
-dpkg -i /packages/new.deb
-say "upgraded $(dpkg-query -W -f='${Version}' quorumbeat) $(shows ActiveState): $(shows StatusText)"
+add new
+say "upgraded $(version) $(shows ActiveState): $(shows StatusText)"
 runs_anew "$before" && say "new-program-runs"
 say "qnetd-upgraded $(qnetd ActiveState): $(qnetd StatusText)"
 sed 's/^/VM during-the-upgrade /' /run/job.log
@@ -86,14 +97,28 @@ systemctl daemon-reload
 await service-after-the-slow-stop 60 runs_on a2
 systemctl start quorumbeat.service
 
-dpkg -r quorumbeat
+remove
 say "removed $(shows ActiveState) $(ls /etc/quorumbeat /var/lib/quorumbeat | tr '\n' ' ')"
 [ -e /usr/bin/quorumbeat ] || say program-gone
 say "qnetd-removed $(qnetd ActiveState)"
 await service-on-a2 60 runs_on a2
 
+add old
+say "reinstalled $(shows ActiveState), qnetd $(qnetd ActiveState), $(grep ^QUORUMBEAT /etc/default/quorumbeat)"
+systemctl stop quorumbeat.service
+said=$(add new 2>&1 | grep 'not running')
+say "upgraded-while-stopped $(shows ActiveState): $said"
+await service-on-a2-again 60 runs_on a2
+
 say FAULT package
-dpkg -P quorumbeat
+if [ -e /packages/old.rpm ]; then
+  # What docs/installation.md gives in place of a purge.
+  systemctl disable quorumbeat-qnetd
+  remove
+  rm -rf /etc/quorumbeat /var/lib/quorumbeat /etc/default/quorumbeat /etc/default/quorumbeat.rpmnew
+else
+  dpkg -P quorumbeat
+fi
 [ -e /etc/quorumbeat ] || [ -e /var/lib/quorumbeat ] || [ -e /etc/default/quorumbeat ] || say purged
 systemctl is-enabled quorumbeat.service || systemctl is-enabled quorumbeat-qnetd.service || say unit-gone
 runs_on a2 && say service-still-on-a2

@@ -73,7 +73,7 @@ const systemdSteps = [
 /** The guest's reports about the package, in order (guest-package.sh). */
 export const packageSteps = [
   "booted systemd",
-  "installed install ok installed, enabled, inactive",
+  "installed 0 0.0.1, enabled, inactive",
   "qnetd enabled active: waiting for corosync-qdevice",
   "initialised 0",
   "started 0 active: operational",
@@ -92,6 +92,8 @@ export const packageSteps = [
   "program-gone",
   "qnetd-removed inactive",
   "service-on-a2",
+  'reinstalled active, qnetd active, QUORUMBEAT_OPTIONS="--scheduling none"',
+  "upgraded-while-stopped inactive: quorumbeat is enabled but not running.*systemctl start quorumbeat",
   "purged",
   "unit-gone",
   "service-still-on-a2",

@@ -3,12 +3,13 @@
  * operator to edit.
  */
 
-import { timingsTable } from "./text/cluster-text.ts"
+import { referenceComment, timingsTable } from "./text/cluster-text.ts"
 
 /** `publicKey` is the key of the node being set up, so that node's entry needs no editing. */
 export function exampleConfig(node: string, publicKey: string): string {
   return `# Quorumbeat cluster configuration, the same file on every node.
-# \`quorumbeat config check FILE\` validates it. docs/configuration.md describes every key.
+# \`quorumbeat config check FILE\` validates it.
+${referenceComment}
 
 cluster = "example"
 version = 1                # increment it with each change

@@ -24,7 +24,7 @@ import { type ServiceEdit, withTicketSite } from "../config/text/site-text.ts"
 import { TomlEditor } from "../config/text/toml-editor.ts"
 import { confirmed } from "../operator/action.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
-import { defaultPaths } from "../paths.ts"
+import { defaultPaths, docsDirectory } from "../paths.ts"
 import type { File } from "./node-steps.ts"
 import { failure } from "./reachability.ts"
 import { hasSite, needsWitness } from "./site-checks.ts"
@@ -78,7 +78,7 @@ export async function extendTicket(
   print(
     `\nsite ${site} may now hold ticket ${ticket}; \`quorumbeat status\` shows whether it is ready to take over`,
   )
-  print("Clients must follow it there, by DNS or a load balancer: see docs/two-sites.md")
+  print(`Clients must follow it there, by DNS or a load balancer: see ${docsDirectory}/two-sites.md`)
   return status
 }
 

@@ -2,6 +2,7 @@
  * `quorumbeat invite --site`: what is checked and said before the invitation. A new site is on no ticket, so
  * no service stops for it, and none depends on it (SPEC LC19).
  */
+
 import { parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
@@ -12,6 +13,7 @@ import { bracketed } from "../../host/joining/new-node.ts"
 import { kinds } from "../../resources/kinds.ts"
 import { usageFailure } from "../command.ts"
 import { wanText } from "../config/text/site-text.ts"
+import { docsDirectory } from "../paths.ts"
 
 export function hasSite({ sites }: ClusterConfig, site: string): boolean {
   return sites.some(({ name }) => name === site)
@@ -110,6 +112,6 @@ export function nextSteps(config: ClusterConfig, site: string): readonly string[
     ...(commands.some((line) => line.includes("--address"))
       ? [`\nA virtual IP works only in its subnet, so choose an unused ADDRESS at ${site}.`]
       : []),
-    "Then make clients follow, by DNS or a load balancer: see docs/two-sites.md",
+    `Then make clients follow, by DNS or a load balancer: see ${docsDirectory}/two-sites.md`,
   ]
 }

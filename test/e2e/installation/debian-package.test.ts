@@ -2,9 +2,10 @@
 // here. `npm run test:vm -- i6300esb:package` shows the same lifecycle in a virtual machine.
 
 import { execFileSync, spawnSync } from "node:child_process"
-import { copyFileSync, readFileSync } from "node:fs"
-import { join } from "node:path"
+import { copyFileSync, existsSync, readdirSync, readFileSync } from "node:fs"
+import { dirname, join } from "node:path"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
+import { exampleConfig } from "../../../node-agent/cli/config/example.ts"
 import { MockCloudflare } from "../../support/cloudflare/cloudflare.ts"
 import { Operator } from "../../support/cloudflare/operator.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
@@ -38,6 +39,23 @@ it("it has the Worker that `witness deploy` uploads, and neither npm nor workerd
   expect(contents).not.toMatch(/workerd|wrangler|\/npm/)
 })
 
+it("it has the documents, with every file that they link to, where cluster.toml says", () => {
+  const folder = join(debian.contents, "usr/share/doc/quorumbeat")
+  const pages = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) =>
+    name.endsWith(".md"),
+  )
+  expect(pages).toEqual(expect.arrayContaining(["README.md", "docs/operating.md", "protocol/SPEC.md"]))
+  const targets = pages.flatMap((page) =>
+    [...readFileSync(join(folder, page), "utf8").matchAll(/(?:\]\(|src=")(?!https?:)([^)#"]+)/g)].map(
+      ([, link = ""]) => join(folder, dirname(page), link),
+    ),
+  )
+  expect(targets.length).toBeGreaterThan(100)
+  expect(targets.filter((path) => !existsSync(path))).toEqual([])
+  const [named = "/nowhere"] = /\/usr\/\S+\.md/.exec(exampleConfig("a1", "KEY")) ?? []
+  expect(readFileSync(join(debian.contents, named), "utf8")).toMatch(/^# Configuration/)
+})
+
 it("its files deploy a witness, to a mock of Cloudflare", async () => {
   const { directory } = workplace
   const authority = new Authority(directory)
@@ -50,7 +68,7 @@ it("its files deploy a witness, to a mock of Cloudflare", async () => {
   expect(outcome).toEqual({ status: 0, output: expect.stringContaining("quorumbeat init qbw1.") })
 })
 
-it("it is installed, started, killed, upgraded, removed and purged, while a second node keeps the service running", {
+it("it is installed, started, killed, upgraded, removed, reinstalled and purged, while a second node keeps the service running", {
   timeout: 2 * limit,
 }, () => {
   const words = ["--register=no", "--keep-unit", "--private-network", "--boot", "-D", debian.root]

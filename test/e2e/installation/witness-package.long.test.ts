@@ -1,33 +1,22 @@
 // The witness's Debian package and archive on a machine with systemd, which is a container here.
 
 import { execFileSync, spawnSync } from "node:child_process"
-import { copyFileSync, cpSync, mkdtempSync, readFileSync, renameSync } from "node:fs"
-import { dirname, join, resolve } from "node:path"
+import { copyFileSync, cpSync, readFileSync, renameSync } from "node:fs"
+import { join } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { buildArchive } from "../../../node-agent/packaging/archive.ts"
-import { buildDebianPackage, type DebianOptions } from "../../../node-agent/packaging/debian.ts"
-import { workerdPackages } from "../../../node-agent/packaging/installation.ts"
+import { buildDebianPackage } from "../../../node-agent/packaging/debian.ts"
 import { agentPackage, witnessPackage } from "../../../node-agent/packaging/packages.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
-import { commit, makeDebian } from "../../vm/debian-image.ts"
+import { makeDebian } from "../../vm/debian-image.ts"
+import { packageOptions } from "../../vm/package-options.ts"
 import { missingSteps } from "../../vm/verdict.ts"
 
 const limit = 600_000
 const workplace = await createWorkplace("witness-package")
-const modules = resolve(import.meta.dirname, "../../../node_modules")
-const architecture = process.arch === "arm64" ? "arm64" : "amd64"
 let root: string
 
-function optionsFor(version: string): DebianOptions {
-  return {
-    ...{ package: witnessPackage, architecture, version, commit, compression: "none" },
-    workplace: mkdtempSync(join(workplace.directory, "contents-")),
-    outdir: workplace.directory,
-    built: dirname(workplace.program),
-    node: join(modules, `node-linux-${process.arch}`),
-    workerd: join(modules, workerdPackages[architecture]),
-  }
-}
+const optionsFor = (version: string) => packageOptions(workplace, witnessPackage, version)
 
 beforeAll(async () => {
   root = (await makeDebian(workplace, "none", ["openssl", "curl", "iproute2", "tar", "gzip"])).root

@@ -19,6 +19,7 @@ import {
 } from "../../../../protocol/configuration/spare-links.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import { bracketed, type NewNode } from "../../../host/joining/new-node.ts"
+import { docsDirectory } from "../../paths.ts"
 import { EditFailure } from "./edit-failure.ts"
 import { inline, TomlEditor } from "./toml-editor.ts"
 
@@ -30,9 +31,11 @@ export interface NewCluster {
   readonly address: string | undefined
 }
 
+export const referenceComment = `# \`man 5 quorumbeat\` and ${docsDirectory}/configuration.md describe every key.`
+
 export function newClusterText({ name, node, witness, address }: NewCluster): string {
   const parts = [
-    "# Quorumbeat cluster configuration, the same file on every node. docs/configuration.md describes every key.",
+    `# Quorumbeat cluster configuration, the same file on every node.\n${referenceComment}`,
     `cluster = ${inline(name)}\nversion = 1`,
     timingsTable,
     witness && witnessTable(witness),
