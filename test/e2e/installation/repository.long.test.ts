@@ -73,7 +73,8 @@ function alter(path: string, change: (content: Buffer) => Buffer | string): void
 }
 
 beforeAll(async () => {
-  root = (await makeDebian(workplace, "none", ["apt", "tar", "curl", "dnf", "zypper", "findutils"])).root
+  root = (await makeDebian(workplace, "none", ["apt", "tar", "curl", "dnf", "zypper", "findutils", "mawk"]))
+    .root
   mkdirSync(env.GNUPGHOME, { mode: 0o700 })
   for (const version of ["0.0.1", "0.0.2"]) {
     mkdirSync(at(version))
@@ -85,11 +86,10 @@ beforeAll(async () => {
       })
   }
   copyFileSync(baseSystemRpm(workplace), join(root, "packages/base.rpm"))
-  expectOutcome(
-    await onNode("mkdir -p /etc/yum.repos.d /usr/share/keyrings; rpm -iv /packages/base.rpm"),
-    true,
-    /base/,
-  )
+  // Debian's rpm keeps its database in the home directory by default.
+  const setUp = `mkdir -p /etc/yum.repos.d /etc/rpm /usr/share/keyrings; ln -sf mawk /usr/bin/awk
+    echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros; rpm -iv /packages/base.rpm`
+  expectOutcome(await onNode(setUp), true, /base/)
   first = repository(adding("0.0.1"))
   expectOutcome(first, true, /^Created a key .*\nAdded quorumbeat_0.0.1/)
   expectOutcome(repository(adding("0.0.2")), true, /^Added quorumbeat_0.0.2/)
@@ -135,13 +135,14 @@ const managers = [
 ]
 
 describe.each(managers)("$name", { timeout: limit }, (manager) => {
+  const version = `echo has $(${manager.version})`
   const attempt = () => onNode(`${manager.reset}\n${manager.install}`)
 
   it("installs the latest version with the printed commands, and can go back to the earlier", async () => {
     const lines = new RegExp(`^${manager.title}.*:\n((?:  .*\n)+)`, "m").exec(first.output)?.[1] ?? "false"
     expect(readFileSync(join(served, "README.txt"), "utf8")).toContain(lines)
-    expectOutcome(await onNode(`${lines}${manager.version}`), true, /quorumbeat.0\.0\.2\S*\n$/)
-    expectOutcome(await onNode(`${manager.earlier}; ${manager.version}`), true, /quorumbeat.0\.0\.1\S*\n$/)
+    expectOutcome(await onNode(`${lines}${version}`), true, /^has quorumbeat.0\.0\.2/m)
+    expectOutcome(await onNode(`${manager.earlier}; ${version}`), true, /^has quorumbeat.0\.0\.1/m)
   })
 
   it("refuses a changed package", async () => {

@@ -1,7 +1,7 @@
 // The RPMs, with Debian's rpm and rpmlint: in an empty root, and in a container with systemd. No RHEL or SUSE takes part.
 
 import { execFileSync, spawnSync } from "node:child_process"
-import { copyFileSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs"
+import { existsSync, linkSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { afterAll, beforeAll, expect, it } from "vitest"
 import { agentPackage, witnessPackage } from "../../../node-agent/packaging/packages.ts"
@@ -79,7 +79,12 @@ it.each([
 })
 
 it("rpmlint finds nothing but what rpmlint.toml explains", { timeout: limit }, () => {
-  const words = ["--config", join(packaging, "rpm/rpmlint.toml"), file("old"), file("witness-old")]
+  const files = ["old", "witness-old"].map((name) => {
+    const path = join(workplace.directory, `${rpm("-qp", file(name)).trim()}.rpm`)
+    linkSync(file(name), path)
+    return path
+  })
+  const words = ["--config", join(packaging, "rpm/rpmlint.toml"), ...files]
   const { stdout } = spawnSync("rpmlint", words, { encoding: "utf8" })
   expect(stdout).toContain("2 packages and 0 specfiles checked; 0 errors, 0 warnings")
 })
@@ -96,7 +101,10 @@ it("without rpmbuild, `npm run package -- rpm` says what to install", () => {
 function expectSteps(scenario: string, steps: readonly string[]): void {
   const root = join(workplace.directory, scenario)
   execFileSync("cp", ["-a", debian, root])
-  copyFileSync(join(import.meta.dirname, "../../vm", scenario), join(root, "packages/guest-package.sh"))
+  writeFileSync(
+    join(root, "packages/guest-package.sh"),
+    readFileSync(join(import.meta.dirname, "../../vm", scenario)),
+  )
   const words = ["--register=no", "--keep-unit", "--private-network", "--boot", "-D", root]
   const { error } = spawnSync("systemd-nspawn", words, { timeout: limit / 2, killSignal: "SIGKILL" })
   const lines = readFileSync(join(root, "var/log/scenario"), "utf8").split("\n")
