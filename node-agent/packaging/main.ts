@@ -1,7 +1,7 @@
 /**
  * `npm run package [-- WORD...]`: writes Debian packages, RPMs, and archives for other distributions, to
- * `dist/packages`. The words choose architectures and formats. A format whose tool is missing is skipped with a
- * note, unless it was asked for.
+ * `dist/packages`. The words choose architectures and formats. A format whose tool is missing is skipped
+ * with a note, unless it was asked for.
  */
 import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs"
 import { tmpdir } from "node:os"

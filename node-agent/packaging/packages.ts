@@ -27,7 +27,7 @@ export interface CompressedOptions extends PackageOptions {
 
 export const packagesDirectory = resolve(import.meta.dirname, "../../dist/packages")
 
-/** The file with the service's options. Its path is the same on all distributions, because messages name it. */
+/** The service's options. The path is the same on all distributions, because messages name it. */
 export function installOptionsFile(name: Package["name"], root: string): void {
   write(join(root, "etc/default", name), readFileSync(join(import.meta.dirname, `${name}.default`)))
 }

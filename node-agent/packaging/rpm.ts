@@ -1,7 +1,7 @@
 /**
- * Builds an RPM for RHEL, SUSE and their relatives from the installed files. `rpm/NAME.spec` has the dependencies
- * and scriptlets, which behave like the scripts in `debian/`. They use no macros of a distribution, because one
- * package serves all of them and is usually built on Debian.
+ * Builds an RPM for RHEL, SUSE and their relatives from the installed files. `rpm/NAME.spec` has the
+ * dependencies and scriptlets, which behave like the scripts in `debian/`. They use no macros of a
+ * distribution, because one package serves all of them and is usually built on Debian.
  */
 import { execFileSync } from "node:child_process"
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs"

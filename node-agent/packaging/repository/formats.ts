@@ -1,7 +1,7 @@
 /**
  * The apt and the dnf part of a repository. Each is one folder with the packages of all versions and
- * architectures, and a signed index. Files are prepared in a staging folder and then renamed, so a web server never
- * serves half a file.
+ * architectures, and a signed index. Files are prepared in a staging folder and then renamed, so a web
+ * server never serves half a file.
  */
 import { execFileSync } from "node:child_process"
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs"

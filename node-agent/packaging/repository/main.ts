@@ -1,5 +1,5 @@
 /**
- * `npm run repository`: adds the built packages to a signed apt and dnf repository, which consists of static files.
+ * `npm run repository`: adds the built packages to a signed apt and dnf repository of static files.
  * Earlier versions stay. A run that was interrupted can be repeated.
  */
 import {
@@ -77,7 +77,7 @@ function publish(request: Request): void {
   print(`Serve ${directory} at ${url}. Its README.txt has the following lines.\n${text}`)
 }
 
-/** Nodes that have a version would never get another build of it, and their cached checksums would be wrong. */
+/** Nodes that have a version would never get another build of it, so they would differ from the others. */
 function refuseReplacements({ directory, packages }: Request, format: Format): void {
   for (const name of packagesIn(packages, format)) {
     const published = join(directory, format.name, name)

@@ -1,4 +1,4 @@
-/** The GPG key that signs a repository. Its secret part stays in the user's keyring, outside the served files. */
+/** The GPG key that signs a repository. Its secret part stays in the user's keyring. */
 import { execFileSync, spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 
@@ -10,7 +10,7 @@ export interface SigningKey {
 }
 
 /**
- * Chooses the key that `published` has, else the named one, else one that an earlier run created, else a new one.
+ * Chooses the key that `published` has, else the named one, else one from an earlier run, else a new one.
  * Throws if the repository would change its key, because the nodes would refuse it from then on.
  */
 export function signingKey(named: string | undefined, published: string): SigningKey {
