@@ -49,6 +49,7 @@ export interface Consent {
   readonly confirm?: ((findings: readonly NodeFindings[]) => Promise<void>) | undefined
   /** See `StepContext`. */
   readonly areReplicasUp?: boolean
+  readonly replacesWitness?: boolean
 }
 
 export function applyConfiguration(
@@ -98,7 +99,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const own = siteId(status.node.site)
   if (destroyed.includes(own)) throw usageFailure(`--destroyed ${own}: this node belongs to that site`)
   const plan = (next: ClusterConfig, file: string) =>
-    stepsTo(active, next, file, previous, { destroyed, own, areReplicasUp: consent.areReplicasUp })
+    stepsTo(active, next, file, previous, { ...consent, destroyed, own })
   const left = stepsOfRepetition(active, change, read.value, plan)
   if (left !== undefined) destroyed = active.nextStep?.destroyed ?? destroyed
   else if (active.nextStep !== undefined) print("this replaces the remaining steps of an unfinished change")

@@ -24,6 +24,8 @@ export interface Order {
  * was just destroyed is not silent yet, or the cluster is already applying this step.
  */
 const transient = ["links-unproven", "site-behind", "witness-needed", "site-answers", "under-way"]
+/** Time in ms for the agent to notice that the witness is back (SPEC W17). */
+const witnessTimeout = 6_000
 /** Refusals that may be caused by the size of the later steps. */
 const sizeRefusals = ["too-long", "older-agent"]
 
@@ -52,7 +54,9 @@ export async function orderStep(order: Order): Promise<void> {
     if (isStoppingFor(step, status)) return afterStops(order)
     // A lone node asks the witness again after each step.
     const isRejoining = refusal.reason === "no-quorum" && status.configuration.unfinished !== undefined
-    if (!(transient.includes(refusal.reason) || isRejoining) || performance.now() > deadline) throw refusal
+    const mayPass = refusal.reason === "no-witness" && performance.now() < deadline - timeout + witnessTimeout
+    if (!(transient.includes(refusal.reason) || isRejoining || mayPass) || performance.now() > deadline)
+      throw refusal
     await sleep(300)
   }
 }

@@ -45,6 +45,8 @@ interface StepContext {
   readonly own?: SiteId | undefined
   /** All nodes of services with replicas are up, so those can start again without their in-sync sets. */
   readonly areReplicasUp?: boolean | undefined
+  /** The next file names another witness, even if only its URL or only its key differs (SPEC LC14). */
+  readonly replacesWitness?: boolean | undefined
 }
 
 /**
@@ -56,9 +58,14 @@ export function stepsTo(
   next: ClusterConfig,
   text: string,
   previous: string,
-  { destroyed = [], own, areReplicasUp = false }: StepContext = {},
+  { destroyed = [], own, areReplicasUp = false, replacesWitness = false }: StepContext = {},
 ): readonly Step[] {
   const direct = stepTo(active, next, text, destroyed)
+  if (replacesWitness) {
+    const without = filesWithoutWitness(active, { ...next, witness: undefined }, previous, own).at(-1)
+    const files = [...(without ?? [withoutWitness(previous, active)]), text]
+    return chained(active, next.version, files, destroyed) ?? [direct]
+  }
   if (isPossible(direct)) return [direct]
   const reduced = withoutReplaced(active, next, previous, { destroyed, areReplicasUp })
   const ways = [

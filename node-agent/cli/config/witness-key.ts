@@ -21,7 +21,11 @@ export async function refuseForeignKey({ from, to }: Step, runtimeDirectory: str
   const next = to.witness?.publicKey
   if (next === undefined || !changesWitnessKey(from, to)) return
   const { site } = (await fetchStatus(runtimeDirectory)).status.node
-  const { all: keys } = await witnessKeysOf(from, site)
+  const { all: keys } = await witnessKeysOf(from, site).catch((cause: unknown) => {
+    if (!(cause instanceof CommandFailure)) throw cause
+    const advice = "To replace a witness that was set up again: quorumbeat witness add INVITATION --replace"
+    throw new CommandFailure(cause.status, `${cause.message}\n${advice}`)
+  })
   if (!keys.includes(next))
     throw new CommandFailure(
       exitStatus.failed,

@@ -8,6 +8,7 @@ import { command } from "../command-line/parse.ts"
 import { defaultPaths } from "../paths.ts"
 import { readPastTime } from "../time.ts"
 import { wordOf } from "./advice.ts"
+import { changes } from "./changes.ts"
 import { messages } from "./messages.ts"
 import { claims, dropped, type Explanation, nothing, refusals, unable, witness } from "./reasons.ts"
 import { ruleExplanation, rules } from "./rules.ts"
@@ -35,6 +36,7 @@ const chapters: readonly Chapter[] = [
   { about: "why the witness's vote is missing", reasons: witness },
   { about: "why the witness refuses a node (refused:...)", reasons: refusals },
   { about: "why the witness refuses a claim", reasons: claims },
+  { about: "why a configuration change is refused", reasons: changes },
   { about: "why datagrams were dropped", reasons: dropped },
   { about: "events and alerts", reasons: explainedEvents() },
   {

@@ -225,6 +225,12 @@ export const witness: Readonly<
     means: "The certificate of the witness is not valid yet.",
     advice: "Check the clock of this node.",
   },
+  "certificate-other-witness": {
+    means:
+      "Another witness answers at this address: its certificate is not signed by the `public_key` in cluster.toml.",
+    advice:
+      "Check `url`. If the witness was set up again, restore its backup, or run `quorumbeat witness add INVITATION --replace`.",
+  },
   "certificate-revoked": {
     means: "The certificate of the witness was revoked.",
     advice: "Install a new certificate on the witness.",

@@ -22,6 +22,7 @@ export const rules: Readonly<Record<string, string>> = {
   LC14: "A running cluster may add a witness, and may remove it once no site depends on its vote.",
   LC18: "The set of sites that may hold a ticket changes in two steps, and the ticket's services stop in between.",
   LC20: "The witness key may change only while the witness URLs stay the same.",
+  LC26: "A change needs the witness. Only a cluster of one site with all its nodes up can remove or replace a witness that does not answer.",
   PT1: "A pointer, such as a DNS record, comes after all other resources of its service, has no stop action and is not in a clone.",
   Q1: "Nodes wait slightly longer than a lease lasts, because their clocks may run at different rates.",
   T1: "The ring lease must outlast a heartbeat, two passes of the token, all retransmissions and the lateness of one node.",

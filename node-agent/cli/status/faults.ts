@@ -73,10 +73,16 @@ function unacceptedFiles({ configuration, node }: Status): readonly Problem[] {
 }
 
 /** SPEC LC23, LC24. */
-function openChanges({ configuration: { version, changing, unfinished }, node }: Status): readonly Problem[] {
+function openChanges({ configuration, node }: Status): readonly Problem[] {
+  const { version, changing, unfinished, waits_for: awaited } = configuration
   if (changing !== undefined) {
     const stopped = changing.services.length === 0 ? "" : ` and stops ${changing.services.join(", ")}`
-    return [problem(`the change to configuration version ${changing.version} is in progress${stopped}`)]
+    return [
+      problem(
+        `the change to configuration version ${changing.version} is in progress${stopped}`,
+        awaited && `It waits for ${awaited}.`,
+      ),
+    ]
   }
   if (unfinished === undefined) return []
   const where = unfinished.site === node.site ? "" : ` at site ${unfinished.site}`

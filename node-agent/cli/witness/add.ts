@@ -1,13 +1,18 @@
-/** `quorumbeat witness add`: gives a running cluster the witness of an invitation (SPEC LC14). */
+/** `quorumbeat witness add`: gives a running cluster the witness of an invitation (SPEC LC14, LC26). */
+import { setTimeout as sleep } from "node:timers/promises"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { firstContact } from "../../core/quorum/pin.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
+import { waitingFor } from "../../host/kernel/progress.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
-import { agentOption } from "../agent-client.ts"
+import { agentOption, askCore, fetchConfiguration } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, succeeded } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { applyText, noteConfiguration } from "../config/apply.ts"
-import { withWitness } from "../config/text/cluster-text.ts"
+import { awaitQuorum, freshStatus } from "../config/ordering.ts"
+import { withOtherWitness, withWitness } from "../config/text/cluster-text.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { configOption } from "../paths.ts"
 import { authorityOption, trustAuthority } from "./authority.ts"
@@ -16,13 +21,15 @@ import { locationOption, warnOfPlace } from "./place.ts"
 import { isSameUrl, nodeFile, saveWitness } from "./saved.ts"
 
 export const add = action({
-  summary: "add the witness of an invitation to this running cluster",
+  summary: "add the witness of an invitation to this running cluster, or replace its witness",
   changes: true,
   about: `Shows the change that adds the witness and removes the tie-breakers. With --yes, registers the cluster, saves its
-credential on this node and applies the change. Services keep running.`,
+credential on this node, applies the change and makes the nodes trust the witness. Services keep running.
+  With --replace, the old witness need not answer if the cluster has one site and all its nodes are up.`,
   words: ["INVITATION"],
   options: {
     yes: { about: "make the change" },
+    replace: { about: "remove the cluster's witness first, if its URL or its key differs" },
     ...locationOption,
     ...configOption,
     ...authorityOption,
@@ -30,33 +37,77 @@ credential on this node and applies the change. Services keep running.`,
   },
   notes: invitationNote,
   async run({ words: [word], values }) {
-    const { config: file, "runtime-dir": runtimeDirectory, yes, location } = values
+    const { config: file, "runtime-dir": runtimeDirectory, yes, replace, location } = values
     const invitation = await readInvitation(word)
     const { url } = invitation
     const { text: previous, active } = await currentFile(runtimeDirectory, file)
     refuseUnfinished(active)
-    if (active.witness !== undefined) {
-      if (!isSameUrl(active.witness.url, url))
-        throw new CommandFailure(
-          exitStatus.failed,
-          `cluster ${active.name} has another witness, ${active.witness.url}; first apply a file without [witness]`,
-        )
+    trustAuthority(values["witness-ca"])
+    const { all, newest: publicKey } = succeeded(await fetchWitnessKeys(url, invitation.publicKey))
+    const witness = { ...invitation, publicKey, cluster: active.name }
+    const old = active.witness
+    const isSame = old !== undefined && isSameUrl(old.url, url) && all.includes(old.publicKey)
+    if (old !== undefined && !isSame && !replace)
+      throw new CommandFailure(
+        exitStatus.failed,
+        `cluster ${active.name} has another witness: ${old.url} with the key ${old.publicKey}, ` +
+          `not ${url} with the key ${publicKey}. To replace it, add --replace`,
+      )
+    const register = async (config: ClusterConfig): Promise<void> => {
+      warnOfPlace(succeeded(await registerCluster(witness, config, { location })), { location })
+      print(`${saveWitness(witness, nodeFile(file))}: written`)
+    }
+    if (isSame) {
       noteChange(false)
       noteConfiguration(active)
       print(
         `cluster ${active.name} already has this witness; \`quorumbeat witness login INVITATION\` saves a credential`,
       )
-      return exitStatus.done
+      // An interrupted replacement may have left the rest undone.
+      if (!(replace && yes)) return exitStatus.done
+      await register(active)
+    } else {
+      const text = (old === undefined ? withWitness : withOtherWitness)(previous, active, { url, publicKey })
+      // A new URL may lead to the old object, which must not know a version that the nodes have not ordered.
+      const confirm = () => register(old === undefined ? succeeded(readEditedText(text)) : active)
+      const consent = { yes, confirm, replacesWitness: old !== undefined }
+      const outcome = await applyText({ text, file, runtimeDirectory }, consent)
+      if (!yes) return outcome
+      if (old !== undefined)
+        succeeded(await registerCluster(witness, await fetchConfiguration(runtimeDirectory)))
     }
-    trustAuthority(values["witness-ca"])
-    const { newest: publicKey } = succeeded(await fetchWitnessKeys(url, invitation.publicKey))
-    const text = withWitness(previous, active, { url, publicKey })
-    const register = async (): Promise<void> => {
-      const witness = { ...invitation, publicKey, cluster: active.name }
-      const config = succeeded(readEditedText(text))
-      warnOfPlace(succeeded(await registerCluster(witness, config, { location })), { location })
-      print(`${saveWitness(witness, nodeFile(file))}: written`)
-    }
-    return applyText({ text, file, runtimeDirectory }, { yes, confirm: register })
+    await waitingFor("the nodes to trust the witness", () => trust(runtimeDirectory))
+    if (active.sites.length > 1)
+      print("at each other site whose status shows a quarantine, run: quorumbeat witness accept")
+    return exitStatus.done
   },
 })
+
+/** In ms. A member of an earlier release first posts 20 s after a change. */
+const trustTimeout = 40_000
+
+/** Accepts the object if the nodes have pinned an earlier one (SPEC W6). Resolves after a trusted reply. */
+async function trust(runtimeDirectory: string): Promise<void> {
+  const from = performance.now()
+  await awaitQuorum(runtimeDirectory, trustTimeout)
+  for (;;) {
+    const { state, reason, last_reply_ms: age } = (await freshStatus(runtimeDirectory)).witness
+    const waited = performance.now() - from
+    if (state !== "quarantined" && reason === undefined && (age ?? Number.POSITIVE_INFINITY) <= waited) return
+    if (waited > trustTimeout)
+      throw new CommandFailure(
+        exitStatus.failed,
+        `the cluster has the witness, but this node has no valid reply from it (${reason ?? state}): see quorumbeat status`,
+      )
+    // With nothing to accept, the command makes the node post.
+    const result =
+      reason === firstContact ? undefined : await askCore(runtimeDirectory, { kind: "witness-accept" })
+    if (result?.kind === "done") {
+      noteChange()
+      print(
+        "the nodes have accepted the witness, and ask for its vote once the old one's leases have expired",
+      )
+    }
+    await sleep(500)
+  }
+}

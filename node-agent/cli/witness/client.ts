@@ -136,11 +136,13 @@ function accessesFor(
   // The configuration follows a rotation of the witness key.
   const keyOf = (each: SavedWitness): string | undefined =>
     (isSameUrl(each.url, own?.witness?.url ?? "") ? configuredKey : undefined) ?? each.publicKey
+  // Such a credential may be that of an earlier witness at this URL.
+  const hasOtherKey = (each: SavedWitness): boolean => (each.publicKey ?? keyOf(each)) !== keyOf(each)
   const rankOf = (each: SavedWitness): number => (isOperator(each) ? 0 : each.cluster === undefined ? 2 : 1)
   return saved
     .filter(fits)
+    .toSorted((a, b) => Number(hasOtherKey(a)) - Number(hasOtherKey(b)) || rankOf(a) - rankOf(b))
     .map((each) => ({ ...each, publicKey: keyOf(each) }))
-    .toSorted((a, b) => rankOf(a) - rankOf(b))
 }
 
 async function chooseCluster(

@@ -2,7 +2,8 @@
 import { dirname } from "node:path"
 import { callWitness } from "../../host/witness/api.ts"
 import { acceptInvitation, type Invitation } from "../../host/witness/invitation.ts"
-import { exitStatus, print, succeeded, usageFailure } from "../command.ts"
+import { otherKeyAt } from "../../host/witness/keys.ts"
+import { exitStatus, print, succeeded, usageFailure, warn } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { noteFields } from "../command-line/outcome.ts"
 import { configOption } from "../paths.ts"
@@ -61,7 +62,8 @@ its own cluster is saved next to cluster.toml instead, and \`quorumbeat join\` p
         witness.cluster === undefined
           ? "the cluster that this invitation will create"
           : `cluster ${witness.cluster}`
-      const file = saveWitness(witness, fileFor(witness, values.config))
+      const isOther = await warnOfOtherWitness(witness, values.config)
+      const file = saveWitness(witness, isOther ? userFile() : fileFor(witness, values.config))
       noteFields({ file, url: witness.url, cluster: witness.cluster })
       print(
         `${file}: saved the credential for ${isOperator(witness) ? "all clusters" : opens} at ${witness.url}`,
@@ -117,6 +119,21 @@ async function accepted(invitation: Invitation, cluster: string | undefined): Pr
   const reach = await acceptInvitation(invitation)
   if (cluster !== undefined) return checked({ ...invitation, cluster })
   return { ...invitation, cluster: succeeded(reach).clusters[0] ?? invitation.cluster }
+}
+
+/** True if the credential is for this node's cluster, but its witness lacks the cluster's key. */
+async function warnOfOtherWitness({ url, publicKey, cluster }: SavedWitness, file: string): Promise<boolean> {
+  const here = isWritable(file) ? clusterHere(file) : undefined
+  const wanted = here?.witness?.publicKey
+  if (here === undefined || wanted === undefined || wanted === publicKey) return false
+  if (cluster === undefined ? !isSameUrl(here.witness?.url ?? "", url) : cluster !== here.name) return false
+  const other = await otherKeyAt(url, wanted, publicKey ?? wanted)
+  if (other === undefined) return false
+  warn(
+    `this witness has the key ${other}, but cluster ${here.name} uses ${wanted}. ` +
+      "To replace the cluster's witness, run `quorumbeat witness add INVITATION --replace`",
+  )
+  return true
 }
 
 function fileFor({ url, cluster }: SavedWitness, configFile: string): string {

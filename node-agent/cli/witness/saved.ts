@@ -67,8 +67,11 @@ export function readSaved(file: string = userFile()): readonly SavedWitness[] {
 
 /** The witness on this machine, the user's, then the node's, as far as this user may read them. */
 export function readAllSaved(configFile?: string): readonly SavedWitness[] {
-  const file = nodeFile(configFile)
-  return [...readOwnWitness(), ...readSaved(), ...(allows(file, constants.R_OK) ? readSaved(file) : [])]
+  // `configFile` may be an edited copy in another directory.
+  const files = [...new Set([nodeFile(configFile), nodeFile()])].filter((file) =>
+    allows(file, constants.R_OK),
+  )
+  return [...readOwnWitness(), ...readSaved(), ...files.flatMap((file) => readSaved(file))]
 }
 
 /** The credential that this node keeps for its cluster. It is never the operator's. */

@@ -1,7 +1,7 @@
 /** `quorumbeat witness`: runs a witness, registers a cluster with one, or trusts a new one. */
 
 import type { WitnessApi } from "../../host/witness/api.ts"
-import { fetchKeyUse } from "../../host/witness/keys.ts"
+import { fetchKeyUse, otherKeyAt } from "../../host/witness/keys.ts"
 import {
   fetchRegistered,
   isSuccessor,
@@ -99,6 +99,7 @@ async function register(values: Values<typeof registerOptions>, isJson: boolean)
   const api = await findWitness(config, values)
   const rules =
     values.alerts === undefined ? undefined : { path: values.alerts, text: readRulesFile(values.alerts) }
+  await refuseOtherWitness(api, config.witness?.publicKey)
   const before = isJson || values.ensure ? await fetchRegistered(api) : undefined
   if (values.ensure && before !== undefined && isSuccessor(before, config)) {
     if (rules !== undefined) await applyRules(api, rules)
@@ -114,6 +115,17 @@ async function register(values: Values<typeof registerOptions>, isJson: boolean)
   print(answer)
   warnOfPlace(answer, place)
   return exitStatus.done
+}
+
+/** The nodes would trust none of its replies. */
+async function refuseOtherWitness(api: WitnessApi, wanted: string | undefined): Promise<void> {
+  const other = wanted && (await otherKeyAt(api.localUrl ?? api.url, wanted, api.publicKey ?? wanted))
+  if (other)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `another witness answers at ${api.url}: expected the key ${wanted}, found ${other}. ` +
+        "To use it, run `quorumbeat witness add INVITATION --replace` on a node",
+    )
 }
 
 async function move(values: Values<typeof moveOptions>, show: Show): Promise<number> {

@@ -13,6 +13,7 @@ import { hasQuorum } from "../quorum/rights.ts"
 import { piecesMax, piecesOf } from "../replicated/messages.ts"
 import { enterGather } from "../ring/membership.ts"
 import { log } from "../step/step.ts"
+import { mayHaveLeftWitness } from "./lost-witness.ts"
 import { needsOwnRing, orderHere } from "./other-sites.ts"
 import { portionPause } from "./sending.ts"
 import { collectSent, takeUp } from "./spread.ts"
@@ -47,6 +48,7 @@ export function onRegistered(
   const { node } = step
   const { version, checksum } = registered
   node.configuration = { ...node.configuration, registered: { version, checksum } }
+  if (mayHaveLeftWitness(node, checksum)) return
   const document = registered.document ?? proposalWithoutQuorum(step, registered)
   const config =
     version > node.config.version && document !== undefined ? node.readConfiguration(document) : undefined

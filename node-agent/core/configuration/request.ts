@@ -15,6 +15,7 @@ import { report } from "../step/notices.ts"
 import { isStoppedByOperator, refusalOf, replacedHere } from "./change.ts"
 import { refusalOfRenewed, votesEnded } from "./destroyed.ts"
 import { isHeld, refusalOfHold, releaseHolds, stopTimeout } from "./holds.ts"
+import { waitsFor } from "./progress.ts"
 import { isOver } from "./removed-services.ts"
 import type { ChangeRequest, ChangeState, ChangeStep } from "./state.ts"
 
@@ -45,7 +46,7 @@ export function onConfigure(
     )
   const busy = node.configuration.request !== undefined || (node.view?.holds?.length ?? 0) > 0
   const refusal = busy
-    ? refused("under-way", "another change is in progress")
+    ? refused("under-way", "another change is in progress: see quorumbeat status")
     : refusalOf(node, read, { document, destroyed, stopsServices }, now)
   if (refusal !== undefined) return answer(step, request, refusal)
   const { version, checksum } = read
@@ -151,7 +152,9 @@ function finish(step: ChangeStep): void {
       message: `configuration version ${version} is active`,
     })
   const other = version >= request.version
-  const message = other ? "another change was applied first" : "not active in time; it may still take effect"
+  const awaited = waitsFor(node)
+  const late = `not active in time; it may still take effect${awaited ? `, and waits for ${awaited}` : ""}`
+  const message = other ? "another change was applied first" : late
   endRequest(step, request, refused(other ? "superseded" : "timeout", message))
 }
 

@@ -4,9 +4,13 @@ import { codeOf } from "../../../protocol/result.ts"
 export type CertificateFault =
   | "certificate-expired"
   | "certificate-not-yet-valid"
+  | "certificate-other-witness"
   | "certificate-revoked"
   | "certificate-unknown-issuer"
   | "certificate-wrong-name"
+
+/** Begins the subjectAltName URI by which a witness key vouches for a self-signed certificate. */
+export const witnessUriPrefix = "urn:quorumbeat:witness:"
 
 /** Returns `undefined` if the connection error has another cause. */
 export function certificateFault(cause: unknown): CertificateFault | undefined {
@@ -35,6 +39,9 @@ export function certificateFault(cause: unknown): CertificateFault | undefined {
 export const certificateAdvice: Readonly<Record<CertificateFault, string>> = {
   "certificate-expired": "its certificate has expired; renew it, or correct the clock of this machine",
   "certificate-not-yet-valid": "its certificate is not valid yet; correct the clock of this machine",
+  "certificate-other-witness":
+    "another witness answers at this address: its certificate is not signed by the expected witness key. Check " +
+    "the URL; if the witness was set up again, run `quorumbeat witness add INVITATION --replace` on a node",
   "certificate-revoked": "its certificate was revoked; replace it",
   "certificate-unknown-issuer":
     "this machine does not trust the authority that issued its certificate; copy the authority's " +

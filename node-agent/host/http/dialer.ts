@@ -5,12 +5,14 @@
  * Addresses are tried one after the other without giving up the earlier ones (RFC 8305). Node's own
  * `autoSelectFamily` abandons an attempt after 250 ms, which is less than the round trip to a far witness.
  */
+
 import type { X509Certificate } from "node:crypto"
 import { connect, isIP, type LookupFunction, type Socket } from "node:net"
 import type { SecureContext } from "node:tls"
 import packageJson from "../../../package.json" with { type: "json" }
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { AddressBook } from "./addresses.ts"
+import { witnessUriPrefix } from "./certificate-fault.ts"
 import { faultOf, type PostFault } from "./faults.ts"
 import { http, tls } from "./node-http.ts"
 import {
@@ -217,6 +219,8 @@ export class Dialer {
     if (certificate !== undefined && isPinned?.(certificate)) return step
     this.refusedNames = certificate?.subjectAltName
     socket.destroy()
+    if (isPinned !== undefined && certificate?.subjectAltName?.includes(`URI:${witnessUriPrefix}`))
+      return err("certificate-other-witness")
     return err(faultOf(Object.assign(new Error(), { code: String(socket.authorizationError) })))
   }
 }

@@ -133,8 +133,7 @@ async function clientFor(
   url: string,
   { publicKey, addressFiles = defaultAddressFiles, timeout = defaultTimeout }: CommandRequest,
 ): Promise<HttpClient> {
-  const keys = publicKey === undefined ? [] : [publicKey]
-  const trust: Trust = { isPinned: (certificate) => isPinned(certificate, keys) }
+  const trust: Trust = publicKey === undefined ? {} : { isPinned: (each) => isPinned(each, [publicKey]) }
   const target = URL.parse(url)
   // Only TLS notices that an old address now belongs to another server.
   const lookup = target?.protocol === "https:" ? storedLookup(addressFiles) : undefined

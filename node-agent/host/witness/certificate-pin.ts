@@ -6,8 +6,8 @@
  * of the certificate, so its names and dates do not matter, and it can be replaced without telling any node.
  */
 import { createPublicKey, type KeyObject, sign, verify, type X509Certificate } from "node:crypto"
+import { witnessUriPrefix as uriPrefix } from "../http/certificate-fault.ts"
 
-const uriPrefix = "urn:quorumbeat:witness:"
 const pinPattern = new RegExp(`^URI:${uriPrefix}([\\w-]{86})$`)
 /** Separates these signatures from the witness's replies, which are signed with the same key. */
 const context = Buffer.from("quorumbeat witness certificate 1\0")

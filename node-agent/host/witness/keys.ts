@@ -43,6 +43,19 @@ export async function fetchWitnessKeys(url: string, known?: string): Promise<Res
     : err(`${url}: the witness does not have the key ${trusted}`)
 }
 
+/**
+ * The key of a witness that does not have `wanted`. Undefined if it has, or if no witness answers. `known`
+ * vouches for its certificate.
+ */
+export async function otherKeyAt(url: string, wanted: string, known: string): Promise<string | undefined> {
+  const path = `${url.replace(/\/+$/, "")}/v1/witness`
+  const answer = await fetchWitness(path, { method: "GET", publicKey: known })
+  const read = answer.kind === "ok" ? parsed(answerSchema, answer.value.text) : undefined
+  if (read === undefined || read.public_key === wanted) return undefined
+  for (const list of read.keys ?? []) if ((await keysIn(list, wanted)) !== undefined) return undefined
+  return read.public_key
+}
+
 const useSchema = v.object({
   public_keys: v.array(keySchema),
   clusters: v.array(v.object({ cluster: v.string(), nodes: v.array(v.string()), receivers: v.boolean() })),

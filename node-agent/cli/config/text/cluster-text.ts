@@ -204,6 +204,21 @@ export function withWitness(
   return `${rest.trimEnd()}\n\n${witnessTable(witness)}\n`
 }
 
+/** The next version of the file, with another witness. The sites' own URLs led to the old one. */
+export function withOtherWitness(
+  text: string,
+  { sites, version }: ClusterConfig,
+  { url, publicKey }: { readonly url: string; readonly publicKey: string },
+): string {
+  return sites
+    .reduce(
+      (file, { name }) => file.remove([...pathOf(file, "site", name), "witness_url"]),
+      versioned(text, version + 1),
+    )
+    .set(["witness", "url"], url)
+    .set(["witness", "public_key"], publicKey).text
+}
+
 /** The file without a witness. Sites with an even number of votes get a tie-breaker instead (SPEC V7). */
 export function withoutWitness(text: string, { sites, nodes }: ClusterConfig): string {
   return sites.reduce(

@@ -39,9 +39,12 @@ describe("a certificate", () => {
     const { port, publicKey, received } = await pinnedServer()
     const api = { url: `https://127.0.0.1:${port}`, cluster: "a", credential: "secret" }
     const call = { method: "GET", path: "" } as const
-    for (const key of [undefined, otherKey])
+    for (const [key, text] of [
+      [undefined, "does not trust the authority"],
+      [otherKey, "another witness answers at this address"],
+    ] as const)
       expect(await askWitness({ ...api, publicKey: key }, call)).toMatchObject({
-        error: expect.stringContaining("does not trust the authority"),
+        error: expect.stringContaining(text),
       })
     expect(received).toEqual([])
     expect(await askWitness({ ...api, publicKey }, call)).toMatchObject({ value: { text: "pinned" } })
@@ -55,7 +58,7 @@ describe("a certificate", () => {
     const url = "https://witness.test/"
     expect(await clientWith({ proxies, isPinned: pinnedBy(publicKey) }).get(url)).toBe("pinned")
     expect(await clientWith({ proxies, isPinned: pinnedBy(otherKey) }).get(url)).toBe(
-      "certificate-unknown-issuer",
+      "certificate-other-witness",
     )
     expect(new Set(proxy.seen)).toEqual(new Set(["CONNECT witness.test:443"]))
   })
