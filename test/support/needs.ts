@@ -26,7 +26,7 @@ const databasePages = ["postgresql-upgrades", "postgresql-from-patroni"]
 
 const withNewSites = ["adding-sites", "new-site", "two-sites-page"]
 
-const corosyncPages = ["proxmox-page", "pcs-page"]
+const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quorum"]
 
 const withContainers = ["readme", "readme-own-witness", "service-add"]
 

@@ -24,10 +24,10 @@ import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.ts"
 import { http } from "../../host/http/node-http.ts"
-import type { ClusterReport } from "../../qnetd/host/report.ts"
 import { reversePathHere } from "../../resources/ip/check.ts"
 import type { CommandFailure } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
+import type { VoteReport } from "../qnetd/verdict.ts"
 import { type ProbedPath, pathsOf, probe } from "./paths.ts"
 
 /** An interface that the ring uses, or may use. */
@@ -69,7 +69,7 @@ export interface Machine {
   /** This user has no permission to query the agent. */
   readonly isForbidden?: boolean
   /** The answer of `quorumbeat qnetd`, or why there is none. Undefined except on a Corosync node. */
-  readonly corosync?: readonly ClusterReport[] | CommandFailure | undefined
+  readonly corosync?: readonly VoteReport[] | CommandFailure | undefined
   /** On a Corosync node: warnings about the way to this witness. Undefined if the route cannot be found. */
   readonly witnessRoute?: (url: string) => Promise<readonly string[] | undefined>
 }

@@ -1,7 +1,17 @@
 /** Changes Corosync's configuration file by Corosync's and Proxmox's rules, and reloads it. */
 import { spawnSync } from "node:child_process"
-import { mkdirSync, realpathSync, rmdirSync, statSync, utimesSync } from "node:fs"
-import { dirname } from "node:path"
+import {
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs"
+import { tmpdir } from "node:os"
+import { dirname, join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { codeOf, type Result, reasonOf } from "../../../protocol/result.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
@@ -9,13 +19,14 @@ import { waitingFor } from "../../host/kernel/progress.ts"
 import { type CorosyncConfiguration, readCorosyncConf } from "../../qnetd/host/corosync-conf.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
-import { absentNodes, type CorosyncFile, quorumFlags } from "./corosync-file.ts"
+import { absentNodes, type CorosyncFile, quorumFlags, runningValues } from "./corosync-file.ts"
 import { failure } from "./failure.ts"
 
 /** `pvecm` holds this directory while it changes the file. Proxmox removes it after two minutes. */
 const proxmoxLock = "/etc/pve/priv/lock/file-corosync_conf"
 /** One per second. */
 const lockAttempts = 10
+const toolOptions = { encoding: "utf8", timeout: 60_000 } as const
 
 export function readCorosync(path: string): CorosyncConfiguration {
   const read = readCorosyncConf(readInput(path))
@@ -33,11 +44,38 @@ export async function editCorosync(
     const before = readInput(path)
     const changed = change(before)
     if (changed.kind === "error") throw failure(`${path}: ${changed.error}`)
-    if (changed.value !== before) write(path, changed.value)
+    if (changed.value !== before) {
+      checkAccepted(path, changed.value)
+      write(path, changed.value)
+    }
     noteChange(changed.value !== before)
     return changed.value !== before
   } finally {
     if (isProxmox) rmdirSync(proxmoxLock)
+  }
+}
+
+/**
+ * Has Corosync test `text`, the future content of `path`. Corosync accepts a file only on one of its nodes,
+ * so a file that is being prepared elsewhere is not tested.
+ */
+export function checkAccepted(path: string, text: string): void {
+  const read = readCorosyncConf(text)
+  if (read.kind === "error") throw failure(`${path}: ${read.error}`)
+  if (runningValues(read.value.cluster).size === 0) return
+  // Only the owner can enter the directory, which matters if the file contains Corosync's key.
+  const directory = mkdtempSync(join(tmpdir(), "quorumbeat-"))
+  const copy = join(directory, "corosync.conf")
+  try {
+    writeFileSync(copy, text)
+    const { status, stderr, error } = spawnSync("corosync", ["-t", "-c", copy], toolOptions)
+    if (error !== undefined) throw failure(`${path} cannot be tested with \`corosync -t\`: ${error.message}`)
+    if (status === 0) return
+    const lines = stderr.replaceAll(copy, path).trim().split("\n")
+    const reason = lines.find((line) => /error/i.test(line)) ?? (lines.at(-1) || "see its log")
+    throw failure(`Corosync rejects ${path} (${reason}); correct the file until \`corosync -t\` accepts it`)
+  } finally {
+    rmSync(directory, { recursive: true })
   }
 }
 
@@ -101,11 +139,8 @@ export function checkRunningOptions(): void {
     )
 }
 
-/** Makes all nodes reread their files. */
-export function reloadCorosync(): void {
-  const { status, stdout, stderr, error } = spawnSync("corosync-cfgtool", ["-R"], {
-    encoding: "utf8",
-    timeout: 60_000,
-  })
-  if (status !== 0) throw failure(`corosync-cfgtool -R: ${error?.message ?? (stderr || stdout).trim()}`)
+/** Asks all nodes to reread their files. Returns only this node's error, if any. */
+export function reloadCorosync(): string | undefined {
+  const { status, stdout, stderr, error } = spawnSync("corosync-cfgtool", ["-R"], toolOptions)
+  return status === 0 ? undefined : `corosync-cfgtool -R: ${error?.message ?? (stderr || stdout).trim()}`
 }

@@ -22,20 +22,25 @@ export function corosyncFileOf(option: string | undefined): CorosyncFile {
 
 /** The values in the database of the running Corosync, by key. Empty unless it runs for this cluster. */
 export function runningValues(cluster: string): ReadonlyMap<string, string> {
-  const prefixes = ["totem.", "quorum.", "runtime.members.", "runtime.votequorum."]
+  const prefixes = ["config.", "totem.", "quorum.", "runtime.members.", "runtime.votequorum."]
   const lines = [...outputOf("corosync-cmapctl", ...prefixes).matchAll(/^(\S+) \(\w+\) = (.*)$/gm)]
   const values = new Map(lines.map(([, key = "", value = ""]) => [key, value]))
   return values.get("totem.cluster_name") === cluster ? values : new Map()
 }
 
 /** The flags of the running Corosync, for example `Quorate` and `Qdevice`. */
-export function quorumFlags(): readonly string[] {
-  return /^Flags:(.*)/m.exec(outputOf("corosync-quorumtool", "-s", "-i"))?.[1]?.match(/\w+/g) ?? []
+export function quorumFlags(status = quorumStatus()): readonly string[] {
+  return /^Flags:(.*)/m.exec(status)?.[1]?.match(/\w+/g) ?? []
 }
 
 /** Also true after a removal, until Corosync is reloaded without corosync-qdevice. */
 export function showsDevice(): boolean {
-  return /\bQdevice\b/.test(outputOf("corosync-quorumtool", "-s", "-i"))
+  return /\bQdevice\b/.test(quorumStatus())
+}
+
+/** Empty if Corosync does not answer. */
+export function quorumStatus(): string {
+  return outputOf("corosync-quorumtool", "-s", "-i")
 }
 
 /** The names of the nodes that are not members of this node's ring; all, if Corosync does not answer. */

@@ -15,6 +15,7 @@ import { corosyncFileOf, ownNodeId, runningValues } from "./corosync-file.ts"
 import { failure, needed } from "./failure.ts"
 import { hopsTo, partsOf, routeWarnings } from "./route.ts"
 import { deviceService, hasSystemd, ownService, systemctl } from "./services.ts"
+import { registerAgain } from "./verdict.ts"
 
 interface InstallValues {
   readonly "corosync-conf"?: string | undefined
@@ -88,8 +89,13 @@ export function storeEnrolment(
 const adviceByFault: Readonly<Record<string, string>> = {
   "refused:unknown-key":
     "it does not know this node yet. Add the node to the cluster first, or run `quorumbeat qnetd register --url URL --credential-file FILE` on another node",
+  "refused:unknown-cluster": `it has lost this cluster. ${registerAgain}`,
   "another-witness": "it has lost the cluster's data, or the token is from an earlier registration",
 }
+
+const networkAdvice =
+  "check that the witness is running, and this node's name servers, route and firewall; set a proxy in " +
+  "/etc/default/quorumbeat if it needs one, and repeat the command"
 
 export async function postOnce(enrolment: Enrolment, node: number): Promise<TrialPost> {
   // The post has to take the service's path, and the service does not get the variables of this shell.
@@ -99,8 +105,7 @@ export async function postOnce(enrolment: Enrolment, node: number): Promise<Tria
   const advice =
     adviceByFault[posted.error] ??
     Object.entries(pathAdvice).find(([fault]) => fault === posted.error)?.[1].advice ??
-    "check this node's name servers, route and firewall, set a proxy in /etc/default/quorumbeat if it needs " +
-      "one, and repeat the command"
+    networkAdvice
   throw failure(
     `a post of node ${node} to the witness at ${enrolment.url} failed (${posted.error}); ${advice}`,
   )

@@ -12,7 +12,8 @@ import { Forbidden } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import type { Options, Show } from "../command-line/description.ts"
 import { defaultPaths } from "../paths.ts"
-import { faultsOf, judgeVote, voteStatus } from "./verdict.ts"
+import { runningCorosync } from "./running.ts"
+import { faultsOf, judgeVote, type VoteReport, voteStatus } from "./verdict.ts"
 
 /** In milliseconds. */
 const timeout = 5_000
@@ -34,7 +35,9 @@ export function serviceSocketHere(
   if (given !== undefined) return given
   if (runtime !== paths.runtime || existsSync(paths.config) || existsSync(apiSocketPath(runtime)))
     return undefined
-  return existsSync(paths.qnetdStatusSocket) || hasEnrolment(paths.qnetd)
+  return existsSync(paths.qnetdStatusSocket) ||
+    hasEnrolment(paths.qnetd) ||
+    typeof runningCorosync() === "object"
     ? paths.qnetdStatusSocket
     : undefined
 }
@@ -54,7 +57,7 @@ export async function showStatus(socket: string, show: Show): Promise<number> {
 }
 
 /** As `showStatus`, with the verdict and the exit status of `quorumbeat status`. */
-export function showVerdict(clusters: readonly ClusterReport[], show: Show): number {
+export function showVerdict(clusters: readonly VoteReport[], show: Show): number {
   const verdict = judgeVote(clusters)
   show({ clusters, verdict }, () => [
     verdict.text,
@@ -65,7 +68,26 @@ export function showVerdict(clusters: readonly ClusterReport[], show: Show): num
   return voteStatus[verdict.state]
 }
 
-export async function askService(path: string): Promise<readonly ClusterReport[]> {
+/** The service is down because it has nothing to do. */
+export class NoDevice extends CommandFailure {
+  constructor() {
+    super(
+      exitStatus.unreachable,
+      "Corosync has no quorum device: it was removed, or has not been set up; `quorumbeat qnetd setup` adds it",
+    )
+  }
+}
+
+export async function askService(path: string): Promise<readonly VoteReport[]> {
+  const reports = await serviceReports(path).catch((cause) => {
+    const corosync = path === defaultPaths.qnetdStatusSocket ? runningCorosync() : undefined
+    const hasNone = typeof corosync === "object" && corosync.device === "none"
+    throw hasNone && !(cause instanceof Forbidden) ? new NoDevice() : cause
+  })
+  return reports.map((report) => ({ ...report, corosync: runningCorosync(report.cluster) }))
+}
+
+async function serviceReports(path: string): Promise<readonly ClusterReport[]> {
   const socket = connect(path)
   socket.setTimeout(timeout, () => socket.destroy(new Error("timeout")))
   socket.write("status\n")
@@ -81,13 +103,12 @@ export async function askService(path: string): Promise<readonly ClusterReport[]
   }
 }
 
-export function isHealthy({ nodes, problems }: ClusterReport): boolean {
-  const isServed = (node: NodeReport): boolean =>
-    node.vote === "ack" && node.witness_answered_ms_ago !== undefined && node.witness_failure === undefined
-  return problems.length === 0 && nodes.length > 0 && nodes.every(isServed)
+/** Judges only this node's vote. */
+export function isHealthy(report: VoteReport): boolean {
+  return faultsOf(report).length === 0 && report.nodes.every(({ vote }) => vote === "ack")
 }
 
-export function linesOf(report: ClusterReport): readonly string[] {
+export function linesOf(report: VoteReport): readonly string[] {
   return [...stateLines(report), ...faultsOf(report).map((fault) => `  ! ${fault.text}`)]
 }
 

@@ -1,6 +1,19 @@
 /** Judges the reports of `quorumbeat qnetd` for `status`, `check` and `doctor`. Pure. */
 import { type ClusterReport, type NodeReport, voteTexts, witnessTrouble } from "../../qnetd/host/report.ts"
 import { witnessAdvice } from "../explain/advice.ts"
+import type { RunningCorosync } from "./running.ts"
+
+/** The service's report, with what Corosync says if the cluster is this machine's. */
+export interface VoteReport extends ClusterReport {
+  readonly corosync?: RunningCorosync | "no-answer" | undefined
+}
+
+/** The witness has lost the cluster's data, or the cluster was deleted there. */
+export const registerAgain =
+  "While all nodes are online, run `quorumbeat qnetd device remove`, and then `quorumbeat qnetd setup INVITATION` " +
+  "with a new invitation"
+
+const finishSetup = "While all nodes are online, run `quorumbeat qnetd setup`"
 
 /** The exit status of `quorumbeat status`, from best to worst. `unknown`: Corosync may not be running. */
 export const voteStatus = { healthy: 0, degraded: 1, "no-rights": 2, unknown: 3 } as const
@@ -27,10 +40,10 @@ const headlines: Readonly<Record<VoteVerdict["state"], string>> = {
   unknown: "unknown: corosync-qdevice does not report Corosync's quorum",
 }
 
-export function judgeVote(clusters: readonly ClusterReport[]): VoteVerdict {
+export function judgeVote(clusters: readonly VoteReport[]): VoteVerdict {
   const faults = clusters.flatMap((report) => {
     const prefix = clusters.length > 1 ? `${report.cluster}: ` : ""
-    return [...faultsOf(report), ...report.nodes.flatMap(ringFaults)].map((fault) => ({
+    return [...faultsOf(report), ...report.nodes.flatMap(ringFaults), ...peerFaults(report)].map((fault) => ({
       ...fault,
       text: `${prefix}${fault.text}`,
     }))
@@ -51,16 +64,59 @@ function isDisconnected({ nodes }: ClusterReport): boolean {
 }
 
 /** The faults of the vote, without those of Corosync's ring. */
-export function faultsOf(report: ClusterReport): readonly VoteFault[] {
-  const fix = "See `systemctl status corosync corosync-qdevice`, and start them."
+export function faultsOf(report: VoteReport): readonly VoteFault[] {
+  const { corosync } = report
+  const local = typeof corosync === "object" ? corosyncFaults(corosync) : []
+  // Without a usable device in Corosync, corosync-qdevice cannot be started.
+  const isStopped = isDisconnected(report) && local.length === 0
+  const fix = `See \`systemctl status corosync corosync-qdevice\`, and start them. If a setup was interrupted, run \`quorumbeat qnetd setup\` again.`
   return [
-    ...(isDisconnected(report) ? [{ text: voteTexts["not-connected"], fix, severe: true }] : []),
+    ...local,
+    ...(isStopped ? [{ text: voteTexts["not-connected"], fix, severe: true }] : []),
     ...report.nodes.flatMap((node) => {
       const text = witnessTrouble(node)
       return text === undefined ? [] : [{ text, fix: adviceFor(node, report.url), severe: true }]
     }),
     ...report.problems.map(({ text, severe }) => ({ text, fix: undefined, severe })),
   ]
+}
+
+const deviceFaults: Readonly<Record<RunningCorosync["device"], Omit<VoteFault, "severe"> | undefined>> = {
+  loaded: undefined,
+  none: {
+    text: "Corosync has no quorum device, because a setup or removal is unfinished",
+    fix: `${finishSetup}, or \`quorumbeat qnetd device remove\` to do without the device.`,
+  },
+  "not-loaded": {
+    text: "Corosync has not loaded the quorum device in corosync.conf, so the setup is unfinished",
+    fix: `${finishSetup}.`,
+  },
+  disabled: {
+    text: "UNSAFE: the device's votes were set to 0 to force quorum, and a separated node can be quorate too",
+    fix:
+      "Keep absent nodes off until their links work. When all nodes are members, run `corosync-cfgtool -R` " +
+      "and `systemctl restart corosync-qdevice` here.",
+  },
+}
+
+function corosyncFaults({ two_node: isTwoNode, device }: RunningCorosync): readonly VoteFault[] {
+  const text = "Corosync runs with two_node, so both nodes are quorate if their link fails"
+  const faults = [isTwoNode ? { text, fix: `${finishSetup}.` } : undefined, deviceFaults[device]]
+  return faults.flatMap((fault) => (fault === undefined ? [] : { ...fault, severe: true }))
+}
+
+/** A node that lacks the vote itself has reported the cause, which its peers usually share. */
+function peerFaults({ corosync, nodes }: VoteReport): readonly VoteFault[] {
+  if (corosync === undefined || !nodes.some(({ vote }) => vote === "ack")) return []
+  if (corosync === "no-answer") {
+    const text = "corosync-quorumtool does not answer, so the votes of the other nodes are unknown"
+    return [{ text, fix: "Run the command as root, with /usr/sbin in PATH.", severe: false }]
+  }
+  return corosync.peers_without_vote.map((node) => ({
+    text: `node ${node} has no third vote: it loses quorum if this node fails, or still runs with two_node`,
+    fix: `See \`quorumbeat status\` on node ${node}. To finish a setup, run \`quorumbeat qnetd setup\`.`,
+    severe: true,
+  }))
 }
 
 function ringFaults({ vote, quorate, members = [], configured = [] }: NodeReport): readonly VoteFault[] {
@@ -79,6 +135,7 @@ function ringFaults({ vote, quorate, members = [], configured = [] }: NodeReport
 
 /** Advice that names the agent's file or commands does not apply here. */
 function adviceFor({ witness_failure: failure }: NodeReport, url: string): string {
+  if (failure === "refused:unknown-cluster") return `The witness has lost this cluster. ${registerAgain}.`
   const advice = failure === undefined ? undefined : witnessAdvice(failure)
   return advice !== undefined && !/cluster\.toml|`quorumbeat |\bagent\b/.test(advice)
     ? advice

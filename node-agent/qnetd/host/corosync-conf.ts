@@ -1,6 +1,6 @@
 /**
  * Reads and edits corosync.conf: the cluster's name, its nodes and its quorum device. The file has sections
- * in braces with lines `key: value`; comments begin with #.
+ * in braces with lines `key: value`; comments begin with #. Corosync merges sections of the same name.
  */
 import { err, ok, type Result } from "../../../protocol/result.ts"
 
@@ -108,10 +108,10 @@ export interface DeviceSection {
  * `two_node`, which corosync refuses together with a device, becomes a comment.
  */
 export function withDevice(text: string, { algorithm, witness }: DeviceSection): Result<string, string> {
-  const quorum = sectionIn(text, "quorum")
+  const [quorum] = quorumSections(text)
   if (quorum === undefined) return err("there is no quorum section")
   if (deviceIn(text) !== undefined) return err("quorum has a device already; remove it first")
-  if (!/^\s*provider\s*:\s*corosync_votequorum\s*$/m.test(text.slice(quorum.from, quorum.to)))
+  if (!/^\s*provider\s*:\s*corosync_votequorum\s*$/m.test(text))
     return err("a quorum device needs `provider: corosync_votequorum` in the quorum section")
   const [, weight] = /^\s*quorum_votes\s*:[ \t]*(?!0*1\s*$)(\S+)/m.exec(text) ?? []
   if (weight !== undefined)
@@ -119,7 +119,7 @@ export function withDevice(text: string, { algorithm, witness }: DeviceSection):
       `a node has quorum_votes: ${weight}, but corosync-qdevice needs one vote per node; while all nodes are ` +
         "online, set quorum_votes: 1 for each",
     )
-  const conflict = conflictIn(text.slice(quorum.from, quorum.to), nodeCountOf(text), algorithm)
+  const conflict = conflictIn(text, nodeCountOf(text), algorithm)
   if (conflict !== undefined) return err(`${conflict}; remove that line from the quorum section first`)
   // With lms, one node and the device have a majority, so the device has one vote less than the nodes.
   const votes = algorithm === "ffsplit" ? "    votes: 1\n" : ""
@@ -127,20 +127,14 @@ export function withDevice(text: string, { algorithm, witness }: DeviceSection):
   const lines = ["host: 127.0.0.1", `port: ${ownPort}`, `algorithm: ${algorithm}`, "tls: off", ...named]
   const net = `    net {\n${lines.map((line) => `      ${line}\n`).join("")}    }\n`
   const device = `  device {\n    model: net\n${votes}${net}  }\n`.replaceAll("\n", lineEndOf(text))
-  const body = text.slice(quorum.from, quorum.to).replace(/^([ \t]*)(?=two_node:)/gm, "$1# ")
-  return ok(raisedVersion(`${text.slice(0, quorum.from)}${body}${device}${text.slice(quorum.to)}`))
+  return ok(raisedVersion(twoNodeCommented(`${text.slice(0, quorum.to)}${device}${text.slice(quorum.to)}`)))
 }
 
-/** `quorum` is the text of that section. */
-function conflictIn(
-  quorum: string,
-  nodes: number,
-  algorithm: DeviceSection["algorithm"],
-): string | undefined {
-  const isSet = (key: string): boolean => new RegExp(`^\\s*${key}\\s*:\\s*0*[1-9]`, "m").test(quorum)
+function conflictIn(text: string, nodes: number, algorithm: DeviceSection["algorithm"]): string | undefined {
+  const isSet = (key: string): boolean => new RegExp(`^\\s*${key}\\s*:\\s*0*[1-9]`, "m").test(text)
   const key = ["auto_tie_breaker", "last_man_standing", "allow_downscale"].find(isSet)
   if (key !== undefined) return `Corosync does not start with both ${key} and a quorum device`
-  const expected = Number(/^\s*expected_votes\s*:\s*(\d+)/m.exec(quorum)?.[1] ?? 0)
+  const expected = Number(/^\s*expected_votes\s*:\s*(\d+)/m.exec(text)?.[1] ?? 0)
   if (expected > 0 && (algorithm === "lms" || expected !== nodes + 1))
     return "expected_votes does not match the votes of the device, and Corosync can calculate it"
   if (algorithm === "lms" && isSet("wait_for_all"))
@@ -187,12 +181,31 @@ export function withUpdatedDevice(
   return ok(raisedVersion(`${head.slice(0, start)}${votes}${head.slice(start)}${body}${text.slice(to)}`))
 }
 
-/** Reverts `withDevice`, and raises `config_version` again. `two_node` returns only with two nodes. */
-export function withoutDevice(text: string): Result<string, string> {
+/** Reverts `withDevice`, and raises `config_version` again. */
+export function withoutDevice(text: string, { restoresTwoNode = true } = {}): Result<string, string> {
   const device = deviceIn(text)
   if (device === undefined) return err("quorum has no device")
   const rest = text.slice(0, device.from) + text.slice(device.to)
-  return ok(raisedVersion(nodeCountOf(text) === 2 ? rest.replace(/^([ \t]*)# (?=two_node:)/gm, "$1") : rest))
+  return ok(raisedVersion(restoresTwoNode ? twoNodeRestored(rest) : rest))
+}
+
+/** Turns `two_node` into a comment, or back. `config_version` rises if something changes. */
+export function withTwoNode(text: string, isOn: boolean): string {
+  const changed = isOn ? twoNodeRestored(text) : twoNodeCommented(text)
+  return changed === text ? text : raisedVersion(changed)
+}
+
+export function hasTwoNode(text: string): boolean {
+  return /^[ \t]*two_node[ \t]*:[ \t]*0*[1-9]/m.test(text)
+}
+
+function twoNodeCommented(text: string): string {
+  return text.replace(/^([ \t]*)(?=two_node[ \t]*:)/gm, "$1# ")
+}
+
+/** `two_node` returns only with two nodes. */
+function twoNodeRestored(text: string): string {
+  return nodeCountOf(text) === 2 ? text.replace(/^([ \t]*)# (?=two_node[ \t]*:)/gm, "$1") : text
 }
 
 function nodeCountOf(text: string): number {
@@ -208,19 +221,21 @@ interface Range {
   readonly to: number
 }
 
-/** The lines between the braces of a top-level section. */
-function sectionIn(text: string, name: string): Range | undefined {
-  const opening = new RegExp(`^${name}\\s*\\{.*\\r?\\n`, "m").exec(text)
-  if (opening === null) return undefined
-  const from = opening.index + opening[0].length
-  const to = endOfSection(text, from)
-  return to === undefined ? undefined : { from, to }
+/** The lines between the braces of each `quorum` section. */
+function quorumSections(text: string): readonly Range[] {
+  return [...text.matchAll(/^[ \t]*quorum\s*\{.*\r?\n/gm)].flatMap((opening) => {
+    const from = opening.index + opening[0].length
+    const to = endOfSection(text, from)
+    return to === undefined ? [] : { from, to }
+  })
 }
 
 /** The whole `quorum.device` section, including its first and last lines. */
 function deviceIn(text: string): Range | undefined {
-  const quorum = sectionIn(text, "quorum")
-  if (quorum === undefined) return undefined
+  return quorumSections(text).flatMap((quorum) => deviceWithin(text, quorum) ?? [])[0]
+}
+
+function deviceWithin(text: string, quorum: Range): Range | undefined {
   const opening = /^[ \t]*device\s*\{.*\r?\n/m.exec(text.slice(quorum.from, quorum.to))
   if (opening === null) return undefined
   const from = quorum.from + opening.index
@@ -239,8 +254,13 @@ function endOfSection(text: string, from: number): number | undefined {
   return undefined
 }
 
+const versionLine = /^(\s*config_version:\s*)(\d+)/m
+
 function raisedVersion(text: string): string {
-  return text.replace(/^(\s*config_version:\s*)(\d+)/m, (_, label: string, version: string) => {
-    return `${label}${BigInt(version) + 1n}`
-  })
+  return text.replace(versionLine, (_, label: string, version: string) => `${label}${BigInt(version) + 1n}`)
+}
+
+/** A file without `config_version` stays without. */
+export function withVersion(text: string, version: bigint): string {
+  return text.replace(versionLine, (_, label: string) => `${label}${version}`)
 }

@@ -19,13 +19,8 @@ let token: string
 
 beforeAll(async () => {
   await hosts.start()
-  for (const name of [...all, "own"]) await hosts.must(name, "apt install quorumbeat")
-  hosts
-    .of("own")
-    .start("witness", ["/usr/local/bin/quorumbeat", "witness", "serve", "--url", "https://own:8787"])
+  invitation = await hosts.startWitness(all)
   await hosts.startPcs()
-  await hosts.must("own", "until ss -ltn | grep -q :8787; do sleep 0.1; done")
-  invitation = /qbw1\.[\w-]+/.exec(await hosts.must("own", "quorumbeat witness invite"))?.[0] ?? ""
 }, 300_000)
 
 afterAll(async () => {

@@ -87,6 +87,20 @@ export class CorosyncHosts {
     }
   }
 
+  /** Installs Quorumbeat on these nodes, and runs a witness on the operator's computer. Returns an invitation. */
+  async startWitness(nodes: readonly string[]): Promise<string> {
+    for (const name of [...nodes, "own"]) await this.must(name, "apt install quorumbeat")
+    this.of("own").start("witness", [
+      "/usr/local/bin/quorumbeat",
+      "witness",
+      "serve",
+      "--url",
+      "https://own:8787",
+    ])
+    await this.must("own", "until ss -ltn | grep -q :8787; do sleep 0.1; done")
+    return /qbw1\.[\w-]+/.exec(await this.must("own", "quorumbeat witness invite"))?.[0] ?? ""
+  }
+
   /** As `pcs host auth` leaves them, with tokens instead of a password. */
   async startPcs(): Promise<void> {
     const nodes = [...founders, "n3"]
@@ -107,10 +121,11 @@ export class CorosyncHosts {
       this.of(name).start("pcsd-ruby", ["env", "RACK_ENV=production", "/usr/share/pcsd/pcsd"])
       this.of(name).start("pcsd", ["/usr/sbin/pcsd"])
     }
-    await this.#until("n1", `pcs status pcsd ${nodes.join(" ")}`)
+    await this.until("n1", `pcs status pcsd ${nodes.join(" ")}`)
   }
 
-  async #until(name: string, commands: string): Promise<void> {
+  /** Repeats `commands` until they succeed. */
+  async until(name: string, commands: string): Promise<void> {
     let outcome: Outcome | undefined
     await waitFor(
       { what: commands, limit, interval: 1_000, instead: () => outcome?.output ?? "" },

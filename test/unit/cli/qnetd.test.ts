@@ -37,6 +37,7 @@ function runningWith(members: readonly number[], flags: string): void {
   const joined = members.map((id) => `runtime.members.${id}.status (str) = joined`)
   const outputs = {
     "corosync-cmapctl": ["totem.cluster_name (str) = office", ...joined].join("\n"),
+    corosync: "",
     "corosync-quorumtool": `Flags: ${flags}`,
   }
   for (const [name, output] of Object.entries(outputs))
@@ -97,6 +98,29 @@ describe("quorumbeat qnetd", () => {
     writeFileSync(file, corosync)
     runningWith([1, 2], "Quorate AutoTieBreaker")
     await expect(qnetd.run(["device", "add", "--corosync-conf", file])).rejects.toThrow(/auto_tie_breaker/)
+  })
+
+  it("writes no file that Corosync rejects", async () => {
+    const file = join(temporaryDirectory(), "corosync.conf")
+    writeFileSync(file, corosync)
+    runningWith([1, 2], "Quorate")
+    writeFileSync(join(programs, "corosync"), "#!/bin/sh\necho parse error >&2; exit 8\n")
+    await expect(qnetd.run(["device", "add", "--corosync-conf", file])).rejects.toThrow(
+      /rejects .*parse error/,
+    )
+    expect(readFileSync(file, "utf8")).toBe(corosync)
+  })
+
+  it("treats several quorum sections as one, as Corosync does", async () => {
+    const file = join(temporaryDirectory(), "corosync.conf")
+    const add = (second: string) => {
+      writeFileSync(file, `${corosync}quorum {\n${second}\n}\n`)
+      return qnetd.run(["device", "add", "--corosync-conf", file])
+    }
+    await expect(add("auto_tie_breaker: 1")).rejects.toThrow(/auto_tie_breaker/)
+    await expect(add("device {\nmodel: net\n}")).rejects.toThrow(/has a device already/)
+    await add("two_node : 1")
+    expect(readFileSync(file, "utf8")).toContain("# two_node : 1")
   })
 
   it("adds no device if sbd would reset the node", () => {

@@ -1,6 +1,7 @@
 /** Checks of a Corosync node that gets its third vote from `quorumbeat qnetd`. */
 import { Forbidden } from "../../agent-client.ts"
 import { CommandFailure } from "../../command.ts"
+import { NoDevice } from "../../qnetd/status.ts"
 import { judgeVote } from "../../qnetd/verdict.ts"
 import { asRoot, type Check, fail, faultsOr, pass, unknown, warn } from "../check.ts"
 
@@ -13,6 +14,8 @@ export const corosyncChecks: readonly Check[] = [
     find: ({ corosync }) => {
       if (corosync === undefined) return []
       if (corosync instanceof Forbidden) return [unknown("this user may not query the service", asRoot)]
+      if (corosync instanceof NoDevice)
+        return [fail("Corosync has no quorum device", "quorumbeat qnetd setup")]
       if (corosync instanceof CommandFailure)
         return [fail("cannot reach quorumbeat-qnetd", "systemctl start quorumbeat-qnetd")]
       const { text, faults } = judgeVote(corosync)
@@ -43,7 +46,7 @@ export const corosyncChecks: readonly Check[] = [
     id: "third-vote-at-boot",
     why: "A node that boots alone gets quorum only if both services start with it.",
     find: async ({ corosync, ask }) => {
-      if (corosync === undefined) return []
+      if (corosync === undefined || corosync instanceof NoDevice) return []
       const findingOf = async (unit: string) => {
         const state = (await ask("systemctl", "show", "--property=UnitFileState", "--value", unit))?.trim()
         if (state === undefined)

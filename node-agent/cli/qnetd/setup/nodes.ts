@@ -18,9 +18,10 @@ const tasks: Readonly<Record<StepRequest["step"], string>> = {
   identify: "answer",
   check: "check its Corosync",
   post: "reach the witness",
-  add: "add the quorum device",
+  plan: "test the new corosync.conf",
+  edit: "change corosync.conf",
+  confirm: "reload corosync.conf",
   start: "get the witness's vote",
-  remove: "remove the quorum device",
   stop: "stop the quorum device",
 }
 

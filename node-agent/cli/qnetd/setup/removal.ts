@@ -2,10 +2,10 @@
 import type { CorosyncConfiguration } from "../../../qnetd/host/corosync-conf.ts"
 import { CommandFailure, print, warn } from "../../command.ts"
 import { noteChange } from "../../command-line/outcome.ts"
-import { uninterrupted } from "../../interruption.ts"
-import { reloadCorosync } from "../corosync-edit.ts"
 import { failure } from "../failure.ts"
 import { nodesOf } from "./nodes.ts"
+import { removeFromAll } from "./rollout.ts"
+import type { StepAnswer } from "./steps.ts"
 
 /** Returns false, with nothing changed, if a node cannot be reached. */
 export async function removeEverywhere(
@@ -13,23 +13,21 @@ export async function removeEverywhere(
   isProxmox: boolean,
 ): Promise<boolean> {
   const nodes = nodesOf(corosync, isProxmox)
-  let hasDevice = false
+  const found: StepAnswer<"identify">[] = []
   try {
-    for (const node of nodes) if ((await node.run({ step: "identify" })).hasDevice) hasDevice = true
+    for (const node of nodes) found.push(await node.run({ step: "identify" }))
   } catch (cause) {
     if (!(cause instanceof CommandFailure)) throw cause
     warn(cause.message)
     return false
   }
-  if (!hasDevice) throw failure("the cluster has no quorum device")
-  await uninterrupted(async () => {
-    for (const node of nodes) await node.run({ step: "remove" })
-    reloadCorosync()
-    for (const node of nodes) await node.run({ step: "stop" })
-    // As in `pvecm`, a last reload makes all nodes exchange their state without the device.
-    reloadCorosync()
-  })
+  const isHalfRestored = new Set(found.flatMap(({ twoNode }) => [twoNode.inFile, twoNode.running])).size > 1
+  if (!found.some(({ hasDevice }) => hasDevice) && !isHalfRestored)
+    throw failure("the cluster has no quorum device")
+  const restoresTwoNode = found.some(({ wantsTwoNode }) => wantsTwoNode)
+  await removeFromAll(nodes, restoresTwoNode)
   noteChange()
   print(`quorum device removed, and its services stopped on ${nodes.map(({ name }) => name).join(", ")}`)
+  if (restoresTwoNode) print("two_node is on again, so only fencing prevents a split brain")
   return true
 }

@@ -9,7 +9,6 @@ import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/
 import { exitStatus, print, usageFailure, warn } from "../../command.ts"
 import { noteFields } from "../../command-line/outcome.ts"
 import { requireWritable } from "../../command-line/system-errors.ts"
-import { uninterrupted } from "../../interruption.ts"
 import { defaultPaths } from "../../paths.ts"
 import { authorityText, trustAuthority } from "../../witness/authority.ts"
 import {
@@ -20,7 +19,7 @@ import {
   type SavedWitness,
   saveWitness,
 } from "../../witness/saved.ts"
-import { checkOnline, readCorosync, reloadCorosync } from "../corosync-edit.ts"
+import { checkOnline, readCorosync } from "../corosync-edit.ts"
 import { corosyncFileOf } from "../corosync-file.ts"
 import { failure, needed } from "../failure.ts"
 import { secretIn } from "../install.ts"
@@ -28,6 +27,7 @@ import { registerHere } from "../register.ts"
 import { proxmoxGuests, routeWarnings } from "../route.ts"
 import { deviceService } from "../services.ts"
 import { type ClusterNode, nodesOf } from "./nodes.ts"
+import { addToAll } from "./rollout.ts"
 import type { StepAnswer } from "./steps.ts"
 
 type Algorithm = DeviceSection["algorithm"]
@@ -61,21 +61,12 @@ export async function setup(word: string | undefined, values: SetupValues): Prom
   noteFields({ cluster: enrolment.cluster, witness, warnings })
   if (values["no-ssh"]) {
     noteFields({ token: writeToken(enrolment) })
-    if (corosync.device !== undefined) for (const node of nodes) await node.run({ step: "start", witness })
+    if (corosync.device !== undefined)
+      for (const node of nodes) await node.run({ step: "start", algorithm, witness })
     print(manualSteps(corosync, enrolment, algorithm, isProxmox))
     return exitStatus.done
   }
-  // A node whose file has an older config_version than the others cannot rejoin after a restart.
-  await uninterrupted(async (signal) => {
-    for (const node of nodes) await node.run({ step: "add", algorithm, witness })
-    reloadCorosync()
-    signal.throwIfAborted()
-  })
-  print(`${path}: has the quorum device`)
-  for (const node of nodes) {
-    await node.run({ step: "start", witness })
-    print(`${node.name}: has the witness's vote`)
-  }
+  await addToAll(nodes, checked, { kind: "device-on", algorithm, witness }, path)
   print(warnings === 0 ? "done" : "done, but the warnings above can cost the cluster its quorum")
   return exitStatus.done
 }
@@ -105,13 +96,19 @@ async function checkNodes(
   const checked: CheckedNode[] = []
   for (const node of nodes) {
     const answer = await node.run({ step: "check", algorithm })
-    if (checked.some(({ nodelist }) => nodelist !== answer.nodelist))
+    if (checked.some((other) => !isSameFile(other, answer)))
       throw failure(`${node.name}: corosync.conf has other nodes or another config_version than on this node`)
     for (const warning of answer.warnings) warn(`${node.name}: ${warning}`)
     print(`${node.name}: online; options, votes and packages are fine`)
     checked.push({ ...answer, node })
   }
   return checked
+}
+
+/** An unfinished setup has raised `config_version` only on the nodes that it has changed. */
+function isSameFile(a: StepAnswer<"check">, b: StepAnswer<"check">): boolean {
+  const isSameStage = a.witness === b.witness && a.twoNode.inFile === b.twoNode.inFile
+  return a.nodelist === b.nodelist && (a.version === b.version || !isSameStage)
 }
 
 /** With a device, the nodes keep the registration current, and the witness never changes here (SPEC QD13). */
@@ -201,7 +198,7 @@ When each has reported that the witness answered, on this node:
 
   quorumbeat qnetd device add --algorithm ${algorithm}
 ${copy}
-Finally, on every node:
+Finally, when corosync-quorumtool shows the flag 2Node on no node, on every node:
 
   systemctl start ${deviceService}
 `

@@ -6,13 +6,8 @@
 import { existsSync } from "node:fs"
 import { delimiter, join } from "node:path"
 import { text as textFrom } from "node:stream/consumers"
-import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
-import { ok } from "../../../../protocol/result.ts"
-import { elapsed } from "../../../../protocol/units.ts"
-import { monotonicNow } from "../../../host/kernel/clock.ts"
-import { readCorosyncConf, withDevice, withoutDevice, witnessKey } from "../../../qnetd/host/corosync-conf.ts"
-import { corosyncConfAt } from "../../../qnetd/host/corosync-files.ts"
+import { hasTwoNode, withTwoNode } from "../../../qnetd/host/corosync-conf.ts"
 import { timeoutFindings } from "../../../qnetd/host/device-settings.ts"
 import { type Enrolment, enrolmentSchema, readEnrolments } from "../../../qnetd/host/enrolment.ts"
 import type { ClusterReport } from "../../../qnetd/host/report.ts"
@@ -21,43 +16,55 @@ import { isChangeNoted } from "../../command-line/outcome.ts"
 import { readInput } from "../../input.ts"
 import { defaultPaths } from "../../paths.ts"
 import { storeAuthority } from "../../witness/authority.ts"
-import { checkOnline, checkRunningOptions, editCorosync, readCorosync } from "../corosync-edit.ts"
-import {
-  corosyncFile,
-  corosyncFileOf,
-  ownAddresses,
-  ownNodeId,
-  quorumFlags,
-  runningValues,
-  showsDevice,
-} from "../corosync-file.ts"
+import { checkOnline, checkRunningOptions, readCorosync } from "../corosync-edit.ts"
+import { corosyncFileOf, ownAddresses, ownNodeId, quorumFlags, showsDevice } from "../corosync-file.ts"
 import { failure } from "../failure.ts"
 import { postOnce, storeEnrolment } from "../install.ts"
 import { hopSchema, hopsTo, textOf } from "../route.ts"
+import { runningCorosync } from "../running.ts"
 import { checkSbd } from "../sbd.ts"
 import { deviceService, hasSystemd, ownService, systemctl } from "../services.ts"
 import { askService, isHealthy, linesOf } from "../status.ts"
+import {
+  algorithmSchema as algorithm,
+  becomesTrue,
+  changeSchema,
+  confirmChange,
+  makeChange,
+  planChange,
+} from "./changes.ts"
 
-const algorithm = v.picklist(["ffsplit", "lms"])
+/** `config_version`, which has 64 bits. */
+const versionSchema = v.pipe(v.string(), v.digits())
 
 const requestSchema = v.variant("step", [
   v.object({ step: v.literal("identify") }),
   v.object({ step: v.literal("check"), algorithm }),
   v.object({ step: v.literal("post"), enrolment: enrolmentSchema, authority: v.optional(v.string()) }),
-  v.object({ step: v.literal("add"), algorithm, witness: v.string() }),
-  v.object({ step: v.literal("start"), witness: v.string() }),
-  v.object({ step: v.literal("remove") }),
+  v.object({ step: v.literal("plan"), change: changeSchema }),
+  v.object({ step: v.literal("edit"), change: changeSchema, version: v.optional(versionSchema) }),
+  v.object({ step: v.literal("confirm"), change: changeSchema }),
+  v.object({ step: v.literal("start"), algorithm, witness: v.string() }),
   v.object({ step: v.literal("stop") }),
 ])
 
 /** The cluster and node that the caller expects to have reached. */
 const targetSchema = v.object({ cluster: v.string(), node: v.number() })
 
+const twoNodeSchema = v.object({ inFile: v.boolean(), running: v.boolean() })
+
 export const answerSchemas = {
-  identify: v.object({ hasDevice: v.boolean() }),
+  identify: v.object({
+    /** Or what an unfinished setup or removal has left. */
+    hasDevice: v.boolean(),
+    /** The file has `two_node`, usually as a comment. */
+    wantsTwoNode: v.boolean(),
+    twoNode: twoNodeSchema,
+  }),
   check: v.object({
-    /** The same on all nodes whose files agree, with or without the device. */
     nodelist: v.string(),
+    version: v.optional(versionSchema),
+    twoNode: twoNodeSchema,
     /** The one that the device names; undefined without a device. */
     witness: v.optional(v.string()),
     addresses: v.array(v.string()),
@@ -65,9 +72,10 @@ export const answerSchemas = {
     warnings: v.array(v.string()),
   }),
   post: v.object({ milliseconds: v.number(), hops: v.optional(v.array(hopSchema)) }),
-  add: v.object({}),
+  plan: v.object({ version: v.optional(versionSchema) }),
+  edit: v.object({}),
+  confirm: v.object({}),
   start: v.object({}),
-  remove: v.object({}),
   stop: v.object({}),
 }
 
@@ -93,20 +101,45 @@ export async function runStep(target: Target, request: StepRequest): Promise<obj
     throw failure(`the machine at this address is not node ${node} of the cluster ${cluster}`)
   switch (request.step) {
     case "identify":
-      return { hasDevice: corosync.device !== undefined || showsDevice() }
+      return identify(cluster)
     case "check":
       return check(request.algorithm)
     case "post":
       return post(request.enrolment, node, request.authority)
-    case "add":
-      return setDevice(request)
+    case "plan":
+      return planChange(request.change)
+    case "edit":
+      await makeChange(request.change, request.version)
+      return {}
+    case "confirm":
+      await confirmChange(cluster, request.change)
+      return {}
     case "start":
-      return start(cluster, request.witness)
-    case "remove":
-      return setDevice(undefined)
+      await confirmChange(cluster, {
+        kind: "device-on",
+        algorithm: request.algorithm,
+        witness: request.witness,
+      })
+      return start(cluster)
     case "stop":
       return stop(cluster)
   }
+}
+
+async function identify(cluster: string): Promise<StepAnswer<"identify">> {
+  const { path } = corosyncFileOf(undefined)
+  const running = runningCorosync(cluster)
+  const isLoaded = typeof running === "object" && running.device !== "none"
+  const isConfigured = readCorosync(path).device !== undefined
+  return {
+    hasDevice: isConfigured || isLoaded || showsDevice() || (await reportOf(cluster)) !== undefined,
+    wantsTwoNode: readCorosync(path).nodes.length === 2 && hasTwoNode(withTwoNode(readInput(path), true)),
+    twoNode: twoNodeState(path),
+  }
+}
+
+function twoNodeState(path: string): v.InferOutput<typeof twoNodeSchema> {
+  return { inFile: hasTwoNode(readInput(path)), running: quorumFlags().includes("2Node") }
 }
 
 /** Changes nothing. */
@@ -115,8 +148,7 @@ function check(wanted: v.InferOutput<typeof algorithm>): StepAnswer<"check"> {
   const corosync = readCorosync(path)
   const { cluster, nodes, version, device } = corosync
   checkOnline(corosync, "set up the device")
-  const tried = device ? undefined : withDevice(readInput(path), { algorithm: wanted, witness: undefined })
-  if (tried?.kind === "error") throw failure(`${path}: ${tried.error}`)
+  planChange({ kind: "device-on", algorithm: wanted })
   if (device !== undefined && device.witness === undefined)
     throw failure(
       "the cluster has a quorum device that names no witness. If it uses corosync-qnetd, remove it first " +
@@ -139,7 +171,9 @@ function check(wanted: v.InferOutput<typeof algorithm>): StepAnswer<"check"> {
   const enrolments = readEnrolments(defaultPaths.qnetd)
   const ids = nodes.map(({ id }) => id).sort((a, b) => a - b)
   return {
-    nodelist: `${ids.join()} ${version === undefined ? "" : version + (device ? 0n : 1n)}`,
+    nodelist: ids.join(),
+    version: version?.toString(),
+    twoNode: twoNodeState(path),
     witness: device?.witness,
     addresses: [...ownAddresses()],
     enrolment:
@@ -162,27 +196,7 @@ async function post(enrolment: Enrolment, node: number, authority?: string): Pro
   return { milliseconds, hops: hops && [...hops] }
 }
 
-/** On Proxmox the first node changes the file for all, and the others only wait for their copies. */
-async function setDevice(wanted: Parameters<typeof withDevice>[1] | undefined): Promise<object> {
-  await editCorosync(corosyncFileOf(undefined), (text) => {
-    const read = readCorosyncConf(text)
-    if (read.kind === "error") return read
-    if (read.value.device === undefined) return wanted ? withDevice(text, wanted) : ok(text)
-    return wanted ? ok(text) : withoutDevice(text)
-  })
-  const isCopied = (): boolean => {
-    const copy = corosyncConfAt(corosyncFile)
-    return (
-      copy !== undefined && (wanted ? copy.device?.witness === wanted.witness : copy.device === undefined)
-    )
-  }
-  if (!(await becomesTrue(isCopied))) throw failure(`${corosyncFile} did not get the change`)
-  return {}
-}
-
-async function start(cluster: string, witness: string): Promise<object> {
-  const isReloaded = (): boolean => runningValues(cluster).get(`quorum.device.net.${witnessKey}`) === witness
-  if (!(await becomesTrue(isReloaded))) throw failure("Corosync did not reload its file; see its log")
+async function start(cluster: string): Promise<object> {
   let report = await reportOf(cluster)
   systemctl("enable", deviceService)
   if (!isConnected(report)) systemctl("restart", deviceService)
@@ -220,16 +234,4 @@ async function reportOf(cluster: string): Promise<ClusterReport | undefined> {
     if (cause instanceof CommandFailure) return undefined
     throw cause
   }
-}
-
-/** In milliseconds. */
-const waitMax = 30_000
-
-async function becomesTrue(condition: () => boolean | Promise<boolean>): Promise<boolean> {
-  const began = monotonicNow()
-  while (!(await condition())) {
-    if (elapsed(began, monotonicNow()) > waitMax) return false
-    await sleep(250)
-  }
-  return true
 }

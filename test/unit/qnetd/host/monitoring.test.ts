@@ -111,6 +111,11 @@ describe("status, check and doctor", () => {
     expect(output).not.toContain("cluster.toml")
   })
 
+  it("name the cure if the witness has lost the cluster", async () => {
+    const { output } = await run(status, { members: both, failure: "refused:unknown-cluster" })
+    expect(output).toMatch(/qnetd device remove.*qnetd setup INVITATION/)
+  })
+
   it("ask the service on a node that has a cluster's file and no cluster.toml", () => {
     const at = temporaryDirectory()
     const paths = {
