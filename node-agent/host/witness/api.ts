@@ -165,7 +165,7 @@ function faultText(fault: PostFault, { refusedNames = "none" }: HttpClient): str
   if (fault === "certificate-wrong-name") return `altnames: ${refusedNames}; ${certificateAdvice[fault]}`
   if (isKeyOf(certificateAdvice, fault)) return certificateAdvice[fault]
   if (isKeyOf(pathAdvice, fault)) return adviceText(fault)
-  if (fault === "unreachable" || fault === "connection-refused")
+  if (fault === "unreachable" || fault === "connection-refused" || fault.startsWith("network-"))
     return `${fault.replace("-", " ")}; check that the witness is running, and the route and firewall`
   return fault === "tls" ? "the TLS handshake failed" : fault.replaceAll("-", " ")
 }
