@@ -18,7 +18,7 @@ import { refuseAbsentOwners } from "./absent-owners.ts"
 import { makeSteps } from "./apply-steps.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
-import { downNodes, outlookOf } from "./preview/next-failure.ts"
+import { downNodes, outlookOf, unrunnable } from "./preview/next-failure.ts"
 import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
 import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
@@ -50,6 +50,8 @@ export interface Consent {
   /** See `StepContext`. */
   readonly areReplicasUp?: boolean
   readonly replacesWitness?: boolean
+  /** With `--ensure`: also apply a file with a service that no node can run. */
+  readonly force?: boolean
 }
 
 export function applyConfiguration(
@@ -119,10 +121,13 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const next = isPossible ? read.value : active
   const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
   const outlook = outlookOf(active, next, findings, isPossible ? downNodes(status) : [])
+  const dead = unrunnable(next, findings)
+  const warnings = [...outlook.losses, ...findingLines(findings)].filter((line) => line.startsWith("warning"))
+  noteFields({ warnings })
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {
-    await showStep(step, runtimeDirectory, destroyed)
+    await showStep(step, runtimeDirectory, { destroyed, dead })
     if (index >= here.length && step.change.site !== undefined)
       print(`must be applied at site ${step.change.site}`)
     await refuseForeignKey(step, runtimeDirectory)
@@ -134,6 +139,13 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
       )
   for (const site of destroyed) print(planWithout(site, active))
   for (const line of [...findingLines(findings), ...outlook.changes]) print(line)
+  if (outlook.changes.length > 0 && next.witness !== undefined && status.witness?.state === "unreachable")
+    print("next failure: this assumes that the witness answers, which it does not now")
+  if (dead.length > 0 && change.mayBeSame && !consent.force)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `nothing was changed, because no node could run ${dead.join(", ")}. Fix that, or add --force`,
+    )
   await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
   const stopping = here.flatMap((step) => stoppable(step, destroyed))
   await refuseAbsentOwners(runtimeDirectory, stopping)
@@ -215,7 +227,11 @@ async function checkRealTime(runtimeDirectory: string): Promise<void> {
   )
 }
 
-async function showStep(step: Step, runtimeDirectory: string, destroyed: readonly SiteId[]): Promise<void> {
+async function showStep(
+  step: Step,
+  runtimeDirectory: string,
+  { destroyed, dead }: { readonly destroyed: readonly SiteId[]; readonly dead: readonly string[] },
+): Promise<void> {
   const { from, to, change } = step
   print(`cluster ${from.name}: version ${from.version} -> ${to.version}`)
   for (const line of changeLines(from, to, change)) print(line)
@@ -223,7 +239,7 @@ async function showStep(step: Step, runtimeDirectory: string, destroyed: readonl
   const known = warningsOf(from)
   for (const warning of warningsOf(to)) if (!known.includes(warning)) print(`warning: ${warning}`)
   const stopping = stoppable(step, destroyed)
-  for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, to))
+  for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, to, dead))
   for (const name of change.reloadedServices)
     print(
       `service ${name} keeps running; quorumbeat status shows if a setting is rejected or needs a restart`,
@@ -268,7 +284,8 @@ async function refuseToStart(
     )
 }
 
-function planFor(name: ServiceName, next: ClusterConfig): string {
+function planFor(name: ServiceName, next: ClusterConfig, dead: readonly string[]): string {
+  if (dead.includes(name)) return `service ${name} stops before the change, and CANNOT START again`
   const isLeft = next.services.some((each) => each.name === name)
   return `service ${name} stops before the change${isLeft ? ", and starts again after it" : ""}`
 }

@@ -34,6 +34,7 @@ abandons the change, and restarts the services. You can repeat the command at an
             "for automation: merge FILE into the active configuration, and succeed if nothing differs. FILE needs no " +
             "version. Its top-level keys replace the active ones; all others stay, as do all nodes, sites and public keys",
         },
+        force: { about: "with --ensure: apply FILE although no node can run one of its services" },
         destroyed: {
           value: "SITE",
           multiple: true,
@@ -45,9 +46,10 @@ abandons the change, and restarts the services. You can repeat the command at an
       },
       exitStatus:
         "0 active, or without --yes: can be applied; 1 refused, with the reason; 2 invalid; 3 agent unreachable.",
-      run: ({ words: [file], values: { yes, ensure, destroyed, "runtime-dir": directory } }) =>
+      run: ({ words: [file], values: { yes, ensure, force, destroyed, "runtime-dir": directory } }) =>
         (ensure ? ensureConfiguration : applyConfiguration)(file, directory, {
           yes,
+          force,
           destroyed: destroyed.map(siteId),
         }),
     }),

@@ -13,6 +13,13 @@ export interface FailureOutlook {
   readonly changes: readonly string[]
 }
 
+/** The services that no node could run after the change. */
+export function unrunnable(next: ClusterConfig, findings: readonly NodeFindings[]): readonly string[] {
+  return next.services
+    .filter((each) => withoutUnable(each, findings).nodes.length === 0)
+    .map(({ name }) => name)
+}
+
 /** The names of the nodes that are not in a ring now. */
 export function downNodes({ peers }: Pick<NodeStatus, "peers">): readonly string[] {
   return peers.filter(({ state }) => state !== "alive").map(({ name }) => name)

@@ -117,6 +117,19 @@ describe("config apply", () => {
     )
   })
 
+  it("[LC25] with --ensure refuses a service that no node can run, unless it is forced", async () => {
+    const unit =
+      '[[service]]\nname = "me"\n[[service.resource]]\nkind = "systemd"\nname = "unit"\nunit = "quorumbeat.service"\n'
+    const refused = await applyAt({ running: text(1, 1) }, unit, "--ensure", "--yes")
+    expect(refused).toMatchObject({
+      status: { status: 1, message: expect.stringContaining("no node could run me") },
+      ordered: [],
+    })
+    expect(refused.printed).toContain("quorumbeat.service is the agent itself")
+    const forced = await applyAt({ running: text(1, 1) }, unit, "--ensure", "--yes", "--force")
+    expect(forced).toMatchObject({ status: 0, ordered: ["configure"] })
+  })
+
   it("shows timings and thresholds by their keys", async () => {
     const { printed } = await apply(
       text(2, 3, "[timings]\nlease_ms = 500\nvoice_ttl_ms = 40000\nrho_ppm = 2000\n[links]\nrtt_ms = 90\n"),
