@@ -88,7 +88,8 @@ const services: Terms = {
   active: "Another site reports the service as starting, running or stopping.",
   "mode, automatic":
     "In automatic mode the cluster starts the service; in manual mode only an operator does.",
-  prefers: "An operator has moved the service to this node, so it returns whenever the node can run it.",
+  prefers:
+    "An operator has moved the service to this node, so it returns whenever the node can run it, until a start there fails.",
   failures:
     "How often the service failed on a node, and the count from which it avoids the node. `quorumbeat service cleanup SERVICE` resets it.",
   faults: "Current problems other than a service that is not running. The next step follows `->`.",

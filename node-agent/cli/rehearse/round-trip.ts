@@ -271,7 +271,9 @@ export class RoundTrip {
     const { owner, preferred } = this.#surveyed(service.name) ?? {}
     const failures = service.failures.filter(({ node }) => node === owner)
     const hasFailed = this.#failureOf({ ...service, failures }) !== undefined
-    return hasFailed && service.is_up && service.owner !== owner && service.preferred === preferred
+    // A failed start ends a preference for that node (SPEC S13).
+    const isPreferenceSettled = service.preferred === preferred || preferred === owner
+    return hasFailed && service.is_up && service.owner !== owner && isPreferenceSettled
   }
 
   /** Returns whether it ordered a move. A switchover that is in progress is left to finish. */
