@@ -12,12 +12,26 @@ import { kinds } from "../../resources/kinds.ts"
 import { fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import { askNode } from "../questions.ts"
+import { probeNewAddresses } from "./duplicate-addresses.ts"
 
 /** This many addresses of maximum length, with their devices, fit in one query. */
 const addressesPerQuestion = 10
 
-/** A node that does not answer only causes a warning, because it may be down for a long time. */
+/** A machine outside the cluster only causes a warning, because it may be about to give the address up. */
 export async function refuseUsedAddresses(
+  active: ClusterConfig,
+  next: ClusterConfig,
+  runtimeDirectory: string,
+): Promise<void> {
+  await refuseNodeAddresses(active, next, runtimeDirectory)
+  const { node } = (await fetchStatus(runtimeDirectory)).status
+  const { duplicates, unchecked } = await probeNewAddresses(active, next, node.name)
+  for (const text of duplicates) print(`warning: ${text}, so its service cannot start until it is free`)
+  for (const text of unchecked) print(`warning: ${text}`)
+}
+
+/** A node that does not answer only causes a warning, because it may be down for a long time. */
+async function refuseNodeAddresses(
   active: ClusterConfig,
   next: ClusterConfig,
   runtimeDirectory: string,
@@ -35,6 +49,23 @@ export async function refuseUsedAddresses(
     ...staying.map((peer) => conflictsOf(peer, newAt(peer.site), runtimeDirectory)),
   ])
   refuseConflicts([node, ...staying].map(({ name }, index) => [name, answers[index] ?? ok([])]))
+}
+
+/** For a new service, whose units would be stopped although it cannot start. */
+export async function refuseDuplicates(
+  service: string,
+  active: ClusterConfig,
+  next: ClusterConfig,
+  runtimeDirectory: string,
+): Promise<void> {
+  const { node } = (await fetchStatus(runtimeDirectory)).status
+  const { duplicates } = await probeNewAddresses(active, next, node.name)
+  if (duplicates.length === 0) return
+  // The machine may be a node, and then `--force` does not help.
+  await refuseNodeAddresses(active, next, runtimeDirectory)
+  const verdict = `${service} was not added, because ${duplicates.join(", and ")}`
+  const advice = "Choose an unused address. To take this one over, add --force, and then remove it there."
+  throw new CommandFailure(exitStatus.failed, `${verdict}\n${advice}`)
 }
 
 /** For a machine that is about to become a node with these virtual IPs. */

@@ -12,7 +12,7 @@ import { applyText, noteConfiguration } from "../config/apply.ts"
 import { findingLines, type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
-import { refuseUsedAddresses } from "../config/used-addresses.ts"
+import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.ts"
 import { onTerminal } from "../interruption.ts"
 import { defaultPaths } from "../paths.ts"
 import { confirmation, hasTerminal } from "./action.ts"
@@ -42,7 +42,7 @@ const options = {
       "remote database. Asked on a terminal",
   },
   postgresql: { value: "DIR", about: "data directory of PostgreSQL, which gets a replica on each node" },
-  force: { about: "add the service although a node cannot run it" },
+  force: { about: "add the service although a node cannot run it, or another machine has its address" },
   ...confirmation,
   ...agentOption,
 } as const satisfies Options
@@ -96,6 +96,8 @@ async function add(name: string, asked: Asked): Promise<number> {
   const parts = partsOf(name, asked, active)
   let plan = planOf(parts)
   refuseUsedParts(active, plan.service)
+  if (existing === undefined && !asked.force)
+    await refuseDuplicates(name, active, plan.next, runtimeDirectory)
   if (asked.unit.length > 0) {
     // A mistyped unit is found before the question.
     const timed = withStopTimeouts(parts, existing ? stopTimeoutsOf(existing) : slowStops(await check(plan)))

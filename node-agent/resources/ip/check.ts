@@ -1,10 +1,12 @@
 /** Checks that this machine has what a virtual IP needs: nftables for the gate, and the interface. */
 
+import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { findInterface, interfaceOfNetwork, type PrefixedAddress } from "../../host/kernel/interface.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { canRun } from "../interpreter.ts"
 import type { IpResource } from "./description.ts"
+import { claimantsOf } from "./duplicates.ts"
 import { type ReversePath, reversePathOf } from "./routing.ts"
 
 const nft = "/usr/sbin/nft"
@@ -26,6 +28,19 @@ export async function ipProblems({ device, address, prefix }: IpResource): Promi
     ? `no interface has an address in the network of ${address}/${prefix}; if it is meant for other nodes, limit it with \`sites\` or \`nodes\``
     : `this machine has no interface ${device}`
   return [...gate, problem]
+}
+
+/** The hardware addresses of other machines that have the address. Empty if no interface leads to them. */
+export async function holdersOf(ip: VirtualIp): Promise<Result<readonly string[], string>> {
+  const library = await loadNative()
+  if (library.kind === "error") return library
+  const native = library.value
+  try {
+    const on = ip.device === undefined ? interfaceOfNetwork(native, ip) : findInterface(native, ip.device)
+    return ok(on === undefined || on.isLoopback ? [] : await claimantsOf(native, on, ip.address))
+  } catch (cause) {
+    return err(reasonOf(cause))
+  }
 }
 
 /** For `doctor`. `undefined` if the filter does not apply, or the interface is missing. */

@@ -59,13 +59,22 @@ export class Duplicates {
 
   /** Throws `NativeFailure`. */
   async noteOwner(native: Native, on: NetworkInterface, { node, epoch }: Owner): Promise<void> {
-    const neighbours = new Neighbours(native, on, this.#address)
-    const [first, ...more] = await answersTo(neighbours, ownerTimeout).finally(() => neighbours.close())
+    const [first, ...more] = await claimantsOf(native, on, this.#address)
     // If two machines answer, either may be a foreign host.
     if (first === undefined || more.length > 0 || epoch !== this.#latest.epoch) return
     this.#latest.isKnown = true
     this.#owners.set(node, first)
   }
+}
+
+/** The hardware addresses that answer a probe for the address. Throws `NativeFailure`. */
+export function claimantsOf(
+  native: Native,
+  on: NetworkInterface,
+  address: string,
+): Promise<readonly string[]> {
+  const neighbours = new Neighbours(native, on, address)
+  return answersTo(neighbours, ownerTimeout).finally(() => neighbours.close())
 }
 
 async function answersTo(

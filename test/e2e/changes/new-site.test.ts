@@ -30,3 +30,22 @@ it("a second site joins through a NAT, and gets a service by a switchover", asyn
   await cluster.until("a1", "quorumbeat ticket move main south")
   await cluster.until("own", "ping -c 1 -W 1 10.98.2.50")
 }, 180_000)
+
+it("the address of a machine outside the cluster is refused for a new service, and a file gets a warning", async () => {
+  const { machines } = cluster
+  const [router] = /(?<=via )\S+/.exec(await machines.must("a1", "ip route")) ?? []
+  const file = await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")
+  const addresses = (north: string | undefined): string => `north=${north}/24,south=10.98.2.51/24`
+  expect(await machines.on("a1", `quorumbeat service add taken --ip ${addresses(router)}`)).toMatchObject({
+    status: 1,
+    output: expect.stringContaining(`taken was not added, because another machine has ${router} (hardware`),
+  })
+  const preview = async (address: string | undefined): Promise<string> => {
+    const edit = `awk '/^version = / { $3 += 1 } { sub("10.98.1.50", "${address}") } 1'`
+    await machines.must("a1", `${edit} /etc/quorumbeat/cluster.toml >new.toml`)
+    return machines.must("a1", "quorumbeat config apply new.toml")
+  }
+  expect(await preview(router)).toContain(`warning: another machine has ${router}`)
+  expect(await preview("10.98.1.51")).not.toContain("another machine")
+  expect(await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")).toBe(file)
+}, 60_000)

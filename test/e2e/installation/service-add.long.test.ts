@@ -157,8 +157,9 @@ it("an interrupted command is completed by repeating it, with a stop timeout abo
   await a1.until("quorumbeat status | grep '^job  *running'")
 })
 
-it("an address that another machine has is reported as the reason why the service does not run", async () => {
-  expect(await a1.run(`${add} taken --ip 10.0.0.9/24`)).toEqual({
+it("an address that another machine has is refused, and with --force the service does not run", async () => {
+  expect(await refused(`${add} taken --ip 10.0.0.9/24`, 1)).toContain("another machine has 10.0.0.9")
+  expect(await a1.run(`${add} taken --ip 10.0.0.9/24 --force`)).toEqual({
     status: 1,
     output: expect.stringMatching(/taken was added, but is not running.*duplicate address/),
   })
