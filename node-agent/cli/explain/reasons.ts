@@ -206,8 +206,8 @@ export const witness: Readonly<
     advice: "Check the firewall and the proxy between this node and the witness.",
   },
   unreachable: {
-    means: "There is no route to the witness.",
-    advice: "Check the node's default route and the firewall.",
+    means: "There is no route to the witness, or its machine does not answer on the local network.",
+    advice: "Check that the witness's machine is on, then the node's default route and the firewall.",
   },
   "name-not-resolved": {
     means: "The name of the witness cannot be resolved.",

@@ -97,7 +97,7 @@ export function witnessLines(status: NodeStatus): readonly string[] {
   }
   const parts = [
     witness.state,
-    ...(witness.reason === undefined ? [] : [witness.reason]),
+    ...(witness.reason === undefined || witness.reason === witness.state ? [] : [witness.reason]),
     ...(rights.voice.held && rights.voice.by === "witness" ? ["quorum depends on its vote"] : []),
     ...nodesWith("failing", "not reached by"),
     ...nodesWith("unknown", "not yet confirmed by"),
