@@ -50,16 +50,23 @@ export function nearest(text: string, known: readonly string[]): string | undefi
   return best !== undefined && best.distance <= Math.max(2, best.word.length / 3) ? best.word : undefined
 }
 
-/** Levenshtein distance, row by row. Only the first 40 letters are compared, to bound the cost. */
+/**
+ * Levenshtein distance, row by row, in which two swapped letters count as one edit. Only the first 40 letters
+ * are compared, to bound the cost.
+ */
 function editDistance(a: string, b: string): number {
   const from = a.slice(0, 40)
+  let before: readonly number[] = []
   let row = Array.from({ length: b.length + 1 }, (_, index) => index)
   for (let i = 1; i <= from.length; i += 1) {
     const next = [i]
     for (let j = 1; j <= b.length; j += 1) {
       const substituted = (row[j - 1] ?? 0) + (from[i - 1] === b[j - 1] ? 0 : 1)
-      next.push(Math.min(substituted, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1))
+      const isSwap = i > 1 && j > 1 && from[i - 1] === b[j - 2] && from[i - 2] === b[j - 1]
+      const swapped = isSwap ? (before[j - 2] ?? 0) + 1 : substituted
+      next.push(Math.min(substituted, swapped, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1))
     }
+    before = row
     row = next
   }
   return row[b.length] ?? 0

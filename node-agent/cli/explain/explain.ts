@@ -96,7 +96,7 @@ explains rules such as LC1, and messages of Corosync and Pacemaker, such as "Tok
   },
 })
 
-/** Undefined if the cluster has no such service, or if the agent does not answer and the name is a reason. */
+/** Explains a service, or else a reason. Undefined if the agent does not answer and the name is a reason. */
 async function serviceLines(
   name: string,
   values: { readonly "runtime-dir": string; readonly "state-dir": string; readonly at?: string | undefined },
@@ -116,7 +116,11 @@ async function serviceLines(
   if (answer === undefined) return undefined
   const clone = answer.status.clones?.find((each) => each.name === name)
   if (clone !== undefined) return cloneLines(clone)
-  if (service === undefined) return undefined
+  if (service === undefined) {
+    const { node, peers, services, clones = [] } = answer.status
+    const names = { nodes: [node, ...peers], services: [...services, ...clones] }
+    return [explanationOf(name.split(" "), names).join("\n\n")]
+  }
   const where = { runtimeDirectory, stateDirectory: values["state-dir"] }
   return explainService(
     answer.status,
@@ -140,12 +144,23 @@ function sentencesOf({ means, advice }: Meaning): readonly string[] {
   return advice === undefined ? [means] : [means, advice]
 }
 
+type Names = Readonly<Record<"nodes" | "services", readonly { readonly name: string }[]>>
+
 /** Every meaning of a reason as the status writes it, for example `dropped forged`. */
-export function explanationOf(words: readonly string[]): readonly string[] {
+export function explanationOf(words: readonly string[], cluster?: Names): readonly string[] {
   const meanings = meaningsOf(words)
   if (meanings.length > 0) return meanings
   const reason = reasonIn(words)
-  const near = nearestReason(reason)
+  const typed = words.join(" ")
+  if (cluster?.nodes.some(({ name }) => name === typed))
+    throw new CommandFailure(
+      exitStatus.failed,
+      `${typed} is a node, not a service or reason; see \`quorumbeat status --all\``,
+    )
+  const near = nearestReason(
+    reason,
+    cluster?.services.map(({ name }) => name),
+  )
   const hint =
     near === undefined
       ? "`quorumbeat status` lists the services, and `quorumbeat explain` the reasons"
@@ -177,6 +192,8 @@ function meaningsOf(words: readonly string[]): readonly string[] {
   ]
 }
 
-function nearestReason(word: string): string | undefined {
-  return nearest(word, [...new Set(chapters.flatMap(({ reasons }) => Object.keys(reasons)))])
+/** A word of two letters is near to every other one. A service wins a tie. */
+function nearestReason(word: string, services: readonly string[] = []): string | undefined {
+  const known = [...services, ...chapters.flatMap(({ reasons }) => Object.keys(reasons))]
+  return word.length > 2 ? nearest(word, known) : undefined
 }

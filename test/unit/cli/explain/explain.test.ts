@@ -81,6 +81,15 @@ describe("quorumbeat explain", () => {
     expect(() => explanationOf([word])).toThrow(message)
   })
 
+  it.each([
+    ["wbe", "did you mean web?"],
+    ["a2", "a2 is a node"],
+    ["a7", "`quorumbeat status` lists the services"],
+  ])("knows the names of the cluster: %s", (word, message) => {
+    const cluster = { nodes: [{ name: "a2" }], services: [{ name: "db" }, { name: "web" }] }
+    expect(() => explanationOf([word], cluster)).toThrow(message)
+  })
+
   it("does not deny a service when no agent answers", async () => {
     await expect(explain.run(["frged", "--runtime-dir", "/nowhere"])).rejects.toMatchObject({
       status: 1,
