@@ -70,10 +70,12 @@ that cannot stop them, unless every node has a fence device. Repeating the comma
     if (hasParts && address === undefined) return add(name, values)
     if (hasParts) throw usageFailure(`unexpected \`${address}\`; see \`quorumbeat service add --help\``)
     if (name === "ip" && address !== undefined) return addAddress(address, other, values)
+    if (address?.includes("/"))
+      throw usageFailure(`an address needs --ip: quorumbeat service add ${name} --ip ${address}`)
     throw usageFailure(
       name === "ip"
         ? "ADDRESS is missing; see `quorumbeat service add --help`"
-        : `service add ${name}: expected --ip, --unit or --postgresql; add other services in ${defaultPaths.config}`,
+        : `service add ${name}: expected --ip, --unit or --postgresql; for other services, edit a copy of ${defaultPaths.config} and run quorumbeat config apply FILE`,
     )
   },
 })
@@ -91,7 +93,7 @@ async function add(name: string, asked: Asked): Promise<number> {
     if (existing !== undefined || asked.force || unableNodes(found, [name]).length === 0) return found
     // A node whose own address was given finds no network for it, which would be the wrong reason.
     await refuseUsedAddresses(active, plan.next, runtimeDirectory)
-    throw notAdded(name, found)
+    throw notAdded(name, found, asked)
   }
   const parts = partsOf(name, asked, active)
   let plan = planOf(parts)
@@ -268,17 +270,23 @@ async function fenced(
     : planned({ proof: "watchdog" })
 }
 
-function notAdded(name: string, findings: readonly NodeFindings[]): CommandFailure {
+function notAdded(name: string, findings: readonly NodeFindings[], { ip }: Asked): CommandFailure {
   const unable = unableNodes(findings, [name]).map((node) => node.name)
   const reasons = findings.flatMap(({ node, answer }) =>
     (answer.kind === "ok" ? answer.value : [])
       .filter(({ prevents }) => prevents.includes(name))
-      .map(({ text }) => ({ node: node.name, text })),
+      .map(({ subject, text }) => ({ node: node.name, subject, text })),
   )
   const lines = [...Map.groupBy(reasons, ({ text }) => text)].map(
     ([text, same]) => `  on ${same.map(({ node }) => node).join(", ")}: ${text}`,
   )
   const verdict = `${name} was not added, because ${unable.join(", ")} cannot run it:`
+  const why =
+    ip.length === 0
+      ? "without --ip there is no address to block"
+      : "blocking its address does not protect shared data"
+  if (reasons.some(({ subject }) => subject === "watchdog"))
+    lines.push(`It needs a watchdog to reset a node that cannot stop it, because ${why}.`)
   const advice = "Fix that and repeat the command, or add --force."
   return new CommandFailure(exitStatus.failed, [verdict, ...lines, advice].join("\n"))
 }

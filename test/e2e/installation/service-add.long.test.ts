@@ -96,6 +96,7 @@ describe("nothing changes", () => {
     expect((await refused(command, 1)).trimEnd().split("\n")).toEqual([
       `quorumbeat: web was not added, because ${nodes} cannot run it:`,
       expect.stringContaining(`  on ${nodes}: ${reason}`),
+      ...(reason.includes("watchdog") ? [expect.stringContaining("It needs a watchdog")] : []),
       "Fix that and repeat the command, or add --force.",
     ])
   })
