@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { appliesTo } from "../../../protocol/configuration/scope.ts"
 import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml-file.ts"
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { applyText, type Consent } from "../config/apply.ts"
 import { unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
@@ -100,7 +100,16 @@ export async function removeService(
   refuseReferenced(active, name)
   const remove = () => applyFile(withoutService(text, name, active.version + 1), runtimeDirectory)
   const hasReplicas = active.services.some((each) => each.name === name && each.replicas === true)
-  return hasReplicas ? removeWithReplicas(new Instances(name, runtimeDirectory), remove) : remove()
+  const status = await (hasReplicas
+    ? removeWithReplicas(new Instances(name, runtimeDirectory), remove)
+    : remove())
+  const { resources = [] } = active.services.find((each) => each.name === name) ?? {}
+  const units = resources.flatMap((resource) => ("unit" in resource ? [resource.unit] : [])).join(" ")
+  if (status === exitStatus.done && units !== "")
+    print(
+      `units that were disabled at boot stay disabled. To run them without the cluster, on one node: systemctl enable --now ${units}`,
+    )
+  return status
 }
 
 /** Validating the edited file would fail too, but with positions in a text that the user never sees. */
