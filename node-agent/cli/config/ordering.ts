@@ -5,7 +5,7 @@ import type { SiteId } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import { documentOf } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
-import { askCore, fetchStatus, Refusal } from "../agent-client.ts"
+import { afterOtherChange, askCore, fetchStatus, Refusal } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
 import type { Step } from "./steps.ts"
 
@@ -109,7 +109,10 @@ export async function awaitStep({ step, runtimeDirectory, timeout }: Order): Pro
 function announceActive({ to }: Step, { configuration: { version, checksum } }: NodeStatus): boolean {
   if (version < to.version) return false
   if (version === to.version && checksum !== to.checksum)
-    throw new CommandFailure(exitStatus.failed, `another change was applied first, as version ${version}`)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `another change was applied first, as version ${version}; ${afterOtherChange}`,
+    )
   print(`configuration version ${to.version} is active`)
   return true
 }
