@@ -24,6 +24,7 @@ import { withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { withVersion } from "./text/cluster-text.ts"
 import { mergedText } from "./text/wanted-text.ts"
+import { withPartialAdvice } from "./this-node.ts"
 import { refuseUsedAddresses } from "./used-addresses.ts"
 import { warningsOf } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
@@ -89,7 +90,10 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const { runtimeDirectory, file, text } = change
   const read = readConfigText(text, sha256Hex)
   if (read.kind === "error")
-    throw new CommandFailure(exitStatus.usage, formatConfigErrors(file, read.error).join("\n"))
+    throw new CommandFailure(
+      exitStatus.usage,
+      withPartialAdvice(formatConfigErrors(file, read.error)).join("\n"),
+    )
   const tooLong = tooLongToApply(text)
   if (tooLong !== undefined) throw new CommandFailure(exitStatus.failed, tooLong)
   const active = await fetchConfiguration(runtimeDirectory)

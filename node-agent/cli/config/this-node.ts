@@ -9,11 +9,24 @@ import { kinds } from "../../resources/kinds.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { isDenied, needsRoot } from "../command-line/system-errors.ts"
 
-export function readConfiguration(path: string): ClusterConfig {
+/** Adds advice to the errors of a file that has no nodes, and so is probably meant as a part. */
+export function withPartialAdvice(errors: readonly string[]): readonly string[] {
+  if (!errors.some((line) => /:\d+: node: missing/.test(line))) return errors
+  return [
+    ...errors,
+    "to merge a partial file into the active configuration: quorumbeat config apply FILE --ensure",
+  ]
+}
+
+/** `advise` may add lines to the errors. */
+export function readConfiguration(
+  path: string,
+  advise = (errors: readonly string[]): readonly string[] => errors,
+): ClusterConfig {
   const config = loadConfigFile(path)
   if (config.kind === "ok") return config.value
   const advice = isDenied(path, constants.R_OK) ? `; ${needsRoot}` : ""
-  throw new CommandFailure(exitStatus.usage, `${config.error.join("\n")}${advice}`)
+  throw new CommandFailure(exitStatus.usage, `${advise(config.error).join("\n")}${advice}`)
 }
 
 /** A new cluster is refused for hazards that are only warnings in an existing one (SPEC C20). */

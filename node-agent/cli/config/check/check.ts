@@ -21,7 +21,7 @@ import { readInput } from "../../input.ts"
 import { duration } from "../../status/words.ts"
 import { aligned } from "../../table.ts"
 import { siteLossLines } from "../site-loss.ts"
-import { findSelf, readConfiguration } from "../this-node.ts"
+import { findSelf, readConfiguration, withPartialAdvice } from "../this-node.ts"
 import { warningsOf } from "../warnings.ts"
 import { proofSheet } from "./proof-sheet.ts"
 import { spareLines } from "./spare-lines.ts"
@@ -68,7 +68,7 @@ must be the same on every node. If the file has errors, the command prints them 
   exitStatus:
     "0 valid, possibly with warnings; 1 with --resources, something is missing on this machine; 2 invalid.",
   async run({ words: [file], values, isJson }) {
-    const config = readConfiguration(file)
+    const config = readConfiguration(file, withPartialAdvice)
     const tooLong = tooLongToApply(readInput(file))
     const warnings = [...warningsOf(config), ...(tooLong === undefined ? [] : [tooLong])]
     const machine = values.resources
