@@ -21,7 +21,7 @@ export const verdicts: Readonly<Record<VerdictState, Explanation>> = {
   },
   hangs: {
     means: "The agent's real-time process has stopped reporting, so the status is out of date.",
-    advice: "Read the agent's log, then restart it.",
+    advice: "Read `journalctl -u quorumbeat`, then restart the agent.",
   },
 }
 

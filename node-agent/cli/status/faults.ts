@@ -105,14 +105,16 @@ function maintenanceIn({ maintenance, services }: Status): readonly Problem[] {
     .map(({ name }) => problem(`service ${name} is in maintenance`, `quorumbeat maintenance off ${name}`))
 }
 
+/** Where to find out why a service failed on these nodes. */
+export function logAdvice(nodes: readonly string[]): string {
+  return `On ${nodes.join(", ")}, read journalctl -u quorumbeat, and journalctl -u UNIT if the service has a systemd unit.`
+}
+
 function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
   return instances
     .filter(({ state, expected }) => expected && state !== "running")
     .map(({ node, reason }) =>
-      problem(
-        `${name} is not running on ${node}: ${reason || "it has not started yet"}`,
-        `Read its log on ${node}.`,
-      ),
+      problem(`${name} is not running on ${node}: ${reason || "it has not started yet"}`, logAdvice([node])),
     )
 }
 

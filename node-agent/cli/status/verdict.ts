@@ -7,7 +7,7 @@ import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
 import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
-import { faultsIn } from "./faults.ts"
+import { faultsIn, logAdvice } from "./faults.ts"
 import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
 import { nextFailureOf, unknownBecause } from "./next-failure.ts"
 import { siteLossProblems } from "./site-loss.ts"
@@ -66,7 +66,7 @@ export function judge(answer: StatusAnswer): Verdict {
     const text = `the real-time process has not reported for ${age_ms} ms`
     return {
       ...{ kind: "hangs", state: "hangs", ...nothing },
-      faults: [{ text, fix: "Read the agent's log, then restart it." }],
+      faults: [{ text, fix: "Read journalctl -u quorumbeat, then restart the agent." }],
       next_failure: unknownBecause("the status is out of date"),
       services: status.services.map(({ name }) => ({ name, runs: "unknown" })),
     }
@@ -197,7 +197,9 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): string | u
   if (state === "blocked") return undefined
   const forData = reason_code === "no-eligible-node" ? adviceWithoutData(service, status) : undefined
   if (forData !== undefined) return forData
-  if (failures.length > 0) return `Read its log, then run quorumbeat service cleanup ${name}.`
+  if (state === "starting" || reason_code === "starting") return undefined
+  if (failures.length > 0)
+    return `${logAdvice(failures.map(({ node }) => node))} Then run quorumbeat service cleanup ${name}.`
   // The other nodes then report a duplicate, whose advice is to remove the node's own address.
   const obstacle = unable.find(({ cause }) => cause === "own-address") ?? unable[0]
   return obstacle === undefined ? undefined : unableAdvice(obstacle.cause)

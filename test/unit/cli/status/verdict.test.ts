@@ -37,6 +37,19 @@ test("[RS3] two nodes with data of their own need an operator who chooses", () =
   )
 })
 
+test("the advice for a failed service names the logs and their nodes, and waits for a start to end", () => {
+  const config = configOf("1x3", { service: [service("web", ipService)] })
+  const status = statusOf(nodeInView(config, [1, 2, 3]), at(1200))
+  const problemOf = (now: Partial<NodeStatus["services"][number]>) => {
+    const failed = { expected: true, failures: [{ node: "n2", count: 1 }], reason_code: undefined, ...now }
+    return judged({ ...status, services: status.services.map((each) => ({ ...each, ...failed })) })
+      .not_running[0]
+  }
+  expect(problemOf({ down: true })?.fix).toMatch(/^On n2, read journalctl -u quorumbeat, .* cleanup web\.$/)
+  expect(problemOf({ state: "starting", owner: "n1" })).toMatchObject({ fix: undefined })
+  expect(problemOf({ state: "stopped", reason_code: "starting" })).toMatchObject({ fix: undefined })
+})
+
 test("[H20] [D1] a status is degraded while the node cannot write its files", () => {
   const node = nodeInView(configOf("1x3"), [1, 2, 3])
   const { file_problems: _, ...older } = statusOf(node, at(1200))
