@@ -92,7 +92,8 @@ export const catalogue = catalogueOf({
 
   // Services.
   "dual-active": opens("critical", "service", "was active on two nodes (split brain)", {
-    advice: "Check the service's data, and keep the flight records of both nodes for a bug report.",
+    advice:
+      "Check the service's data. If `service-found-active` was reported too, it was started by hand or at boot, and the agent stops that copy. Otherwise keep the flight records of both nodes for a bug report.",
     despiteSilentSite: true,
   }),
   "dual-active-ended": ends(["dual-active"], "service", "is active on one node only"),
