@@ -44,10 +44,10 @@ export function checkUnit(
 ): MachineCheck {
   const of = (name: string): string => properties.get(name) ?? ""
   const state = of("UnitFileState")
-  if (state === "")
-    return { problems: [`${unit}: systemd has no such unit, or does not run on this machine`], warnings: [] }
   if (unit === "quorumbeat.service")
     return { problems: [`${unit} is the agent itself, which must run on all nodes`], warnings: [] }
+  if (state === "")
+    return { problems: [`${unit}: systemd has no such unit, or does not run on this machine`], warnings: [] }
   const problems: string[] = []
   const problem = `${unit} is enabled: systemd would start it at boot without asking the cluster; run \`systemctl disable ${unit}\``
   if (state === "enabled") problems.push(problem)

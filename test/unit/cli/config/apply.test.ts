@@ -75,7 +75,7 @@ async function applyAt(
     { name: "web", state: "running" },
   ]
   const quorate = {
-    node: { name: "a1", site: "a" },
+    node: { id: 1, name: "a1", site: "a" },
     configuration: { version: running.version, checksum: running.checksum },
     events: [],
     peers: [],
