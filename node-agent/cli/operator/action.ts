@@ -16,6 +16,7 @@ import {
   type Words,
 } from "../command-line/description.ts"
 import { onTerminal } from "../interruption.ts"
+import { watchMove } from "./move-wait.ts"
 import { checkTargetSite } from "./target-site.ts"
 
 interface OperatorAction<Described extends Options, Names extends readonly string[]>
@@ -43,7 +44,7 @@ export function coreAction<const Described extends Options, const Names extends 
     ...text,
     options: { ...options, ...common } as Described & typeof agentOption,
     changes: true,
-    async run({ words, values, show }) {
+    async run({ words, values, show, isJson }) {
       const { "runtime-dir": directory, yes } = values as CommonValues
       const command = await commandOf(
         words,
@@ -54,8 +55,10 @@ export function coreAction<const Described extends Options, const Names extends 
       // An agent of 0.1.0 would ignore the option.
       if ("once" in command && isFirstRelease(await fetchStatus(directory))) throw new OlderAgent()
       await checkTargetSite(directory, command)
+      const awaitEffect = hasTerminal() && !isJson ? await watchMove(directory, command) : undefined
       const result = await commandAgent(directory, command)
       show(result, () => result.message)
+      await awaitEffect?.()
       return exitStatus.done
     },
   })

@@ -53,7 +53,8 @@ export const service = command("service", {
     move: coreAction({
       summary: "switchover: stop the service, then start it on another node of the same site",
       about: `Stops the service, then starts it on another node of the same site (switchover). The service fails back to that node
-whenever the node can run it, unless you use --once or a start there fails.`,
+whenever the node can run it, unless you use --once or a start there fails. On a terminal, the command waits
+and says where the service runs.`,
       words: ["SERVICE", "NODE"],
       options: { once: { about: "move once; the service does not fail back to NODE later" } },
       examples: ["service move ledger a2"],

@@ -1,7 +1,10 @@
 // `quorumbeat rehearse` with real agents at one site: the plan, failures, interruptions and replicas.
 
+import { spawn } from "node:child_process"
+import { once } from "node:events"
 import { rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
+import { text } from "node:stream/consumers"
 import { describe, expect, it } from "vitest"
 import { now } from "../../support/cluster/waiting.ts"
 import { quickSites, timeout, useLab } from "../lab.ts"
@@ -82,6 +85,45 @@ describe("at one site", () => {
     expect(output).not.toContain("-> a3")
     expect(output).toContain("failed; placement and preferences are as before")
     expect(status).toBe(1)
+  })
+
+  it("[S13] does not repeat a failed start on the preferred node", async () => {
+    await prepare()
+    await run("a1", "service move job a1")
+    await placed("a1", ["cache a1 -", "job a1 a1", "ledger a1 a1"])
+    writeFileSync(broken("a1"), "")
+    const { status, output } = await run("a1", "rehearse job --yes --hold 0")
+    const { services } = await lab.presentStatusOf(lab.agent("a1"))
+    rmSync(broken("a1"))
+    await run("a1", "service cleanup job")
+    await run("a1", "service move job a1 --once")
+    const { failures, preferred } = services.find(({ name }) => name === "job") ?? {}
+    expect({ failures, preferred }).toEqual({ failures: [{ node: "a1", count: 1 }], preferred: undefined })
+    expect(output).toContain("To restore that: quorumbeat service move job a1")
+    expect(status).toBe(1)
+  })
+
+  it("[S13] `service move` on a terminal waits, and says where the service runs", async () => {
+    const move = async (words: string) => {
+      const directory = lab.agent("a1").node.runtimeDirectory
+      const line = `${process.execPath} ${lab.program} service move job ${words} --runtime-dir ${directory}`
+      const child = spawn("script", ["-qfec", line, "/dev/null"])
+      const [output, [status]] = await Promise.all([text(child.stdout), once(child, "close")])
+      return `${status} ${output}`
+    }
+    await prepare()
+    writeFileSync(broken("a2"), "")
+    const failed = await move("a2")
+    rmSync(broken("a2"))
+    expect(failed).toMatch(/^1 .*job failed on a2, and runs on a1\. On a2, read journalctl/s)
+    expect(await placement("a1")).toEqual(usual)
+    await run("a1", "service cleanup job")
+    expect(await move("a2")).toMatch(/^0 .*job runs on a2/s)
+    await run("a1", "node standby a3")
+    const waiting = await move("a3")
+    expect(await move("a1 --once")).toMatch(/^0 .*job runs on a1/s)
+    await run("a1", "node online a3")
+    expect(waiting).toMatch(/^1 .*job has not moved to a3 yet, and runs on a2/s)
   })
 
   it.each([

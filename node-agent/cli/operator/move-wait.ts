@@ -1,0 +1,63 @@
+/** On a terminal, `service move` waits for the switchover, and says where the service runs. */
+import { setTimeout as sleep } from "node:timers/promises"
+import type { NodeStatus } from "../../core/status.ts"
+import type { OperatorCommand } from "../../core/step/events.ts"
+import { fetchStatus } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print } from "../command.ts"
+import { freshStatus } from "../config/ordering.ts"
+import { logAdvice } from "../status/faults.ts"
+
+type Service = NodeStatus["services"][number]
+
+/** In ms. It covers the stop on one node and the start on another, for most services. */
+const timeout = 60_000
+/** In ms. A service that is at rest for this long is not about to move. */
+const restTime = 3_000
+
+/**
+ * Call this before the command is ordered. Returns the wait, which throws if the service does not arrive.
+ * Undefined for other commands, in maintenance, and for a move to another site, which is a ticket move.
+ */
+export async function watchMove(
+  runtimeDirectory: string,
+  command: OperatorCommand,
+): Promise<(() => Promise<void>) | undefined> {
+  if (command.kind !== "service-move") return undefined
+  const { node, peers, services } = (await fetchStatus(runtimeDirectory)).status
+  const before = services.find(({ name }) => name === command.service)
+  const target = [node, ...peers].find(({ id }) => id === command.to)
+  if (before === undefined || before.maintenance || target?.site !== node.site) return undefined
+  // The move takes effect only when this site gets the ticket.
+  if (before.reason_code === "no-ticket") return undefined
+  return () => awaitMove(before, target.name, runtimeDirectory)
+}
+
+async function awaitMove(before: Service, target: string, runtimeDirectory: string): Promise<void> {
+  const { name } = before
+  const failuresOf = ({ failures }: Service) => failures.find(({ node }) => node === target)?.count ?? 0
+  const from = performance.now()
+  let [restsSince, knownFailures, hasFailed] = [from, failuresOf(before), false]
+  for (;;) {
+    const service = (await freshStatus(runtimeDirectory)).services.find((each) => each.name === name)
+    if (service === undefined) throw new CommandFailure(exitStatus.failed, `${name} was removed`)
+    const { state, owner, reason, reason_code, down } = service
+    const isRunning = state === "running" && reason_code === undefined
+    if (isRunning && owner === target) return print(`${name} runs on ${target}`)
+    const now = performance.now()
+    hasFailed ||= failuresOf(service) > knownFailures
+    knownFailures = failuresOf(service)
+    const isAtRest = isRunning || down || state === "failed" || reason_code === "manual"
+    if (!isAtRest) restsSince = now
+    const hasEnded = isAtRest && (hasFailed || now - restsSince > restTime)
+    if (hasEnded || now - from > timeout) {
+      const where = isRunning ? `runs on ${owner}` : `is ${[state, reason].filter(Boolean).join(": ")}`
+      throw new CommandFailure(
+        exitStatus.failed,
+        hasFailed
+          ? `${name} failed on ${target}, and ${where}. ${logAdvice([target])}`
+          : `${name} has not moved to ${target} yet, and ${where}; see quorumbeat explain ${name}`,
+      )
+    }
+    await sleep(200)
+  }
+}
