@@ -166,6 +166,7 @@ export function workerdConfiguration(
   )
   // workerd checks the addresses that a receiver's name resolves to. The Worker can only check the name.
   const reach = bindings.ALLOW_PRIVATE_RECEIVERS === "1" ? '"private", "public"' : '"public"'
+  // A full garbage collection holds up all votes. With little heap growth, each has fewer objects to free.
   return `using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
   services = [
@@ -174,6 +175,7 @@ const config :Workerd.Config = (
     (name = "pages", disk = (path = ${quote(pages)})),
     (name = "out", network = (allow = [${reach}], tlsOptions = (trustBrowserCas = true))),
   ],
+  v8Flags = ["--heap-growing-percent=20"],
   sockets = [
     (name = "cron", address = ${quote(`unix-abstract:${cronSocket}`)}, http = (),
       service = (name = "witness", entrypoint = "cron")),
