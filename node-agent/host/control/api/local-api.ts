@@ -7,6 +7,7 @@
 import { chmodSync, existsSync, rmSync } from "node:fs"
 import type { Server, ServerResponse } from "node:http"
 import { dirname, join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import {
@@ -75,6 +76,9 @@ const commandBytesMax = bounds.documentCharacters + 4_000
 /** Maximum number of pending commands. */
 const commandsMax = 16
 
+/** In ms. */
+const firstStatusTimeout = 2_000
+
 export class LocalApi {
   readonly #server: Server
   readonly #command: (request: number, command: OperatorCommand) => void
@@ -94,6 +98,7 @@ export class LocalApi {
   instance: (request: InstanceRequest) => InstanceAnswer = () => ({ error: "the agent is starting" })
   /** Asks for a new status soon. */
   lookAgain: () => void = () => undefined
+  readonly #firstStatus = Promise.withResolvers<void>()
   /** Records the result of an operator's command. */
   noteCommand: (by: string, command: OperatorCommand, result: CommandResult) => void = () => undefined
   /** Reads this node's history. */
@@ -148,6 +153,7 @@ export class LocalApi {
 
   set status(report: StatusReport) {
     this.#status = report
+    this.#firstStatus.resolve()
   }
 
   /** For commands of the control process itself. Resolves with `undefined` if there is no answer. */
@@ -163,8 +169,8 @@ export class LocalApi {
     const { path, query } = request
     const route = `${request.method} ${path}`
     if (route === "GET /v1/status") {
-      if (query.has("often")) this.lookAgain()
-      this.#answerStatus(response)
+      if (query.has("often") || this.#status === undefined) this.lookAgain()
+      await this.#answerStatus(response)
     } else if (route === "GET /v1/configuration") answer(response, 200, this.configuration?.config ?? {})
     else if (route === "GET /v1/configuration/file")
       answer(response, 200, { text: this.configuration?.text ?? "" })
@@ -175,7 +181,10 @@ export class LocalApi {
     else answer(response, 404, { error: "no such resource" })
   }
 
-  #answerStatus(response: ServerResponse): void {
+  async #answerStatus(response: ServerResponse): Promise<void> {
+    // A control process that has just restarted gets its first status within a second.
+    if (this.#status === undefined)
+      await Promise.race([this.#firstStatus.promise, sleep(firstStatusTimeout, undefined, { ref: false })])
     if (this.#status === undefined) answer(response, 503, { error: "the agent is starting" })
     else answer(response, 200, this.answerTo(this.#status))
   }

@@ -26,6 +26,26 @@ it("listens again after a program has removed its socket, or the whole directory
   await expect(fetchStatus(directory)).rejects.toThrow("the agent is starting")
 })
 
+it("a status that is asked for just after a restart of the control process is answered", async () => {
+  const directory = temporaryDirectory()
+  const api = new LocalApi(
+    () => undefined,
+    () => undefined,
+  )
+  onTestFinished(() => api.close())
+  api.lookAgain = () =>
+    setImmediate(() => {
+      api.status = {
+        kind: "status",
+        at: 0,
+        status: { node: { name: "a1" }, services: [] },
+        host: {},
+      } as never
+    })
+  await api.listen(apiSocketPath(directory))
+  expect((await fetchStatus(directory)).status.node.name).toBe("a1")
+})
+
 describe("an operator's command", () => {
   it.each([
     { kind: "service-start", service: "ledger" },
