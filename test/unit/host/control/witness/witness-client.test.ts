@@ -5,7 +5,7 @@ import { createServer as createHttpsServer } from "node:https"
 import { createServer as createTcpServer, type Server, type Socket } from "node:net"
 import { join } from "node:path"
 import { CompactSign, compactVerify } from "jose"
-import { describe, expect, it, onTestFinished } from "vitest"
+import { describe, expect, it, onTestFinished, vi } from "vitest"
 import type { ControlEvent } from "../../../../../node-agent/host/control/messages.ts"
 import { postsMax, WitnessClient } from "../../../../../node-agent/host/control/witness/witness-client.ts"
 import { createNodeKey, readNodeKey } from "../../../../../node-agent/host/files/key.ts"
@@ -19,6 +19,7 @@ import {
 } from "../../../../../protocol/witness/summaries.ts"
 import { Authority } from "../../../../support/equipment/certificates.ts"
 import { clusterConfig, eventually, inMilliseconds, summaryOf, temporaryDirectory } from "../../fixtures.ts"
+import { proxyTo } from "../../http/servers.ts"
 
 const witnessPair = generateKeyPairSync("ed25519")
 const strangerKey = generateKeyPairSync("ed25519").privateKey
@@ -99,6 +100,20 @@ describe("a summary posted to the witness", () => {
     })
     await client.post(postSummary(1, 100))
     expect(await outcome(1)).toMatchObject({ reason: "timeout" })
+  })
+
+  it("goes through a proxy that the environment names", async () => {
+    const authority = new Authority(temporaryDirectory())
+    const server = createHttpsServer(authority.issue("witness.test"), async (_request, response) => {
+      response.end(await replies(signed({})))
+    })
+    const proxy = await proxyTo(await listenOn(server))
+    onTestFinished(() => void vi.unstubAllEnvs())
+    vi.stubEnv("https_proxy", proxy.url)
+    const { client, outcome } = clientFor("https://witness.test/w", authority.file)
+    await client.post(postSummary(1))
+    expect(await outcome(1)).toMatchObject({ kind: "witness-replied" })
+    expect(proxy.seen).toContain("CONNECT witness.test:443")
   })
 
   it("fails with connection-refused if no program listens", async () => {
