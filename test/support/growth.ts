@@ -6,9 +6,13 @@ const factor = 8
 /** Between the two, with room for garbage collection and for a logarithm. */
 export const growthMax = 26
 
+/** How long the measurement may wait for a quiet moment, in nanoseconds of CPU time. */
+const patience = 1_000_000_000
+
 /**
- * How many times longer `read` takes for an input of `length` than for an eighth of it. Counts the CPU
- * time of this thread, so other work on the machine does not matter. Takes the best of several runs, unless one is enough.
+ * How many times longer `read` takes for an input of `length` than for an eighth of it, in CPU time of this
+ * thread. Garbage collection, page faults and a busy sibling core only add to that time, often for many calls
+ * in a row. So the two lengths take turns, and the best run of each counts.
  */
 export function growthOf(
   input: (length: number) => string,
@@ -18,15 +22,14 @@ export function growthOf(
   const [small, large] = [input(length / factor), input(length)]
   read(small)
   const [readLarge, readSmall] = [() => read(large), () => read(small)]
-  // Garbage collection can only make the growth look too high, unless it falls into both short measurements.
-  const costOfLarge = costOfOne(readLarge)
-  const estimate = costOfLarge / Math.min(costOfOne(readSmall), costOfOne(readSmall))
-  return estimate < growthMax ? estimate : costOf(readLarge) / costOf(readSmall)
-}
-
-/** Nanoseconds per call: the best of several runs. */
-function costOf(work: () => unknown): number {
-  return Math.min(...Array.from({ length: 4 }, () => costOfOne(work)))
+  const from = threadTime()
+  let [costOfLarge, costOfSmall] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
+  for (let round = 1; ; round += 1) {
+    costOfLarge = Math.min(costOfLarge, costOfOne(readLarge))
+    costOfSmall = Math.min(costOfSmall, costOfOne(readSmall), costOfOne(readSmall))
+    const growth = costOfLarge / costOfSmall
+    if (growth < growthMax || (round >= 4 && threadTime() - from > patience)) return growth
+  }
 }
 
 /** The mean of enough calls to take a millisecond. */

@@ -126,3 +126,20 @@ describe("what is read grows no faster than its text, if it is", () => {
     expect(growthOf(input, 64_000, read)).toBeLessThan(growthMax)
   })
 })
+
+describe("the measurement", () => {
+  const passes = (text: string, count: number): void => {
+    for (let pass = 0; pass < count; pass += 1) Buffer.from(text).reverse()
+  }
+
+  it("finds a quadratic cost", () => {
+    const quadratic = (text: string) => passes(text, text.length / 100)
+    expect(growthOf(repeated("a"), 64_000, quadratic)).toBeGreaterThan(growthMax)
+  })
+
+  it("outlasts a disturbance of ten calls in a row", () => {
+    let disturbed = 10
+    const linear = (text: string) => passes(text, text.length === 64_000 && disturbed-- > 0 ? 1_000 : 50)
+    expect(growthOf(repeated("a"), 64_000, linear)).toBeLessThan(growthMax)
+  })
+})
