@@ -1,71 +1,111 @@
 /**
  * The cluster data that the pages show. An agent builds it from its status, and the Worker from the witness's
- * state. All times are wall-clock times in ms.
+ * state. All times are wall-clock times in ms. What is left out is not known, and is never drawn as good.
  */
 import type { LaneChange } from "../../protocol/events/display.ts"
-import type { VerdictState } from "../../protocol/verdict.ts"
+import type { Answer, Condition, Loss } from "../../protocol/losses.ts"
+import type { Outcome, VerdictState } from "../../protocol/verdict.ts"
 
 export type { Tone } from "../../protocol/events/entry.ts"
 
-export interface Overview {
+export interface Overview extends Topology {
   readonly cluster: string
   /** The source of the data: a node name, or `the witness`. */
   readonly from: string
   readonly verdict: Verdict
-  readonly services: readonly ServiceRow[]
-  readonly nodes: readonly NodeRow[]
-  /** Empty if the cluster has one site. */
-  readonly sites: readonly SiteRow[]
-  readonly tickets: readonly TicketRow[]
-  /** Undefined if the cluster has no witness. */
-  readonly witness: { readonly state: string; readonly detail: string } | undefined
   /** Services of this site are not started, stopped or moved. */
   readonly maintenance: boolean
+  /** The active silences. Only the witness has them. */
+  readonly silences?: readonly { readonly text: string; readonly until: number }[]
   readonly links: readonly LinkRow[]
   /** The link addresses of each node at this site, in link order. */
   readonly addresses: readonly { readonly node: string; readonly links: readonly string[] }[]
 }
 
+/** What the diagram draws. Its boxes are the sites, or the nodes if there is one site of two nodes. */
+export interface Topology {
+  /** In the order of the configuration, as are the nodes. At least one. */
+  readonly sites: readonly SiteRow[]
+  readonly nodes: readonly NodeRow[]
+  readonly services: readonly ServiceRow[]
+  /** Undefined if the cluster has no witness. */
+  readonly witness: WitnessRow | undefined
+  /** Between two sites, or between the nodes of a pair, in either order. */
+  readonly paths: readonly (Line & { readonly between: readonly [string, string] })[]
+  /** One for each ticket, and for the quorum of a site where that matters. */
+  readonly ballots: readonly Ballot[]
+}
+
 export interface Verdict {
-  /** Only at the witness: `unknown` without a recent verdict, `silent` if the services' site is silent. */
+  /** The state of `status --json`. Only at the witness: `unknown` without a recent verdict, and `silent`. */
   readonly kind: VerdictState | "unknown" | "silent"
+  /** Decides the first word and the look. */
+  readonly condition: Condition
+  /** Follows the first word: `Everything runs, but only on the witness's vote.` */
+  readonly sentence: string
+  /** A second line, with the cause or the consequence. */
+  readonly why?: string | undefined
+  /** The remedy for what `sentence` and `why` say. The page sets the commands in it apart. */
+  readonly fix?: string | undefined
+  /** Further problems, the most severe first. */
   readonly problems: readonly Problem[]
-  /** The effects of the next failure. */
-  readonly next: readonly string[]
-  /** Whether this site would take over the services of other sites. */
-  readonly standby?: readonly string[]
-  /** Only at the witness: incidents that are open although the verdict is healthy. */
-  readonly incidents?: readonly string[]
-  /** Only at the witness: who reported the verdict, and when. */
-  readonly source?: string | undefined
+  /** As in `status --json`. */
+  readonly nextFailure: Outcome
+  /** "Would the next failure be survived?" for `A node`, `The witness`, `This site`. Empty if unknown. */
+  readonly answers: readonly { readonly about: string; readonly answer: Answer }[]
+  /** When the least tested service last ran on its successor. */
+  readonly rehearsal?: number | "never" | undefined
+  /** Small print that is no problem: who reported the verdict and when, or incidents that outlast it. */
+  readonly notes: readonly string[]
 }
 
 export interface Problem {
   readonly text: string
   /** A command or other remedy. */
   readonly fix: string | undefined
+  /** `outage`: a service does not run. `threat`: the next failure would stop one. The default is `fault`. */
+  readonly severity?: "outage" | "fault" | "threat" | "limit" | "doubt"
 }
 
-export interface ServiceRow {
+export type IfLost = Pick<Loss, "answer" | "text">
+
+export interface Line {
+  /** `deciding`: the witness's vote is in use. `impaired`: up, but not on all links or in both directions. */
+  readonly state: "up" | "deciding" | "impaired" | "cut" | "unknown"
+  /** A few words on the line: `Replied 8 s ago`. */
+  readonly label: string
+  /** Small print above and below the label of a path. */
+  readonly above?: string | undefined
+  readonly below?: string | undefined
+}
+
+export interface WitnessRow {
+  readonly state: "rests" | "votes" | "unreachable" | "unknown"
+  /** Follows the word "Witness": `ready to decide`, `votes for north`, `hears nobody`. */
+  readonly title: string
+  readonly detail: string
+  readonly ifLost?: IfLost | undefined
+}
+
+export interface SiteRow {
   readonly name: string
-  readonly state: string
-  readonly owner: string | undefined
-  readonly ticket: string
-  /** The node that would take over; undefined if there is none or it is unknown. */
-  readonly next: string | undefined
-  readonly remarks: readonly string[]
-  /** For a service with replicas: the role of each node. */
-  readonly replicas: readonly { readonly node: string; readonly role: string; readonly inSync: boolean }[]
-  /** Nodes of this site to which an operator can move the service. */
-  readonly targets: readonly { readonly id: number; readonly name: string }[]
-  readonly maintenance: boolean
+  /**
+   * `active`: it holds a ticket, or is the only site. `ready` and `not-ready`: to take over. `up`: it is
+   * heard, and no more is known. A `silent` site is drawn as last heard.
+   */
+  readonly state: "active" | "ready" | "not-ready" | "up" | "no-quorum" | "silent" | "never-heard" | "unknown"
+  readonly heardAt: number | undefined
+  readonly remarks?: readonly string[]
+  readonly toWitness?: Line | undefined
+  readonly ifLost?: IfLost | undefined
 }
 
 export interface NodeRow {
   readonly id: number
   readonly name: string
   readonly site: string
-  readonly state: string
+  /** `joining`: it is heard, but is not a member. */
+  readonly state: "up" | "joining" | "down" | "unknown"
   readonly standby: boolean
   /** When it was last seen; undefined if never, or if it is the local node. */
   readonly heardAt: number | undefined
@@ -73,21 +113,81 @@ export interface NodeRow {
   readonly needsConfirmation: boolean
   /** Whether the page's agent can set it to standby. */
   readonly isHere: boolean
+  /** The page's agent runs on it. */
+  readonly isSelf?: boolean
+  /** A few words in its box: `has the vote`. */
+  readonly remark?: string | undefined
+  /** Drawn only in a pair. */
+  readonly toWitness?: Line | undefined
+  readonly ifLost?: IfLost | undefined
 }
 
-export interface SiteRow {
+/** The votes for a ticket or for a quorum, also that of a Corosync cluster. */
+export interface Ballot {
+  /** `north holds ticket main with 2 of 3 votes` */
+  readonly title: string
+  readonly votes: readonly Vote[]
+  /** Set if an operator can move this ticket to one of these sites. */
+  readonly move?: { readonly ticket: string; readonly targets: readonly string[] } | undefined
+}
+
+export interface Vote {
+  /** A site, a node, or `witness`. */
+  readonly voter: string
+  /** The site whose colour the vote has. Undefined for the witness. */
+  readonly site: string | undefined
+  readonly state: "given" | "deciding" | "rests" | "missing" | "unknown"
+  /** Follows the voter's name: `silent`, `rests`. */
+  readonly word?: string | undefined
+}
+
+export interface ServiceRow {
   readonly name: string
+  /** `running`, `starting`, `stopping`, `stopped` (on purpose), `down`, `blocked`, `failed` or `unknown`. */
   readonly state: string
-  readonly heardAt: number | undefined
-  readonly remarks?: readonly string[]
+  /** Where it runs. If the state is `unknown`: where it last ran. Of another site, only `site` is known. */
+  readonly owner: string | undefined
+  readonly site?: string | undefined
+  /** If the state is `unknown`: the time of the last report. */
+  readonly heardAt?: number | undefined
+  /** Its virtual IPs. */
+  readonly addresses?: readonly string[]
+  /** The kinds of its other resources. */
+  readonly resources?: readonly string[]
+  /** Who would take over: after the loss of its node, then after that of its site. */
+  readonly successors?: readonly Successor[]
+  readonly remarks: readonly string[]
+  readonly replicas: readonly ReplicaRow[]
+  /** Set for a clone, which has no owner. */
+  readonly instances?: readonly { readonly node: string; readonly runs: boolean }[]
+  /** Left out if this site cannot operate the service, for example because another site has its ticket. */
+  readonly controls?: {
+    /** Nodes of this site to which an operator can move the service. */
+    readonly targets: readonly { readonly id: number; readonly name: string }[]
+    /** An operator has stopped it. */
+    readonly isStopped: boolean
+    /** It is in maintenance by itself, and not just with its site. */
+    readonly maintenance: boolean
+  }
+  readonly maintenance: boolean
 }
 
-export interface TicketRow {
-  readonly name: string
-  readonly holder: string | undefined
-  readonly epoch: number
-  /** Sites that an operator can move the ticket to. */
-  readonly targets: readonly string[]
+export interface Successor {
+  /** The node, if it is known, gets the dashed chip. Otherwise the site does, unless there is neither. */
+  readonly node?: string | undefined
+  readonly site?: string | undefined
+  readonly answer: Answer
+  /** For the table: `n2 in ≤ 1.1 s`, `not south`. */
+  readonly text: string
+}
+
+export interface ReplicaRow {
+  readonly node: string
+  /** As in the status: `primary`, `opening`, `following`, `waiting` or `away`. */
+  readonly role: string
+  readonly inSync: boolean
+  /** How far it is behind the primary: `12 MiB`. */
+  readonly behind?: string | undefined
 }
 
 /** One direction of one link. */

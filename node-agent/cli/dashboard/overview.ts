@@ -2,7 +2,7 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { formatLink, linksOf } from "../../../protocol/configuration/spare-links.ts"
-import type { LinkRow, NodeRow, Overview, ServiceRow, TicketRow } from "../../../worker/dashboard/overview.ts"
+import type { Ballot, LinkRow, NodeRow, Overview, ServiceRow } from "../../../worker/dashboard/overview.ts"
 import { addressWords } from "../../../worker/dashboard/words.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
@@ -23,22 +23,29 @@ export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: num
     verdict: {
       kind: verdict.state,
       problems: [...verdict.not_running, ...verdict.faults, ...verdict.threats, ...verdict.site_loss],
-      next: [verdict.next_failure.text, ...verdict.next_failure.details],
-      standby: verdict.standby_site,
+      ...{ condition: verdict.kind === "healthy" ? "healthy" : "degraded", sentence: "", answers: [] },
+      nextFailure: verdict.next_failure.outcome,
+      notes: [
+        `Next failure: ${verdict.next_failure.text}`,
+        ...verdict.next_failure.details,
+        ...verdict.standby_site,
+      ],
     },
     services: status.services.map((service) => serviceRow(service, answer, config)),
     nodes: nodeRows(status, now),
-    sites:
-      status.sites.length < 2
-        ? []
-        : status.sites.map(({ name, state, heard_ms }) => ({ name, state, heardAt: before(now, heard_ms) })),
-    tickets: status.rights.mandates.map((mandate) =>
+    sites: status.sites.map(({ name, state, heard_ms }) => ({
+      name,
+      state: state === "silent" ? state : "up",
+      heardAt: before(now, heard_ms),
+    })),
+    paths: [],
+    ballots: status.rights.mandates.map((mandate) =>
       ticketRow(lost.includes(mandate) ? { ...mandate, holder: undefined } : mandate, config),
     ),
     witness:
       witness.state === "none"
         ? undefined
-        : { state: witness.state, detail: witness.reason ?? answer.witness_location ?? "" },
+        : { state: "unknown", title: witness.state, detail: witness.reason ?? answer.witness_location ?? "" },
     maintenance: status.maintenance,
     links: linkRows(status),
     addresses: config.nodes
@@ -53,13 +60,12 @@ function before(now: number, ago: number | undefined): number | undefined {
 
 function serviceRow(
   service: NodeStatus["services"][number],
-  { status: { peers, node, outlook = [] }, virtual_ips }: StatusAnswer,
+  { status: { peers, node }, virtual_ips }: StatusAnswer,
   config: ClusterConfig,
 ): ServiceRow {
-  const { name, state, owner, ticket, failures, preferred, maintenance, replicas = [] } = service
+  const { name, state, owner, failures, preferred, maintenance, replicas = [] } = service
   const reason = shownReason(service)
   const isElsewhere = state === "stopped" && service.expected === false && service.active_site !== undefined
-  const outlookHere = outlook.find((each) => each.service === name)
   const able = config.services.find((each) => each.name === name)?.nodes ?? []
   const here = [
     { id: node.id, name: node.name, canRun: !node.standby },
@@ -68,9 +74,8 @@ function serviceRow(
       .map((peer) => ({ id: peer.id, name: peer.name, canRun: peer.state === "alive" && !peer.standby })),
   ]
   return {
-    ...{ name, owner, ticket, maintenance },
+    ...{ name, owner, maintenance },
     state: isElsewhere ? "elsewhere" : state,
-    next: outlookHere?.next_node ?? (outlookHere?.next_site && `site ${outlookHere.next_site}`),
     remarks: [
       ...(service.active_site === undefined ? [] : [`active at site ${service.active_site}`]),
       ...addressWords(virtual_ips, name),
@@ -87,11 +92,15 @@ function serviceRow(
       role: replica.role,
       inSync: replica.in_sync,
     })),
-    targets: here
-      .filter(
-        ({ id, name: target, canRun }) => canRun && target !== owner && able.some((each) => each === id),
-      )
-      .map(({ id, name: target }) => ({ id, name: target })),
+    controls: {
+      maintenance,
+      isStopped: owner === undefined,
+      targets: here
+        .filter(
+          ({ id, name: target, canRun }) => canRun && target !== owner && able.some((each) => each === id),
+        )
+        .map(({ id, name: target }) => ({ id, name: target })),
+    },
   }
 }
 
@@ -99,13 +108,14 @@ function serviceRow(
 function nodeRows({ node, membership, peers, services }: NodeStatus, now: number): readonly NodeRow[] {
   const own: NodeRow = {
     ...{ id: node.id, name: node.name, site: node.site, standby: node.standby, isHere: true },
-    state: membership === "operational" ? "alive" : membership,
+    state: membership === "operational" ? "up" : "joining",
     heardAt: undefined,
     needsConfirmation: false,
   }
   const others = peers.map(
     ({ id, name, site, state, standby, heard_ms }): NodeRow => ({
-      ...{ id, name, site, state, standby, isHere: site === node.site },
+      ...{ id, name, site, standby, isHere: site === node.site },
+      state: state === "alive" ? "up" : state === "init" ? "joining" : state,
       heardAt: before(now, heard_ms),
       needsConfirmation: state !== "alive" && services.some((service) => waitsFor(service, name)),
     }),
@@ -118,11 +128,15 @@ function waitsFor({ reason_code, reason_nodes = [] }: NodeStatus["services"][num
 }
 
 function ticketRow(
-  { ticket, held, holder, epoch }: NodeStatus["rights"]["mandates"][number],
+  { ticket, held, holder }: NodeStatus["rights"]["mandates"][number],
   { tickets }: ClusterConfig,
-): TicketRow {
+): Ballot {
   const sites = tickets.find(({ name }) => name === ticket)?.sites ?? []
-  return { name: ticket, holder, epoch, targets: held ? sites.filter((site) => site !== holder) : [] }
+  return {
+    title: `${holder ?? "no site"} holds ticket ${ticket}`,
+    votes: [],
+    move: { ticket, targets: held ? sites.filter((site) => site !== holder) : [] },
+  }
 }
 
 /** The inbound direction is measured here; the outbound direction is reported by the peer. */

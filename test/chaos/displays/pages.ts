@@ -77,7 +77,7 @@ export async function readWitness(layout: ClusterLayout): Promise<Reading | unde
 }
 
 function readOverview(display: string, page: string): Reading {
-  const box = /<section[^>]*aria-label="Verdict">(.*?)<\/section>/s.exec(page)?.[1]
+  const box = /<section[^>]*aria-label="Verdict"[^>]*>(.*?)<\/section>/s.exec(page)?.[1]
   if (box === undefined) throw new Unreadable(display, page)
   const words = box
     .replace(/<[^>]*>/g, " ")
@@ -87,6 +87,6 @@ function readOverview(display: string, page: string): Reading {
     display,
     words,
     isHealthy: /^\W*Healthy/.test(words),
-    saysSurvived: /Next failure: survived/.test(words),
+    saysSurvived: page.includes('data-next-failure="survived"'),
   }
 }

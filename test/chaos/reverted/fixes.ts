@@ -103,8 +103,8 @@ export const fixes: readonly Fix[] = [
     patches: [
       patch(
         "node-agent/cli/dashboard/overview.ts",
-        "next: [verdict.next_failure.text,",
-        'next: [verdict.threats.length > 0 ? "survived" : verdict.next_failure.text,',
+        "nextFailure: verdict.next_failure.outcome,",
+        'nextFailure: verdict.threats.length > 0 ? "survived" : verdict.next_failure.outcome,',
       ),
     ],
     course: {

@@ -153,7 +153,7 @@ test.each(cases)("$title: $state, next failure $outcome", (each) => {
   const page = toHtml(overview(overviewOf(answer, world.config, 0), { now: 0, canOperate: false }))
   expect(page).toContain(`class="verdict ${tone}"`)
   expect(page).toContain(title)
-  expect(page).toContain(`Next failure: </strong>${shownOutcomes[outcome]}`)
+  expect(page).toContain(`Next failure: ${shownOutcomes[outcome]}`)
   for (const text of says) for (const display of [lines.join("\n"), page]) expect(display).toContain(text)
 
   const findings = findingsIn(answer)

@@ -81,7 +81,7 @@ it("does not know the nodes and services of a silent site", async () => {
   const { verdict, services, nodes } = await shown(cluster)
   expect(verdict.kind).toBe("silent")
   expect(services).toMatchObject([{ state: "unknown", owner: undefined }])
-  expect(nodes.filter(({ state }) => state === "alive").map(({ id }) => id)).toEqual([11])
+  expect(nodes.filter(({ state }) => state === "up").map(({ id }) => id)).toEqual([11])
 })
 
 it("notices missing keepalives after it has slept", async () => {

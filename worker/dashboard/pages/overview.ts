@@ -1,6 +1,6 @@
 /** The first page: is everything running, what is wrong, and would the cluster survive the next failure? */
 import { type Element, h } from "../element.ts"
-import type { NodeRow, Overview, ServiceRow, SiteRow, TicketRow, Verdict } from "../overview.ts"
+import type { Ballot, NodeRow, Overview, ServiceRow, SiteRow, Verdict } from "../overview.ts"
 import { agoText } from "../words.ts"
 import { type Action, badge, button, facts, section, stateBadge } from "./parts.ts"
 
@@ -11,7 +11,7 @@ export interface OverviewOptions {
 }
 
 export function overview(data: Overview, options: OverviewOptions): Element {
-  const { services, nodes, sites, tickets } = data
+  const { services, nodes, sites, ballots: tickets } = data
   return h(
     "div",
     null,
@@ -22,7 +22,7 @@ export function overview(data: Overview, options: OverviewOptions): Element {
         ? h(
             "p",
             null,
-            data.verdict.kind === "unknown" && data.verdict.source === undefined
+            data.verdict.kind === "unknown"
               ? "No services have been reported."
               : "The cluster has no services.",
           )
@@ -53,11 +53,16 @@ const verdictWords: Readonly<Record<Verdict["kind"], string>> = {
   silent: "Not reporting: services may be down",
 }
 
-function verdictBox({ kind, problems, next, standby = [], incidents = [], source }: Verdict): Element {
+function verdictBox({ kind, problems, notes, nextFailure }: Verdict): Element {
   const tone = kind === "healthy" ? "good" : kind === "degraded" || kind === "unknown" ? "between" : "bad"
   return h(
     "section",
-    { class: `verdict ${tone}`, "aria-label": "Verdict" },
+    {
+      class: `verdict ${tone}`,
+      "data-verdict": kind,
+      "data-next-failure": nextFailure,
+      "aria-label": "Verdict",
+    },
     h("p", { class: "headline", role: "status" }, badge(verdictWords[kind], tone)),
     problems.length === 0
       ? undefined
@@ -68,12 +73,7 @@ function verdictBox({ kind, problems, next, standby = [], incidents = [], source
             h("li", null, text, fix === undefined ? undefined : h("span", { class: "fix" }, fix)),
           ),
         ),
-    standby.length === 0 ? undefined : h("p", null, h("strong", null, "Standby site: "), standby.join("; ")),
-    next.length === 0 ? undefined : h("p", null, h("strong", null, "Next failure: "), next.join("; ")),
-    source === undefined ? undefined : h("p", null, h("strong", null, "Source: "), source),
-    incidents.length === 0
-      ? undefined
-      : h("p", null, h("strong", null, "Open incidents, not part of this verdict: "), incidents.join("; ")),
+    ...notes.map((note) => h("p", null, note)),
   )
 }
 
@@ -81,7 +81,7 @@ function verdictBox({ kind, problems, next, standby = [], incidents = [], source
 const command = (body: object): Action["request"] => ({ method: "POST", path: "commands", body })
 
 function serviceCard(service: ServiceRow, { canOperate }: OverviewOptions): Element {
-  const { name, state, owner, ticket, next, remarks, replicas } = service
+  const { name, state, owner, remarks, replicas } = service
   return h(
     "li",
     { key: name },
@@ -89,8 +89,6 @@ function serviceCard(service: ServiceRow, { canOperate }: OverviewOptions): Elem
     stateBadge(state),
     facts([
       ["on", owner],
-      ["next", next],
-      ["ticket", ticket],
       [
         "replicas",
         replicas
@@ -103,7 +101,8 @@ function serviceCard(service: ServiceRow, { canOperate }: OverviewOptions): Elem
   )
 }
 
-function serviceActions({ name, state, owner, targets, maintenance }: ServiceRow): readonly Action[] {
+function serviceActions({ name, state, owner, controls, maintenance }: ServiceRow): readonly Action[] {
+  const targets = controls?.targets ?? []
   const isUp = owner !== undefined || state === "running"
   return [
     isUp
@@ -183,7 +182,8 @@ function siteCard({ name, state, heardAt, remarks = [] }: SiteRow, { now }: Over
   )
 }
 
-function ticketCard({ name, holder, epoch, targets }: TicketRow, { canOperate }: OverviewOptions): Element {
+function ticketCard({ title, move }: Ballot, { canOperate }: OverviewOptions): Element {
+  const { ticket: name = title, targets = [] } = move ?? {}
   const moves = targets.map(
     (site): Action => ({
       label: `Move to ${site}`,
@@ -195,9 +195,7 @@ function ticketCard({ name, holder, epoch, targets }: TicketRow, { canOperate }:
   return h(
     "li",
     { key: name },
-    h("h3", null, name),
-    holder === undefined ? badge("held by no site", "bad") : badge(`held by ${holder}`, "good"),
-    facts([["epoch", String(epoch)]]),
+    h("h3", null, title),
     canOperate && moves.length > 0 ? h("p", { class: "actions" }, ...moves.map(button)) : undefined,
   )
 }

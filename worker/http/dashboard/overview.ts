@@ -63,13 +63,16 @@ export function heardAt({ sites }: Described): number | undefined {
 }
 
 function siteRow({ site, state, last_heard_at_ms, assumed }: Described["sites"][number]): SiteRow {
+  const shown = state === "silent" || state === "never-heard" ? state : "up"
   return assumed === true
     ? { name: site, state: "unknown", heardAt: undefined }
-    : { name: site, state, heardAt: last_heard_at_ms }
+    : { name: site, state: shown, heardAt: last_heard_at_ms }
 }
 
 /** Whether the site's last report still describes the present. */
-const isReporting = ({ state }: SiteRow): boolean => state === "heard" || state === "late"
+const isReporting = ({ state }: SiteRow): boolean => state === "up"
+
+const nodeStates: Readonly<Record<string, NodeRow["state"]>> = { alive: "up", init: "joining", down: "down" }
 
 export function overviewOf(described: Described): Overview {
   const { cluster, configuration, leases, nodes } = described
@@ -82,7 +85,7 @@ export function overviewOf(described: Described): Overview {
     ({ state, severity }) => (state === "open" || state === "acknowledged") && severity !== "info",
   )
   const services = described.services.map(({ name, state, owner, site }): ServiceRow => {
-    const row = { name, ticket: "", next: undefined, replicas: [], targets: [], maintenance: false }
+    const row = { name, replicas: [], maintenance: false }
     const on = owner === undefined ? undefined : nameOf(owner)
     const source = site ?? nodes.find(({ node }) => node === owner)?.site
     if (source === undefined ? reporting.length === 0 : !reporting.includes(source)) {
@@ -108,18 +111,19 @@ export function overviewOf(described: Described): Overview {
     nodes: nodes.map(
       ({ node, site, state, last_heard_at_ms }): NodeRow => ({
         ...{ id: node, name: nameOf(node), site, heardAt: last_heard_at_ms },
-        state: reporting.includes(site) ? state : "unknown",
+        state: (reporting.includes(site) && nodeStates[state]) || "unknown",
         ...{ standby: false, needsConfirmation: false, isHere: false },
       }),
     ),
     sites: described.sites.map((site) => ({ ...siteRow(site), remarks: siteRemarks(site) })),
     // Tickets are not shown for a single site, because no other site competes for them.
-    tickets: leases.flatMap(({ name, epoch, holder }) =>
+    ballots: leases.flatMap(({ name, holder }) =>
       sites.length > 1 && name.startsWith("mandate:")
-        ? [{ name: name.slice("mandate:".length), epoch, holder: holder?.site, targets: [] }]
+        ? [{ title: `${holder?.site ?? "no site"} holds ticket ${name.slice("mandate:".length)}`, votes: [] }]
         : [],
     ),
-    witness: { state: "ok", detail: "" },
+    witness: { state: "unknown", title: "", detail: "" },
+    paths: [],
     maintenance: false,
     links: [],
     addresses: [],
@@ -147,6 +151,11 @@ function siteRemarks({ verdict }: Described["sites"][number]): readonly string[]
   return [`${verdict.state}, ${sourceOf(verdict)}`, ...verdict.standby_site]
 }
 
+const conditionOf: Readonly<Record<Verdict["kind"], Verdict["condition"]>> = {
+  ...{ healthy: "healthy", degraded: "degraded", "service-down": "down", "no-rights": "no-quorum" },
+  ...{ hangs: "no-contact", unknown: "unknown", silent: "no-contact" },
+}
+
 type Observed = Pick<Overview, "sites" | "services"> & { readonly open: Incidents }
 
 /** The nodes' verdict. The witness's own observations count where it has none, or a site is not reporting. */
@@ -172,9 +181,15 @@ function verdictOf(described: Described, observed: Observed): Verdict {
       ...problems.map(({ text, fix }) => ({ text, fix })),
       ...reasons.map((text) => ({ text, fix: undefined })),
     ],
-    incidents,
-    next: verdict === undefined ? ["unknown"] : [verdict.next_failure.text, ...verdict.next_failure.details],
-    source: verdict && sourceOf(verdict),
+    condition: conditionOf[kind],
+    sentence: "",
+    nextFailure: verdict?.next_failure.outcome ?? "unknown",
+    answers: [],
+    notes: [
+      `Next failure: ${verdict === undefined ? "unknown" : [verdict.next_failure.text, ...verdict.next_failure.details].join("; ")}`,
+      ...[(verdict && sourceOf(verdict)) ?? []].flat(),
+      ...incidents.map((text) => `Open incident, not part of this verdict: ${text}`),
+    ],
   }
 }
 
