@@ -1,26 +1,21 @@
 /** The complete HTML document around a page. The browser's script keeps the page up to date. */
 import { type Child, h } from "./element.ts"
+import { brand, type Frame, header, tabTitle } from "./header.ts"
 import { inScript, toHtml } from "./html.ts"
+import { spriteHtml } from "./icons.ts"
 import { draw } from "./pages/index.ts"
 import type { View } from "./view.ts"
 
-export interface DocumentOptions {
-  readonly title: string
-  readonly cluster: string
-  /** The pages and their labels. */
-  readonly navigation: readonly { readonly href: string; readonly label: string; readonly isHere: boolean }[]
+export interface DocumentOptions extends Frame {
   /** URL path of the script and the stylesheet, with a trailing slash. */
   readonly assets: string
   readonly view: View
 }
 
-export function viewDocument({ title, cluster, navigation, assets, view }: DocumentOptions): string {
-  const links = navigation.map(({ href, label, isHere }) =>
-    h("a", { href, "aria-current": isHere ? "page" : undefined }, label),
-  )
+export function viewDocument({ assets, view, ...frame }: DocumentOptions): string {
   const body = [
     h("a", { class: "skip", href: "#page" }, "Skip to content"),
-    h("header", null, h("h1", null, cluster), h("nav", { "aria-label": "Pages" }, ...links)),
+    h("header", { id: "top" }, header(frame, view, view.now)),
     h("p", { id: "age", class: "age", role: "status" }),
     view.live.kind === "still"
       ? undefined
@@ -29,14 +24,18 @@ export function viewDocument({ title, cluster, navigation, assets, view }: Docum
     h("dialog", { id: "question", "aria-labelledby": "question-text" }),
     h("p", { id: "answer", role: "status" }),
   ]
-  const state = `<script id="state" type="application/json">${inScript(view)}</script>`
+  const state = `<script id="state" type="application/json">${inScript({ ...view, frame })}</script>`
   const script = h("script", { type: "module", src: `${assets}browser.js` })
-  return wholeDocument(`${title} \u2013 ${cluster}`, assets, [...body, script].map(toHtml).join("") + state)
+  return wholeDocument(tabTitle(frame, view), assets, [...body, script].map(toHtml).join("") + state)
 }
 
 /** A page without data, for example to sign in. */
 export function plainDocument(title: string, assets: string, ...content: readonly Child[]): string {
-  return wholeDocument(title, assets, toHtml(h("main", null, h("h1", null, title), ...content)))
+  const body = [
+    h("header", null, h("div", { class: "top" }, brand())),
+    h("main", null, h("div", null, h("div", { class: "panel alone" }, h("h1", null, title), ...content))),
+  ]
+  return wholeDocument(`${title} \u2013 Quorumbeat`, assets, body.map(toHtml).join(""))
 }
 
 function wholeDocument(title: string, assets: string, body: string): string {
@@ -47,7 +46,7 @@ function wholeDocument(title: string, assets: string, body: string): string {
     h("title", null, title),
     h("link", { rel: "stylesheet", href: `${assets}style.css` }),
   ]
-  return `<!doctype html><html lang="en"><head>${head.map(toHtml).join("")}</head><body>${body}</body></html>\n`
+  return `<!doctype html><html lang="en"><head>${head.map(toHtml).join("")}</head><body>${spriteHtml()}${body}</body></html>\n`
 }
 
 /** Restricts the pages to the browser features that they need, and to their own origin. */

@@ -11,6 +11,10 @@ export interface View {
   /** At this age the page marks its values as stale and turns grey. Undefined if they never go stale. */
   readonly staleAfter: number | undefined
   readonly live: Live
+  /** The cluster's state in a word or two, such as `At risk`. The tab's title starts with it. */
+  readonly state?: string | undefined
+  /** Shown in the navigation, on the pages that know it. */
+  readonly openIncidents?: number | undefined
 }
 
 /** How the page stays up to date. Paths are relative to the page. */

@@ -1,8 +1,4 @@
-/** Formats times and other small values for the pages. */
-
-export function timeText(at: number): string {
-  return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`
-}
+/** Formats durations and other small values for the pages. */
 
 /** `4 s ago`, in the largest unit that gives a value of at least 2. */
 export function agoText(at: number, now: number): string {

@@ -83,8 +83,11 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
     app.get(`/${shown.href.replace("./", "")}`, async ({ req }) => {
       const view = await views.view(shown.name, new URL(req.url).searchParams)
       const navigation = pages.map(({ href, label, name }) => ({ href, label, isHere: name === shown.name }))
-      const { cluster } = views
-      return html(200, viewDocument({ title: shown.label, cluster, navigation, assets: "assets/", view }))
+      const { cluster, node: seenBy } = views
+      return html(
+        200,
+        viewDocument({ title: shown.label, cluster, seenBy, navigation, assets: "assets/", view }),
+      )
     })
 
   app.on(["POST", "DELETE"], "*", async ({ req, get }) => {

@@ -22,6 +22,8 @@ export class Views {
   #config: ClusterConfig | undefined
   /** The name of the cluster, as of the last view. */
   cluster = ""
+  /** The name of this node, once a view has shown its status. */
+  node: string | undefined
 
   constructor(runtimeDirectory: string, now: () => WallTime) {
     this.#runtimeDirectory = runtimeDirectory
@@ -50,6 +52,7 @@ export class Views {
     const config = this.#config ?? (await this.#configuration())
     const now = this.#now()
     const overview = overviewOf(answer, config, now)
+    this.node = overview.from
     return {
       page: { kind: name, picture: overview, canOperate: true },
       ...{ now, age: answer.age_ms, staleAfter },

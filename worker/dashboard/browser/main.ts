@@ -3,8 +3,10 @@
  * forms describe their requests in `data-` attributes.
  */
 import { printable } from "../../../protocol/printable.ts"
+import { type Frame, header, tabTitle } from "../header.ts"
 import { type Choices, draw } from "../pages/index.ts"
 import { Polling } from "../polling.ts"
+import { showTimesIn } from "../time.ts"
 import type { Answered, View } from "../view.ts"
 import { drawInto } from "./draw.ts"
 
@@ -13,16 +15,22 @@ const main = document.querySelector("main")
 
 if (state !== null && state !== undefined && main !== null) start(JSON.parse(state), main)
 
-function start(first: View, main: HTMLElement): void {
+function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTMLElement): void {
   document.documentElement.classList.add("scripted")
-  let view = first
+  showTimesIn("local")
+  const top = document.querySelector<HTMLElement>("#top")
+  let view: View = first
   let receivedAt = performance.now()
   let choices: Choices = {}
   const polling = new Polling(first.live, performance.now())
 
   const age = (): number => performance.now() - receivedAt
   const show = (): void => drawInto(main, draw(view.page, view.now + age(), choices))
-  const checkAge = (): void => showAge(view.age + age(), polling.staleAfter(view.staleAfter))
+  const checkAge = (): void => {
+    showAge(view.age + age(), polling.staleAfter(view.staleAfter))
+    if (top !== null) drawInto(top, header(frame, view, view.now + age()))
+    document.title = tabTitle(frame, view)
+  }
   const update = (next: View): void => {
     view = next
     receivedAt = performance.now()

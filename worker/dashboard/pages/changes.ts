@@ -1,6 +1,6 @@
 /** Who changed what, newest first. */
 import { type Element, h } from "../element.ts"
-import { timeText } from "../words.ts"
+import { timeText } from "../time.ts"
 import { section, table } from "./parts.ts"
 
 export interface ChangeRow {

@@ -1,7 +1,7 @@
 /** Notifications with their attempts. */
 import { type Element, h } from "../element.ts"
 import type { Tone } from "../overview.ts"
-import { timeText } from "../words.ts"
+import { timeText } from "../time.ts"
 import { badge, button, section, table } from "./parts.ts"
 
 /** In the format of the witness API. */

@@ -1,7 +1,8 @@
 /** Incidents, with who acknowledged them and who was notified. */
 import { type Element, h } from "../element.ts"
 import type { Tone } from "../overview.ts"
-import { agoText, timeText } from "../words.ts"
+import { timeText } from "../time.ts"
+import { agoText } from "../words.ts"
 import { badge, button, facts, section } from "./parts.ts"
 
 /** In the format of the witness API. */

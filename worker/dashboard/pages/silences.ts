@@ -1,6 +1,6 @@
 /** The pages for silences and alert rules. */
 import { type Element, h } from "../element.ts"
-import { timeText } from "../words.ts"
+import { timeText } from "../time.ts"
 import { button, facts, section } from "./parts.ts"
 
 /** In the format of the witness API. */

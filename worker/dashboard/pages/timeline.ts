@@ -2,7 +2,7 @@
 import { type Element, h } from "../element.ts"
 import { type Lane, lanesOf, stateAt } from "../lanes.ts"
 import type { TimelineEntry } from "../overview.ts"
-import { timeText } from "../words.ts"
+import { timeText } from "../time.ts"
 import { badge, section, table } from "./parts.ts"
 
 export interface TimelineData {

@@ -113,7 +113,16 @@ export function createDashboard(authorize: Authorize) {
     if (known === undefined || view === undefined) return page(404, "No such page")
     const navigation = pages.map(({ name, ...link }) => ({ ...link, isHere: isSame(name, known.name) }))
     const cluster = context.req.param("cluster")
-    const document = viewDocument({ title: known.label, cluster, navigation, assets, view })
+    const document = viewDocument({
+      title: known.label,
+      cluster,
+      navigation,
+      assets,
+      view,
+      seenBy: "the witness",
+      home: "/dashboard/",
+      signOut: "/dashboard/sign-out",
+    })
     return html(200, document)
   })
 
