@@ -32,9 +32,7 @@ describe("the dashboard of the witness", () => {
     const cluster = await TestCluster.create()
     const answer = await signIn(cluster.name, operatorCredential)
     expect(answer.status).toBe(303)
-    expect(answer.headers.get("set-cookie")).toMatch(
-      /; Path=\/dashboard; .*HttpOnly; SameSite=Strict; Secure$/,
-    )
+    expect(answer.headers.get("set-cookie")).toMatch(/; Path=\/dashboard; .*HttpOnly; SameSite=Lax; Secure$/)
     expect(answer.headers.get("set-cookie")).not.toContain(operatorCredential)
     const cookie = cookieOf(answer)
     const page = await browse(`/dashboard/${cluster.name}/`, { headers: { cookie } })

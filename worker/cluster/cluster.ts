@@ -4,10 +4,8 @@
  *
  * The clock is read for alerts, deliveries and daily counters only. It never expires a lease (SPEC W3).
  *
- * One more instance, named `registryName`, has no cluster. It lists all clusters for the cron trigger. A
- * separate class would need a second migration and binding in every deployment, for one table of names.
+ * One more instance, named `registryName`, has no cluster. Its methods are in `registry-object.ts`.
  */
-import { DurableObject } from "cloudflare:workers"
 import { assert } from "../../protocol/assert.ts"
 import { err } from "../../protocol/result.ts"
 import type { WallTime } from "../../protocol/units.ts"
@@ -22,25 +20,22 @@ import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
-import type { KnownPlace, Place } from "../common/place.ts"
 import { planOf } from "../common/plan.ts"
-import { Tables } from "../storage/schema.ts"
-import { CountedSql } from "../storage/sql.ts"
 import { type Access, AccessCopy, type NodeKey } from "./access.ts"
 import { type Shortage, shortageEvents } from "./account.ts"
-import { AccountStore } from "./account-store.ts"
 import { type AdminAnswer, administer } from "./administration.ts"
 import { Alarm, alarmLost, overdueMs } from "./alarm.ts"
 import { Changes } from "./changes.ts"
 import { keepingDocument, refuseConfiguration } from "./configuring.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
+import type { SessionId } from "./dashboard/sessions.ts"
 import { type DocumentAnswer, readDocument, type VerifiedDocument } from "./documents.ts"
 import type { Handover } from "./handover.ts"
-import { type Invitation, type InvitationAnswer, type InvitationCommand, Invitations } from "./invitations.ts"
+import type { Invitation } from "./invitations.ts"
 import { type Meter, metered } from "./meter.ts"
 import { type Detail, describeCluster, readHistory } from "./overview.ts"
 import { expire, mayMeetRivals, type Outcome, receive } from "./record.ts"
-import { type Directory, type Listed, type Move, type OverdueCluster, Registry } from "./registry.ts"
+import { RegistryObject } from "./registry-object.ts"
 import { ReplyKeys } from "./reply-keys.ts"
 import { ClusterStore, type KnownCluster } from "./store.ts"
 import { deadManAt, forOtherWork, heardBefore, isDeadMan, withTimes } from "./watch/dead-man.ts"
@@ -76,36 +71,28 @@ interface PendingPost {
   outcomes: readonly Outcome[] | undefined
 }
 
-export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
-  readonly #tables: Tables
+export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> {
   readonly #store: ClusterStore
   readonly #alerts: AlertService
   readonly #credentials: Credentials
   readonly #changes: Changes
   readonly #replyKeys: ReplyKeys
   readonly #alarm: Alarm
-  readonly #registry: Registry
-  readonly #account: AccountStore
-  readonly #invitations: Invitations
   readonly #accessCopy: AccessCopy
   /** Posts that claim a quorum lease and wait for rival claims. */
   #rivals: readonly PendingPost[] = []
 
   constructor(ctx: DurableObjectState, env: Environment<ClusterWitness>) {
     super(ctx, env)
-    const sql = new CountedSql(ctx.storage.sql)
+    const { sql } = this
     const cluster = (): string => this.#store.known?.cluster ?? ""
     const dueAt = (armed?: WallTime): WallTime | undefined => this.#dueAt(armed)
-    this.#tables = new Tables(sql)
-    this.#registry = new Registry(ctx.storage, this.#tables, sql)
-    this.#account = new AccountStore(this.#tables, sql, () => planOf(env))
-    this.#invitations = new Invitations(this.#tables, sql)
     this.#credentials = new Credentials(sql)
     this.#changes = new Changes(sql)
     this.#store = new ClusterStore({
       storage: ctx.storage,
       sql,
-      tables: this.#tables,
+      tables: this.tables,
       hasQuota: () => planOf(env) === "free",
       takeEvents: (events, evidence, now) => this.#alerts.incidents.take(events, evidence, now),
       isNews: (evidence) => this.#alerts.incidents.isContradicted(evidence),
@@ -121,7 +108,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
         return known && namesIn(known.cluster, known.configuration)
       },
       environment: env,
-      events: this.#tables,
+      events: this.tables,
       commit: (now, work) => this.#store.commitAlerts(now, work),
       changed: () => void this.#alarm.keep(),
       dueAt,
@@ -205,9 +192,12 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     return { kind: "answered", answers }
   }
 
-  /** The cluster as JSON for operators; `undefined` if there is no such cluster, here and below. */
-  async describe(detail: Detail = "all"): Promise<string | undefined> {
-    return this.#store.serve((known) => this.#describe(known, detail))
+  /**
+   * The cluster as JSON for operators. Here and below, `undefined` if there is no such cluster, or if the
+   * dashboard's `session` has ended.
+   */
+  async describe(detail: Detail = "all", session?: SessionId): Promise<string | undefined> {
+    return this.#serve(session, (known) => this.#describe(known, detail))
   }
 
   /** `authorize` and `describe` in one request, because a scraper calls all day. */
@@ -234,7 +224,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   /** The newest events as JSON. */
   async describeEvents({ after, limit }: PageQuery): Promise<string | undefined> {
     return this.#store.serve(async () => {
-      const page = this.#tables.newestEvents(limit, readTimeCursor(after))
+      const page = this.tables.newestEvents(limit, readTimeCursor(after))
       const next = nextOf(page, limit, ({ cursor }) => cursor)
       const events = page.map(({ json }) => json).join(",")
       return `{"events":[${events}]${next === undefined ? "" : `,"next":${JSON.stringify(next)}`}}`
@@ -242,8 +232,8 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   }
 
   /** Runs an operator's command about alerts. `by` is recorded in the audit log. */
-  async alerts(command: AlertCommand, by: string): Promise<ObjectAnswer | undefined> {
-    return this.#store.serve(async () => {
+  async alerts(command: AlertCommand, by: string, session?: SessionId): Promise<ObjectAnswer | undefined> {
+    return this.#serve(session, async () => {
       const answer = await this.#alerts.run(command)
       if (answer.kind === "ok") this.#changes.note(by, command, readClock())
       await this.#alarm.keep()
@@ -252,8 +242,12 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   }
 
   /** Runs an administrator's command. */
-  async administer(command: AdminCommand, by: string): Promise<ObjectAnswer | undefined> {
-    return this.#store.serve(async ({ configuration }) => {
+  async administer(
+    command: AdminCommand,
+    by: string,
+    session?: SessionId,
+  ): Promise<ObjectAnswer | undefined> {
+    return this.#serve(session, async ({ configuration }) => {
       const revokeKey = (key: string): void => {
         const keys = JSON.stringify([...new Set([...this.#revokedKeys(), key])])
         this.#alerts.tables.storeSetting("revoked_keys", keys)
@@ -292,67 +286,12 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
     return true
   }
 
-  /** Registry only, here and below. */
-  async registerCluster(name: string): Promise<void> {
-    this.#registry.register(name)
-  }
-
-  async unregisterCluster(name: string): Promise<void> {
-    this.#registry.unregister(name)
-    this.#invitations.forgetCluster(name)
-  }
-
-  async invitation(command: InvitationCommand): Promise<InvitationAnswer> {
-    return this.ctx.storage.transactionSync(() => this.#invitations.run(command, readClock()))
-  }
-
-  async openInvitations(): Promise<readonly Invitation[]> {
-    return this.#invitations.open(readClock())
-  }
-
-  async registeredClusters(): Promise<readonly string[]> {
-    return this.#registry.names()
-  }
-
-  async overdueClusters(limit: number): Promise<readonly OverdueCluster[]> {
-    const shortage = this.#account.shortage(readClock())
-    return this.#registry.overdue(limit, readClock()).map((cluster) => ({ ...cluster, shortage }))
-  }
-
-  async noteCalled(
-    next: Readonly<Record<string, WallTime>>,
-    meters: Readonly<Record<string, Meter>> = {},
-  ): Promise<void> {
-    this.#registry.noteCalled(next)
-    this.#account.note(meters, readClock())
-  }
-
-  async describeUsage(): Promise<string> {
-    return this.#account.describe(readClock())
-  }
-
-  async placeOf(cluster: string): Promise<Listed | undefined> {
-    return this.#registry.listed(cluster)
-  }
-
-  async directory(): Promise<Directory> {
-    return this.#registry.directory()
-  }
-
-  async noteAccess(cluster: string, access: Access): Promise<void> {
-    this.#registry.noteAccess(cluster, access)
-  }
-
-  async assignPlace(cluster: string, wanted: Place): Promise<KnownPlace> {
-    return this.#registry.assignPlace(cluster, wanted)
-  }
-
-  async beginMove(cluster: string, wanted: Omit<Place, "object">): Promise<Move | undefined> {
-    return this.#registry.beginMove(cluster, wanted)
-  }
-
-  async endMove(cluster: string, from: string, place: Place): Promise<boolean> {
-    return this.#registry.endMove(cluster, from, place)
+  /** Refuses a session of the dashboard from now on. */
+  async endSession(session: SessionId): Promise<boolean | undefined> {
+    return this.#store.serve(async () => {
+      this.sessions.end(session, readClock())
+      return true
+    })
   }
 
   /** Retires this object because its cluster is moving to another one (SPEC W18). */
@@ -401,6 +340,21 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
       await this.#alerts.work(() => this.#expire(isInTime && isDeadMan(rangAt) ? rangAt : undefined))
     })
     this.#store.storeUsage(readClock())
+  }
+
+  #serve<Answer>(
+    session: SessionId | undefined,
+    work: (known: KnownCluster) => Promise<Answer>,
+  ): Promise<Answer | undefined> {
+    return this.#store.serve(async (known) => {
+      if (session === undefined) return work(known)
+      const join = async () =>
+        await this.env.CLUSTER.getByName(registryName).joinSession(session, known.cluster)
+      const isAdmitted = await this.sessions.admits(session, join, readClock())
+      // The cluster may have changed while the registry was asked.
+      const current = this.#store.known
+      return isAdmitted && current !== undefined ? work(current) : undefined
+    })
   }
 
   async #outcomes(known: KnownCluster, summaries: readonly Summary[]): Promise<readonly Outcome[]> {
@@ -481,7 +435,7 @@ export class ClusterWitness extends DurableObject<Environment<ClusterWitness>> {
   async #describe(known: KnownCluster, detail: Detail): Promise<string> {
     const armed = await this.#alarm.armed()
     const record = { ...known.record, watch: withTimes(known.record.watch, armed, known.configuration) }
-    const history = readHistory(detail, this.#tables, this.#alerts.tables)
+    const history = readHistory(detail, this.tables, this.#alerts.tables)
     const incidents = this.#alerts.incidents.all
     return JSON.stringify(describeCluster({ ...known, ...history, record, armed, incidents }, readClock()))
   }

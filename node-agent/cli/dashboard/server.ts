@@ -65,8 +65,8 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
     if (req.method === "GET" && token !== undefined) return signIn(sessions.open(token))
     const user = sessions.userOf(req.header("cookie"))
     if (user === undefined) {
-      const text = "Run `quorumbeat dashboard` on a node of the cluster and open the link that it prints."
-      return page(401, "Not signed in", text)
+      const text = "Press Enter where this command runs, or start it on a node. Open the link that it prints."
+      return page(401, "Not signed in", text, "quorumbeat dashboard")
     }
     if (req.method !== "GET" && !isOwnPage(req.raw)) return answered(403, "cross-site request refused")
     set("user", user)
@@ -76,8 +76,13 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
   app.get("/live", ({ req, env }) => {
     const name = req.query("page")
     if (name !== "overview" && name !== "heartbeats") return page(404, "No such page")
-    return secured(200, "text/event-stream", ReadableStream.from(liveViews(views, name, env.closed)))
+    const isWanted = (): boolean => !env.closed.aborted && sessions.isOpen(req.header("cookie"))
+    return secured(200, "text/event-stream", ReadableStream.from(liveViews(views, name, isWanted)))
   })
+
+  app.post("/sign-out", ({ req }) =>
+    secured(303, "text/plain", "", { location: "./", "set-cookie": sessions.close(req.header("cookie")) }),
+  )
 
   for (const shown of pages)
     app.get(`/${shown.href.replace("./", "")}`, async ({ req }) => {
@@ -86,7 +91,15 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
       const { cluster, node: seenBy } = views
       return html(
         200,
-        viewDocument({ title: shown.label, cluster, seenBy, navigation, assets: "assets/", view }),
+        viewDocument({
+          title: shown.label,
+          cluster,
+          seenBy,
+          navigation,
+          assets: "assets/",
+          view,
+          signOut: "sign-out",
+        }),
       )
     })
 
@@ -119,17 +132,17 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
  */
 function signIn(cookie: string | undefined): Response {
   if (cookie === undefined) {
-    const text = "Each link works once. Press Enter where `quorumbeat dashboard` runs to get another one."
-    return page(403, "This link has already been used", text)
+    const text = "Each link works once. To get another one, press Enter where this command runs."
+    return page(403, "This link has already been used", text, "quorumbeat dashboard")
   }
   const document = plainDocument("Signed in", "assets/", h("p", null, h("a", { href: "./" }, "Continue")))
   return html(200, document, { "set-cookie": cookie, refresh: "0; url=./" })
 }
 
 /** Server-sent events. A slow browser skips views, because each is fetched on demand. */
-async function* liveViews(views: Views, name: "overview" | "heartbeats", signal: AbortSignal) {
+async function* liveViews(views: Views, name: "overview" | "heartbeats", isWanted: () => boolean) {
   let last: View | undefined
-  while (!signal.aborted) {
+  while (isWanted()) {
     // While the agent is unreachable, the page shows that its data is stale.
     const view = await views.live(name).catch(() => undefined)
     if (view !== undefined && view.now - view.age !== (last && last.now - last.age))
@@ -146,6 +159,10 @@ async function asset(directory: string, name: string): Promise<Response> {
   return secured(200, type, content, { "cache-control": "no-cache" })
 }
 
-function page(status: number, title: string, text = ""): Response {
-  return html(status, plainDocument(title, "assets/", h("p", null, text)))
+function page(status: number, title: string, text = "Check the address.", command?: string): Response {
+  const below =
+    command === undefined
+      ? h("a", { class: "button", href: "/" }, "Open the dashboard")
+      : h("code", { class: "command" }, command)
+  return html(status, plainDocument(title, "/assets/", h("p", { class: "soft" }, text), h("p", null, below)))
 }

@@ -45,10 +45,7 @@ export class Sessions {
 
   /** The user of the session in these cookies, if it is valid. */
   userOf(cookies: string | undefined): string | undefined {
-    const id = cookies?.split(/; */).flatMap((each) => {
-      const [name, value = ""] = each.split("=")
-      return name === cookieName ? [value] : []
-    })[0]
+    const id = idIn(cookies)
     const session = id === undefined ? undefined : this.#sessions.get(id)
     if (id === undefined || session === undefined) return undefined
     if (this.#now() - session.usedAt > idleMax) {
@@ -58,6 +55,24 @@ export class Sessions {
     this.#sessions.set(id, { ...session, usedAt: this.#now() })
     return session.user
   }
+
+  /** Ends the session in these cookies. Returns the cookie that removes it from the browser. */
+  close(cookies: string | undefined): string {
+    this.#sessions.delete(idIn(cookies) ?? "")
+    return `${cookieName}=; Path=/; Max-Age=0; HttpOnly; SameSite=Strict`
+  }
+
+  /** Like `userOf`, but does not count as use. */
+  isOpen(cookies: string | undefined): boolean {
+    return this.#sessions.has(idIn(cookies) ?? "")
+  }
+}
+
+function idIn(cookies: string | undefined): string | undefined {
+  return cookies?.split(/; */).flatMap((each) => {
+    const [name, value = ""] = each.split("=")
+    return name === cookieName ? [value] : []
+  })[0]
 }
 
 function secret(): string {

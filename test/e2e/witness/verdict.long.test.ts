@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs"
 import { expect, it } from "vitest"
 import { judge, reasonsOf } from "../../../node-agent/cli/status/verdict.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
-import { type Described, overviewOf } from "../../../worker/http/dashboard/overview.ts"
+import { type Described, overviewOf } from "../../../worker/cluster/dashboard/overview.ts"
 import { quickSites, twoByTwo, useLab } from "../lab.ts"
 import { useRelease } from "../upgrades/release.ts"
 

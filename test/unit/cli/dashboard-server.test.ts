@@ -51,6 +51,17 @@ it("an operation needs a session and a page of this server", async () => {
   expect(await post({ cookie, origin })).toBe(200)
 })
 
+it("signing out ends the session and its live views, but only from a page of this server", async () => {
+  const { origin, cookie } = await dashboard()
+  const stream = await fetch(`${origin}/live?page=overview`, { headers: { cookie } })
+  const signOut = (from: string): Promise<Response> =>
+    fetch(`${origin}/sign-out`, { method: "POST", headers: { cookie, origin: from }, redirect: "manual" })
+  expect((await signOut("http://127.0.0.1:1")).status).toBe(403)
+  expect((await signOut(origin)).headers.get("set-cookie")).toContain("Max-Age=0")
+  expect((await fetch(`${origin}/live?page=overview`, { headers: { cookie } })).status).toBe(401)
+  expect(await stream.text(), "the stream ends").toContain("data:")
+})
+
 it("a method that the Fetch API does not support is refused", async () => {
   const { origin } = await dashboard()
   const [response] = await once(request(origin, { method: "TRACE" }).end(), "response")

@@ -5,6 +5,7 @@
 import { evictDurableObject, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test"
 import { vi } from "vitest"
 import { ClusterWitness } from "../../../worker/cluster/cluster.ts"
+import { RegistryObject } from "../../../worker/cluster/registry-object.ts"
 import { fullHistorySql } from "../../support/cluster/full-history.ts"
 import { environment, type TestCluster } from "../witness-client.ts"
 
@@ -49,9 +50,12 @@ export class Platform {
       this.#billed.rowsWritten += 1
       this.#alarms.set(own, Number(at))
     })
-    for (const name of Object.getOwnPropertyNames(ClusterWitness.prototype)) {
+    const methods = [ClusterWitness.prototype, RegistryObject.prototype].flatMap((prototype) =>
+      Object.getOwnPropertyNames(prototype).map((name) => ({ prototype, name })),
+    )
+    for (const { prototype, name } of methods) {
       if (name === "constructor") continue
-      observe(ClusterWitness.prototype, name, (_result, { ctx }: { ctx: DurableObjectState }) => {
+      observe(prototype, name, (_result, { ctx }: { ctx: DurableObjectState }) => {
         const object = ctx.id.name ?? ""
         this.#billed.requests += 1
         if (name === "alarm") this.#billed.alarms += 1

@@ -5,15 +5,17 @@
 import { type Context, Hono } from "hono"
 import * as v from "valibot"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
+import type { SessionId } from "../../cluster/dashboard/sessions.ts"
 import type { Environment } from "../../common/environment.ts"
 import { reaches, type Scope } from "../../common/scopes.ts"
 import { plainDocument, securityHeaders, viewDocument } from "../../dashboard/document.ts"
-import { type Element, h } from "../../dashboard/element.ts"
+import { type Child, h } from "../../dashboard/element.ts"
 import { answered, html, isOwnPage } from "../../dashboard/responses.ts"
 import { clusterNamePattern, registryOf } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
 import { commandFor } from "./operations.ts"
-import { accessUserOf, cookieOf, endedCookie, sessionOf } from "./session.ts"
+import { accessUserOf, cookieOf, endedCookie, isSignedOut, sessionOf, signOut } from "./session.ts"
+import { destinationOf, readSignIn, signInPage } from "./sign-in.ts"
 import { type PageName, pages, viewOf } from "./views.ts"
 
 /** Returns a credential's scope in a cluster, and its name. */
@@ -31,19 +33,11 @@ type Request = Context<Variables>
 interface User {
   readonly name: string
   readonly scope: Scope
+  /** Undefined for users of Cloudflare Access. */
+  readonly session?: SessionId
 }
 
 const assets = "/assets/"
-
-const signInField = v.optional(v.pipe(v.string(), v.trim()), "")
-const signInSchema = v.object({
-  name: signInField,
-  cluster: v.pipe(
-    signInField,
-    v.check((name) => name === "" || clusterNamePattern.test(name)),
-  ),
-  credential: signInField,
-})
 
 /** A body that is not a form has no fields, and the operation reports which one is missing. */
 const fieldsSchema = v.fallback(v.record(v.string(), v.union([v.string(), v.number()])), {})
@@ -55,7 +49,8 @@ export function createDashboard(authorize: Authorize) {
   app.get("/", async (context) => {
     const access = await accessUserOf(context.env, context.req.header("cf-access-jwt-assertion"))
     const session = await sessionOf(context.env, context.req.header("cookie"))
-    if (access === undefined && session === undefined) return page(200, "Sign in", signInForm())
+    if (access === undefined && (session === undefined || (await isSignedOut(context.env, session.id))))
+      return page(200, "Sign in", ...signInPage({}))
     const seesAll =
       access !== undefined ||
       (session !== undefined && (await authorize(context.env, "", session.credential)) !== undefined)
@@ -64,29 +59,34 @@ export function createDashboard(authorize: Authorize) {
       : [session?.cluster ?? ""].filter((name) => name !== "")
     const links = clusters.map((name) => h("li", null, h("a", { href: `/dashboard/${name}/` }, name)))
     const list = links.length === 0 ? h("p", null, "There are no clusters yet.") : h("ul", null, ...links)
-    return page(200, "Clusters", list, session === undefined ? undefined : signOutForm())
+    return page(200, "Clusters", list)
   })
 
   app.post("/sign-in", async (context) => {
-    if (!isOwnPage(context.req.raw)) return page(403, "Cross-site request refused")
-    const form = v.safeParse(signInSchema, await context.req.parseBody().catch(() => undefined))
-    const wanted = form.success ? form.output : undefined
-    const granted = wanted && (await authorize(context.env, wanted.cluster, wanted.credential))
-    if (wanted === undefined || granted === undefined)
-      return page(403, "Sign in", h("p", null, "This credential is not valid for the cluster."), signInForm())
-    const session = {
-      user: wanted.name === "" ? granted.name : wanted.name,
-      cluster: wanted.cluster,
-      credential: wanted.credential,
+    if (!isOwnPage(context.req.raw)) return crossSite()
+    const form = readSignIn(await context.req.parseBody().catch(() => undefined))
+    const { name, cluster, credential } = form
+    const isName = cluster === "" || clusterNamePattern.test(cluster)
+    const granted = isName ? await authorize(context.env, cluster, credential) : undefined
+    if (granted === undefined) {
+      const refusal =
+        cluster === ""
+          ? "This is not the operator credential. A cluster's credential needs the name of its cluster."
+          : "This credential is not valid for the cluster. It may have expired or been revoked."
+      return page(403, "Sign in", ...signInPage(form, refusal))
     }
+    const session = { user: name === "" ? granted.name : name, cluster, credential }
     const cookie = await cookieOf(context.env, session, isSecure(context))
-    if (cookie === undefined) return page(500, "The witness has no secret WITNESS_KEY")
+    if (cookie === undefined)
+      return failure(500, "The witness has no secret WITNESS_KEY", "It needs the key to encrypt a session.")
     context.header("set-cookie", cookie)
-    return context.redirect(wanted.cluster === "" ? "/dashboard/" : `/dashboard/${wanted.cluster}/`, 303)
+    return context.redirect(destinationOf(form), 303)
   })
 
-  app.post("/sign-out", (context) => {
-    if (!isOwnPage(context.req.raw)) return page(403, "Cross-site request refused")
+  app.post("/sign-out", async (context) => {
+    if (!isOwnPage(context.req.raw)) return crossSite()
+    const session = await sessionOf(context.env, context.req.header("cookie"))
+    if (session !== undefined) await signOut(context.env, session.id)
     context.header("set-cookie", endedCookie(isSecure(context)))
     return context.redirect("/dashboard/", 303)
   })
@@ -97,20 +97,20 @@ export function createDashboard(authorize: Authorize) {
     const { page: wanted, ...query } = context.req.query()
     const known = pages.find(({ name }) => name === wanted)
     const view = known && (await viewOf(viewerOf(context, user), known.name, query))
-    return view === undefined
-      ? answered(404, "no such page")
-      : Response.json(view, { headers: securityHeaders })
+    if (view !== undefined) return Response.json(view, { headers: securityHeaders })
+    return (await hasLeft(context, user)) ? answered(401, "not signed in") : answered(404, "no such page")
   })
 
   app.get("/:cluster/:page?", async (context) => {
     if (context.req.param("page") === undefined && !new URL(context.req.url).pathname.endsWith("/"))
       return context.redirect(`${context.req.path}/`)
     const user = await userOf(context, authorize)
-    if (user === undefined) return page(401, "Sign in", signInForm(context.req.param("cluster")))
+    if (user === undefined) return signInFirst(context)
     const wanted = context.req.param("page") ?? ""
     const known = pages.find(({ href }) => href === (wanted === "" ? "./" : wanted))
     const view = known && (await viewOf(viewerOf(context, user), known.name, context.req.query()))
-    if (known === undefined || view === undefined) return page(404, "No such page")
+    if (known === undefined || view === undefined)
+      return (await hasLeft(context, user)) ? signInFirst(context) : notFound(context)
     const navigation = pages.map(({ name, ...link }) => ({ ...link, isHere: isSame(name, known.name) }))
     const cluster = context.req.param("cluster")
     const document = viewDocument({
@@ -121,7 +121,7 @@ export function createDashboard(authorize: Authorize) {
       view,
       seenBy: "the witness",
       home: "/dashboard/",
-      signOut: "/dashboard/sign-out",
+      signOut: user.session && "/dashboard/sign-out",
     })
     return html(200, document)
   })
@@ -135,14 +135,29 @@ export function createDashboard(authorize: Authorize) {
     const fields = v.parse(fieldsSchema, await context.req.json().catch(() => undefined))
     const command = commandFor(`${context.req.method} ${path}`, fields, user.name)
     if (typeof command === "string") return answered(400, command)
-    const answer = await runCommand(context.env, context.req.param("cluster"), command, user.name)
-    if (answer === undefined) return answered(404, "there is no such cluster")
+    const answer = await runCommand(
+      context.env,
+      context.req.param("cluster"),
+      command,
+      user.name,
+      user.session,
+    )
+    if (answer === undefined)
+      return (await hasLeft(context, user))
+        ? answered(401, "not signed in")
+        : answered(404, "there is no such cluster")
     return answer.kind === "ok" ? answered(200, "", true) : answered(409, answer.detail || answer.reason)
   })
 
-  // The Worker's own handler logs and answers.
-  app.onError((error) => {
-    throw error
+  app.notFound(() => failure(404, "No such page", "Check the address."))
+
+  app.onError((error, { req }) => {
+    // The Worker's own handler logs, and answers scripts.
+    if (!req.header("accept")?.includes("text/html")) throw error
+    console.error({ message: "a request failed", path: req.path, error: String(error) })
+    return req.path.endsWith("/sign-out")
+      ? failure(503, "You are not signed out yet", "The witness could not end the session. Reload this page.")
+      : failure(503, "The witness cannot answer", "Reload this page, or run quorumbeat status on a node.")
   })
 
   return app
@@ -152,44 +167,55 @@ const isSame = (a: PageName, b: PageName): boolean => a === b
 
 function viewerOf(context: Request, user: User) {
   const cluster = context.req.param("cluster") ?? ""
-  return { environment: context.env, cluster, canOperate: reaches(user.scope, "operate") }
+  return {
+    environment: context.env,
+    cluster,
+    canOperate: reaches(user.scope, "operate"),
+    session: user.session,
+  }
 }
 
-/** The user who sent the request, and their scope in its cluster. */
+/** The user who sent the request, and their scope. The cluster's object checks that the session is open. */
 async function userOf(context: Request, authorize: Authorize): Promise<User | undefined> {
   const access = await accessUserOf(context.env, context.req.header("cf-access-jwt-assertion"))
   if (access !== undefined) return { name: access.user, scope: access.scope }
   const session = await sessionOf(context.env, context.req.header("cookie"))
   if (session === undefined) return undefined
   const granted = await authorize(context.env, context.req.param("cluster") ?? "", session.credential)
-  return granted && { name: session.user, scope: granted.scope }
+  return granted && { name: session.user, scope: granted.scope, session: session.id }
+}
+
+/** Whether an object has refused a request because the user has signed out. */
+async function hasLeft({ env }: Request, { session }: User): Promise<boolean> {
+  return session !== undefined && (await isSignedOut(env, session))
 }
 
 function isSecure(context: Request): boolean {
   return context.req.url.startsWith("https:") || context.req.header("x-forwarded-proto") === "https"
 }
 
-function page(status: number, title: string, ...content: readonly (Element | undefined)[]): Response {
+function page(status: number, title: string, ...content: readonly Child[]): Response {
   return html(status, plainDocument(title, assets, ...content))
 }
 
-function signInForm(cluster = ""): Element {
-  const field = (name: string, label: string, more: Readonly<Record<string, string | boolean>>): Element =>
-    h("label", null, `${label} `, h("input", { name, ...more }))
-  return h(
-    "form",
-    { method: "post", action: "/dashboard/sign-in" },
-    field("name", "Your name, for the change log", { autocomplete: "name" }),
-    field("cluster", "Cluster", { value: cluster, autocomplete: "off" }),
-    field("credential", "Credential", { type: "password", required: true, autocomplete: "current-password" }),
-    h("button", { type: "submit" }, "Sign in"),
-  )
+function failure(status: number, title: string, text: string, home = "/dashboard/"): Response {
+  const link = h("a", { class: "button", href: home }, "Open the dashboard")
+  return page(status, title, h("p", { class: "soft" }, text), h("p", null, link))
 }
 
-function signOutForm(): Element {
-  return h(
-    "form",
-    { method: "post", action: "/dashboard/sign-out" },
-    h("button", { type: "submit" }, "Sign out"),
-  )
+function crossSite(): Response {
+  return failure(403, "Cross-site request refused", "This form was not sent from a page of this witness.")
+}
+
+function notFound({ req }: Request): Response {
+  if (req.query("id") === undefined)
+    return failure(404, "No such page", "Check the address. The cluster may have been deleted.")
+  const text = "The witness keeps only the newest incidents. The cluster may also have been deleted."
+  return failure(404, "No such incident", text, "./")
+}
+
+/** The sign-in page, which then leads to the requested page. */
+function signInFirst({ req }: Request): Response {
+  const { pathname, search } = new URL(req.url)
+  return page(401, "Sign in", ...signInPage({ cluster: req.param("cluster") ?? "", next: pathname + search }))
 }

@@ -1,10 +1,10 @@
 /** The witness's timeline, from its events. Pure. */
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { eventSentence, incidentLanes, subjectLane } from "../../../protocol/events/display.ts"
+import { type Described, overviewOf } from "../../cluster/dashboard/overview.ts"
 import { lanesOf } from "../../dashboard/lanes.ts"
 import type { TimelineEntry } from "../../dashboard/overview.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
-import { type Described, overviewOf } from "./overview.ts"
 
 const spans: Readonly<Record<string, number>> = { "1h": 3_600_000, "24h": 86_400_000, "7d": 604_800_000 }
 

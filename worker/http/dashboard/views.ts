@@ -1,6 +1,8 @@
 /** Builds the pages' data from the witness's state of a cluster. */
 
 import type { ClusterWitness } from "../../cluster/cluster.ts"
+import { type Described, heardAt, overviewOf } from "../../cluster/dashboard/overview.ts"
+import type { SessionId } from "../../cluster/dashboard/sessions.ts"
 import type { Detail } from "../../cluster/overview.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
@@ -11,7 +13,6 @@ import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
 import { readRegistered } from "./configuration.ts"
-import { type Described, heardAt, overviewOf } from "./overview.ts"
 import { timelineOf } from "./timeline.ts"
 
 export const pages = [
@@ -38,9 +39,11 @@ export interface Viewer {
   readonly environment: Environment<ClusterWitness>
   readonly cluster: string
   readonly canOperate: boolean
+  /** Undefined for users of Cloudflare Access. */
+  readonly session: SessionId | undefined
 }
 
-/** `undefined` if there is no such cluster, or no such incident. */
+/** `undefined` if there is no such cluster or incident, or if the session has ended. */
 export async function viewOf(
   viewer: Viewer,
   name: PageName,
@@ -105,7 +108,9 @@ async function listOf(
       return answer && { kind: "changes", rows: answer.changes.map(changeRow) }
     }
     case "what-if": {
-      const document = (await describe(viewer, "live"))?.configuration.document
+      const described = await describe(viewer, "live")
+      if (described === undefined) return undefined
+      const { document } = described.configuration
       const config = document === undefined ? undefined : await readRegistered(document)
       return config === undefined ? { kind: "unknown-configuration" } : whatIfOf(config)
     }
@@ -127,13 +132,20 @@ function changeRow({ at_ms, by, what, subject }: ListedChange) {
   return { at: at_ms, by, what: `${what} ${subject}`, result: "done" }
 }
 
-async function describe({ environment, cluster }: Viewer, detail: Detail): Promise<Described | undefined> {
-  const text = await askCluster(environment, cluster, async (object) => await object.describe(detail))
+async function describe(
+  { environment, cluster, session }: Viewer,
+  detail: Detail,
+): Promise<Described | undefined> {
+  const text = await askCluster(
+    environment,
+    cluster,
+    async (object) => await object.describe(detail, session),
+  )
   return text === undefined ? undefined : JSON.parse(text)
 }
 
 /** The object's answer has the form that the API documents. */
-async function ask({ environment, cluster }: Viewer, command: ApiCommand) {
-  const answer = await runCommand(environment, cluster, command, "")
+async function ask({ environment, cluster, session }: Viewer, command: ApiCommand) {
+  const answer = await runCommand(environment, cluster, command, "", session)
   return answer?.kind === "ok" ? JSON.parse(answer.body) : undefined
 }

@@ -12,7 +12,7 @@ import {
   wallTime,
 } from "../../../../../protocol/units.ts"
 import { encodeSummary, parseSummary, type Summary } from "../../../../../protocol/witness/summaries.ts"
-import { overviewOf } from "../../../../../worker/http/dashboard/overview.ts"
+import { overviewOf } from "../../../../../worker/cluster/dashboard/overview.ts"
 
 const now = wallTime(10_000)
 const node = nodeId(1)

@@ -1,7 +1,8 @@
 /** Converts the witness's description of a cluster to the data that the pages show. */
-import type { ShownVerdict } from "../../cluster/verdicts.ts"
+
 import type { NodeRow, Overview, ServiceRow, SiteRow, Verdict } from "../../dashboard/overview.ts"
 import { addressWords, agoText } from "../../dashboard/words.ts"
+import type { ShownVerdict } from "../verdicts.ts"
 
 /** The fields of `GET /v1/clusters/:cluster` that the pages use. */
 export interface Described {
