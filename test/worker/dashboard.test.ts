@@ -88,7 +88,7 @@ describe("the dashboard of the witness", () => {
     const elsewhere = { ...headers, cookie: own, origin: "https://elsewhere.example" }
     expect((await browse(path, { ...silence, headers: elsewhere })).status).toBe(403)
     const done = await browse(path, { ...silence, headers: { ...headers, cookie: own } })
-    expect(await done.json()).toEqual({ message: "", isDone: true })
+    expect(await done.json()).toEqual({ message: "Silence added for 1 h", isDone: true, warnings: [] })
     const { changes } = await cluster.ask<{ changes: { by: string; what: string }[] }>("GET", "/changes")
     expect(changes.map(({ by, what }) => `${by} ${what}`)).toEqual([
       "Ada silence",

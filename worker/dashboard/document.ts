@@ -22,7 +22,7 @@ export function viewDocument({ assets, view, ...frame }: DocumentOptions): strin
       : h("noscript", null, h("p", { class: "old" }, "This page is out of date. Reload it.")),
     h("main", { id: "page", tabindex: -1 }, draw(view.page, view.now)),
     h("dialog", { id: "question", "aria-labelledby": "question-text" }),
-    h("p", { id: "answer", role: "status" }),
+    h("div", { id: "answers" }),
   ]
   const state = `<script id="state" type="application/json">${inScript({ ...view, frame })}</script>`
   const script = h("script", { type: "module", src: `${assets}browser.js` })
@@ -44,6 +44,7 @@ function wholeDocument(title: string, assets: string, body: string): string {
     h("meta", { name: "viewport", content: "width=device-width, initial-scale=1" }),
     h("meta", { name: "color-scheme", content: "light dark" }),
     h("title", null, title),
+    h("link", { rel: "icon", type: "image/svg+xml", href: `${assets}icon.svg` }),
     h("link", { rel: "stylesheet", href: `${assets}style.css` }),
   ]
   return `<!doctype html><html lang="en"><head>${head.map(toHtml).join("")}</head><body>${spriteHtml()}${body}</body></html>\n`

@@ -73,7 +73,7 @@ function clock(now: number): Element {
 
 function signOutForm(action: string): Element {
   const submit = h("button", { type: "submit", class: "link" }, "Sign out")
-  return h("form", { method: "post", action, "data-plain": "" }, submit)
+  return h("form", { method: "post", action }, submit)
 }
 
 export function tabTitle({ title, cluster }: Frame, { state }: Pick<View, "state">): string {

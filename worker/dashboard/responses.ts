@@ -22,8 +22,8 @@ export function html(status: number, document: string, headers?: Readonly<Record
   return secured(status, "text/html; charset=utf-8", document, headers)
 }
 
-/** The outcome of an operation, for the script of a page. */
-export function answered(status: number, message: string, isDone = false): Response {
-  const answer: Answered = { message, isDone }
+/** The outcome of an operation, for the script of a page. A string is a refusal. */
+export function answered(status: number, outcome: Answered | string): Response {
+  const answer: Answered = typeof outcome === "string" ? { message: outcome, isDone: false } : outcome
   return secured(status, "application/json", JSON.stringify(answer))
 }

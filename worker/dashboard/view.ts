@@ -28,4 +28,8 @@ export type Live =
 export interface Answered {
   readonly message: string
   readonly isDone: boolean
+  /** It is not confirmed, but may still take effect. */
+  readonly isUncertain?: boolean
+  /** It was accepted, but may not have the effect that the user expects. */
+  readonly warnings?: readonly string[]
 }

@@ -9,6 +9,23 @@ export function agoText(at: number, now: number): string {
   return `${Math.round(seconds / 86_400)} days ago`
 }
 
+const units = [
+  ["d", 86_400],
+  ["h", 3_600],
+  ["min", 60],
+  ["s", 1],
+] as const
+
+/** `45 s`, `1 h 30 min` or `7 d`: the largest unit, and the next one unless it is zero. */
+export function durationText(ms: number): string {
+  if (ms > 0 && ms < 1_000) return `${Math.round(ms)} ms`
+  const seconds = Math.max(Math.round(ms / 1_000), 0)
+  const index = units.findIndex(([, size]) => seconds >= size)
+  const [[unit, size] = ["s", 1], next] = units.slice(index)
+  const rest = next === undefined ? 0 : Math.floor((seconds % size) / next[1])
+  return `${Math.floor(seconds / size)} ${unit}${rest === 0 ? "" : ` ${rest} ${next?.[0]}`}`
+}
+
 export function milliseconds(value: number | undefined): string {
   return value === undefined ? "-" : `${value < 10 ? value.toFixed(2) : Math.round(value)} ms`
 }

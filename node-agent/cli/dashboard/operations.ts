@@ -1,10 +1,13 @@
 /** Runs the operations that users request on the dashboard, and reports the outcome. */
 import { execFile } from "node:child_process"
 import { oneLine } from "../../../protocol/printable.ts"
+import { commandPhrase, remarksOfAcceptance } from "../../../worker/dashboard/command-words.ts"
 import type { Answered } from "../../../worker/dashboard/view.ts"
+import type { CommandResult } from "../../core/step/effects.ts"
 import { parseCommand } from "../../host/control/api/local-api.ts"
+import { commandWords } from "../../host/control/history/command-words.ts"
 import { ownProgram } from "../../host/control/start.ts"
-import { askCore } from "../agent-client.ts"
+import { askCore, fetchConfiguration } from "../agent-client.ts"
 import { CommandFailure } from "../command.ts"
 import { operatorVariable } from "../operator/name.ts"
 import { checkTargetSite } from "../operator/target-site.ts"
@@ -29,12 +32,15 @@ export class Operations {
     const command = route === "POST commands" ? parseCommand(JSON.stringify(body)) : undefined
     if (command === undefined || !offered.includes(command.kind))
       return { message: "there is no such operation", isDone: false }
+    let isSent = false
     try {
       await checkTargetSite(this.#runtimeDirectory, command)
-      const result = await askCore(this.#runtimeDirectory, command, user)
-      return { message: result.message, isDone: result.kind === "done" }
+      const words = commandWords(command, await fetchConfiguration(this.#runtimeDirectory))
+      isSent = true
+      return outcomeOf(words ?? command.kind, await askCore(this.#runtimeDirectory, command, user))
     } catch (cause) {
-      if (cause instanceof CommandFailure) return { message: cause.message, isDone: false }
+      if (cause instanceof CommandFailure)
+        return { message: cause.message, isDone: false, isUncertain: isSent }
       throw cause
     }
   }
@@ -45,10 +51,26 @@ export class Operations {
     const parameters = [...first, ...words, "--runtime-dir", this.#runtimeDirectory]
     const env = { ...process.env, [operatorVariable]: user }
     return new Promise((resolve) => {
-      execFile(program, parameters, { env }, (cause, output, errors) =>
-        resolve({ message: (errors || output).trim(), isDone: cause === null }),
-      )
+      execFile(program, parameters, { env }, (cause, output, errors) => {
+        const warnings = errors.split("\n").filter((line) => line !== "")
+        if (cause === null) resolve({ message: output.trim(), isDone: true, warnings })
+        else resolve({ message: (errors || output).trim(), isDone: false })
+      })
     })
+  }
+}
+
+/** The agent confirms that a command is stored, not that it has had its effect. */
+export function outcomeOf(recorded: string, result: CommandResult): Answered {
+  if (result.kind === "refused")
+    return { message: result.message, isDone: false, isUncertain: result.reason === "timeout" }
+  const warnings = remarksOfAcceptance(result.message)
+  if (warnings === undefined) return { message: result.message, isDone: true }
+  const phrase = commandPhrase(recorded)
+  if (warnings.length > 0) return { message: `Accepted: ${phrase}`, isDone: true, warnings }
+  return {
+    message: result.isUnchanged ? `No need to ${phrase}: nothing changes` : `The cluster will ${phrase}`,
+    isDone: true,
   }
 }
 

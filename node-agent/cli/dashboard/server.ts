@@ -42,6 +42,7 @@ const types: Readonly<Record<string, string>> = {
   "browser.js": "text/javascript; charset=utf-8",
   "what-if.js": "text/javascript; charset=utf-8",
   "style.css": "text/css; charset=utf-8",
+  "icon.svg": "image/svg+xml",
 }
 
 export function createDashboard(options: DashboardOptions): Server {
@@ -105,12 +106,8 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
 
   app.on(["POST", "DELETE"], "*", async ({ req, get }) => {
     const body: unknown = await req.json().catch(() => undefined)
-    const { message, isDone } = await operations.carryOut(
-      get("user"),
-      `${req.method} ${req.path.slice(1)}`,
-      body,
-    )
-    return answered(200, message, isDone)
+    const outcome = await operations.carryOut(get("user"), `${req.method} ${req.path.slice(1)}`, body)
+    return answered(200, outcome)
   })
 
   app.notFound(() => page(404, "No such page"))

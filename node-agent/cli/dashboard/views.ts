@@ -22,7 +22,7 @@ export class Views {
   #config: ClusterConfig | undefined
   /** The name of the cluster, as of the last view. */
   cluster = ""
-  /** The name of this node, once a view has shown its status. */
+  /** The name of this node, after the first view. */
   node: string | undefined
 
   constructor(runtimeDirectory: string, now: () => WallTime) {
@@ -31,6 +31,7 @@ export class Views {
   }
 
   async view(name: PageName, query: URLSearchParams): Promise<View> {
+    this.node ??= (await fetchStatus(this.#runtimeDirectory)).status.node.name
     switch (name) {
       case "overview":
       case "heartbeats":
@@ -52,7 +53,6 @@ export class Views {
     const config = this.#config ?? (await this.#configuration())
     const now = this.#now()
     const overview = overviewOf(answer, config, now)
-    this.node = overview.from
     return {
       page: { kind: name, picture: overview, canOperate: true },
       ...{ now, age: answer.age_ms, staleAfter },

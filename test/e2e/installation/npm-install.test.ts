@@ -145,7 +145,7 @@ describe("npm install -g of a git URL", () => {
       "README.md",
       "dist/commands.js",
       "dist/control.js",
-      ...["browser.js", "style.css", "what-if.js"].map((name) => `dist/dashboard/assets/${name}`),
+      ...["browser.js", "icon.svg", "style.css", "what-if.js"].map((name) => `dist/dashboard/assets/${name}`),
       "dist/quorumbeat",
       "dist/quorumbeat.js",
       "dist/realtime.js",

@@ -2,13 +2,15 @@
  * Keeps a page up to date and handles its buttons. The server has already rendered the page. Buttons and
  * forms describe their requests in `data-` attributes.
  */
-import { printable } from "../../../protocol/printable.ts"
+import { h } from "../element.ts"
 import { type Frame, header, tabTitle } from "../header.ts"
 import { type Choices, draw } from "../pages/index.ts"
 import { Polling } from "../polling.ts"
-import { showTimesIn } from "../time.ts"
-import type { Answered, View } from "../view.ts"
+import type { View } from "../view.ts"
+import { durationText } from "../words.ts"
+import { handleActions, isSignedOut } from "./actions.ts"
 import { drawInto } from "./draw.ts"
+import { followZone } from "./zone.ts"
 
 const state = document.querySelector("#state")?.textContent
 const main = document.querySelector("main")
@@ -17,23 +19,22 @@ if (state !== null && state !== undefined && main !== null) start(JSON.parse(sta
 
 function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTMLElement): void {
   document.documentElement.classList.add("scripted")
-  showTimesIn("local")
   const top = document.querySelector<HTMLElement>("#top")
   let view: View = first
-  let receivedAt = performance.now()
+  let age = stopwatch()
   let choices: Choices = {}
   const polling = new Polling(first.live, performance.now())
 
-  const age = (): number => performance.now() - receivedAt
   const show = (): void => drawInto(main, draw(view.page, view.now + age(), choices))
   const checkAge = (): void => {
-    showAge(view.age + age(), polling.staleAfter(view.staleAfter))
+    const isStale = view.age + age() > (polling.staleAfter(view.staleAfter) ?? Number.POSITIVE_INFINITY)
+    showAge(isStale ? view.age + age() : undefined)
     if (top !== null) drawInto(top, header(frame, view, view.now + age()))
-    document.title = tabTitle(frame, view)
+    document.title = tabTitle(frame, isStale ? { state: "Out of date" } : view)
   }
   const update = (next: View): void => {
     view = next
-    receivedAt = performance.now()
+    age = stopwatch()
     show()
     checkAge()
   }
@@ -42,20 +43,19 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
     show()
   }
 
+  followZone(() => {
+    show()
+    checkAge()
+  })
   show()
   checkAge()
   setInterval(checkAge, 1_000)
-  const refresh = follow(view.live, polling, update)
-  document.addEventListener("click", (event) => {
-    const button = closest(event.target, "button[data-request]")
-    if (button !== undefined) void send(button.dataset.request ?? "", button.dataset.confirm).then(refresh)
-  })
+  handleActions(follow(view.live, polling, update))
   document.addEventListener("submit", (event) => {
     const form = event.target
-    if (!(form instanceof HTMLFormElement) || form.dataset.plain !== undefined) return
+    if (!(form instanceof HTMLFormElement) || form.dataset.whatIf === undefined) return
     event.preventDefault()
-    if (form.dataset.whatIf !== undefined) simulate(view, form, choose)
-    else void send(form.dataset.request ?? "", form.dataset.confirm, fieldsOf(form)).then(refresh)
+    simulate(view, form, choose)
   })
   document.addEventListener("input", ({ target }) => {
     if (target instanceof HTMLInputElement && target.dataset.cursor !== undefined)
@@ -63,23 +63,21 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
   })
 }
 
-function closest(target: EventTarget | null, selector: string): HTMLElement | undefined {
-  return target instanceof Element ? (target.closest<HTMLElement>(selector) ?? undefined) : undefined
+/** The monotonic clock may stand still while the computer sleeps, and the wall clock may be set back. */
+function stopwatch(): () => number {
+  const [monotonic, wall] = [performance.now(), Date.now()]
+  return () => Math.max(performance.now() - monotonic, Date.now() - wall)
 }
 
-function fieldsOf(form: HTMLFormElement): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    [...new FormData(form)].flatMap(([name, value]) => (typeof value === "string" ? [[name, value]] : [])),
-  )
-}
-
-/** Shows the age of the values once they are stale. */
-function showAge(age: number, staleAfter: number | undefined): void {
-  const isStale = staleAfter !== undefined && age > staleAfter
-  document.documentElement.classList.toggle("stale", isStale)
-  const text = isStale ? `These values are ${Math.round(age / 1_000)} s old. No updates are arriving.` : ""
-  const line = document.querySelector("#age")
-  if (line !== null && line.textContent !== text) line.textContent = text
+/** Greys the page and shows the age of its values. `undefined` while they are current. */
+function showAge(age: number | undefined): void {
+  document.documentElement.classList.toggle("stale", age !== undefined)
+  const line = document.querySelector<HTMLElement>("#age")
+  if (line === null) return
+  if (age === undefined) return drawInto(line, undefined)
+  // A screen reader announces the first sentence once, and not each new age.
+  const counter = h("span", { "aria-live": "off" }, `These values are ${durationText(age)} old.`)
+  drawInto(line, h("span", null, "No updates are arriving. ", counter))
 }
 
 /** Returns a function that polls for updates immediately. */
@@ -95,9 +93,9 @@ function follow(live: View["live"], polling: Polling, update: (view: View) => vo
     const poll = async (): Promise<void> => {
       // Skip hidden pages, because each poll costs the witness a request.
       if (document.visibilityState === "hidden") return
-      const response = await fetch(live.path).catch(() => undefined)
+      const response = await fetch(live.path, { redirect: "manual" }).catch(() => undefined)
       if (response?.ok === true) update(await response.json())
-      else if (response?.status === 401) location.reload()
+      else if (response !== undefined && isSignedOut(response)) location.reload()
     }
     setInterval(() => polling.isDue(performance.now()) && void poll(), live.every)
     for (const type of ["pointerdown", "keydown", "visibilitychange"])
@@ -106,65 +104,6 @@ function follow(live: View["live"], polling: Polling, update: (view: View) => vo
     return () => void poll()
   }
   return () => undefined
-}
-
-interface WantedRequest {
-  readonly method: string
-  readonly path: string
-  readonly body?: object
-}
-
-async function send(
-  text: string,
-  question: string | undefined,
-  fields: Readonly<Record<string, string>> = {},
-): Promise<void> {
-  const { method, path, body }: WantedRequest = JSON.parse(text)
-  if (question !== undefined && !(await isConfirmed(question))) return
-  showMessage("\u2026")
-  try {
-    const response = await fetch(path, {
-      method,
-      headers: { "content-type": "application/json" },
-      ...(method === "DELETE" ? {} : { body: JSON.stringify({ ...body, ...fields }) }),
-    })
-    const { message, isDone }: Answered = await response.json()
-    showMessage(isDone ? `Done. ${message}` : `Not done: ${message}`)
-  } catch {
-    showMessage("Not confirmed: no response. It may still take effect.")
-  }
-}
-
-function showMessage(text: string): void {
-  const line = document.querySelector("#answer")
-  if (line !== null) line.textContent = printable(text)
-}
-
-/** Asks for confirmation in a dialog. Resolves with `false` if the dialog is dismissed. */
-function isConfirmed(question: string): Promise<boolean> {
-  const dialog = document.querySelector<HTMLDialogElement>("#question")
-  if (dialog === null) return Promise.resolve(false)
-  const text = document.createElement("p")
-  text.id = "question-text"
-  text.textContent = question
-  const form = document.createElement("form")
-  form.method = "dialog"
-  form.dataset.plain = ""
-  form.className = "actions"
-  form.append(answerButton("Yes", "yes"), answerButton("No", "no"))
-  dialog.replaceChildren(text, form)
-  dialog.returnValue = "no"
-  dialog.showModal()
-  return new Promise((resolve) => {
-    dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes"), { once: true })
-  })
-}
-
-function answerButton(label: string, value: string): HTMLButtonElement {
-  const button = document.createElement("button")
-  button.textContent = label
-  button.value = value
-  return button
 }
 
 let simulator: Worker | undefined

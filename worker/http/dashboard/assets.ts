@@ -5,6 +5,7 @@ import { refusal } from "../answers.ts"
 const types: Readonly<Record<string, string>> = {
   js: "text/javascript; charset=utf-8",
   css: "text/css; charset=utf-8",
+  svg: "image/svg+xml",
 }
 
 export async function assetOf(files: Fetcher | undefined, url: string): Promise<Response> {

@@ -13,7 +13,7 @@ import { type Child, h } from "../../dashboard/element.ts"
 import { answered, html, isOwnPage } from "../../dashboard/responses.ts"
 import { clusterNamePattern, registryOf } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
-import { commandFor } from "./operations.ts"
+import { commandFor, outcomeOf } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, isSignedOut, sessionOf, signOut } from "./session.ts"
 import { destinationOf, readSignIn, signInPage } from "./sign-in.ts"
 import { type PageName, pages, viewOf } from "./views.ts"
@@ -146,7 +146,7 @@ export function createDashboard(authorize: Authorize) {
       return (await hasLeft(context, user))
         ? answered(401, "not signed in")
         : answered(404, "there is no such cluster")
-    return answer.kind === "ok" ? answered(200, "", true) : answered(409, answer.detail || answer.reason)
+    return answered(answer.kind === "ok" ? 200 : 409, outcomeOf(command, answer))
   })
 
   app.notFound(() => failure(404, "No such page", "Check the address."))

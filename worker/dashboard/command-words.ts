@@ -1,0 +1,32 @@
+/** An operator's command in plain words, from the form in which a node's history records it. */
+
+const phrases: Readonly<Record<string, (subject: string, target: string) => string>> = {
+  "service-start": (service) => `start ${service}`,
+  "service-stop": (service) => `stop ${service}`,
+  "service-move": (service, node) => `move ${service} to ${node}`,
+  "service-accept-loss": (service, node) => `promote ${service} on ${node} and accept the loss of data`,
+  "ticket-move": (ticket, site) => `move ticket ${ticket} to ${site}`,
+  "node-standby": (node) => `put ${node} in standby`,
+  "node-online": (node) => `take ${node} out of standby`,
+  "fence-confirm": (node) => `treat ${node} as switched off`,
+  "maintenance-on": (...words) => `put ${words.join(" ").trim()} in maintenance`,
+  "maintenance-off": (...words) => `take ${words.join(" ").trim()} out of maintenance`,
+  "key-leave-out": (node) => `leave ${node} out of the key rotation`,
+  "key-rotate": () => "rotate the ring key",
+  "witness-accept": () => "trust the current witness",
+  "witness-reclaim": () => "reclaim this node's key at the witness",
+  "machine-adopt": () => "bind this node to this machine",
+}
+
+/** `move web to n2` for `service-move web n2`. An unknown command stays as it is. */
+export function commandPhrase(recorded: string): string {
+  if (/^configure\b/.test(recorded)) return recorded.replace("configure", "change the configuration")
+  const [kind = "", subject = "", target = ""] = recorded.split(" ")
+  return (Object.hasOwn(phrases, kind) ? phrases[kind]?.(subject, target) : undefined) ?? recorded
+}
+
+/** What an agent adds to its acceptance of a command. `undefined` if the answer is something else. */
+export function remarksOfAcceptance(answer: string): readonly string[] | undefined {
+  const [first = "", ...remarks] = answer.split("; ")
+  return /^[a-z-]+ is ordered$/.test(first) ? remarks : undefined
+}
