@@ -168,12 +168,16 @@ async function timed(post: () => Promise<unknown>, latencies: number[]): Promise
   latencies.push(now() - from)
 }
 
-/** As many renewals as the witness takes, by all clusters in turn: its memory must not grow with them. */
+/**
+ * As many renewals as the witness takes, by all clusters in turn: its memory must not grow with them. The
+ * second sites say nothing meanwhile, so all clusters raise an alert at about the same time.
+ */
 async function flood({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<void> {
   const workerd = workerdOf(cluster)
   const posts = postsPerCluster * fleet.length
   const part = posts / 5
   const sizes: number[] = []
+  const latencies: number[] = []
   const from = now()
   for (let done = 0; done < posts; done += part) {
     let next = 0
@@ -182,7 +186,7 @@ async function flood({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<vo
         // No two senders have the same cluster, because a node's documents must arrive in order.
         for (let turn = sender; next < part; turn += senders) {
           next += 1
-          await fleet[turn % fleet.length]?.[0].post()
+          await timed(async () => await fleet[turn % fleet.length]?.[0].post(), latencies)
         }
       }),
     )
@@ -191,6 +195,7 @@ async function flood({ say }: Bench, cluster: Cluster, fleet: Fleet): Promise<vo
   const [first = Number.NaN] = sizes
   const last = sizes.at(-1) ?? Number.NaN
   say(`  renewals a second                 ${Math.round((posts * 1_000) / (now() - from))}`)
+  say(`  each of them took                 ${figuresOf(statisticsOf(latencies))}`)
   say(`  memory after each ${part}          ${sizes.join(", ")} MiB`)
   const growth = (100 * (last - first)) / first
   say(verdictLine(`memory does not grow (${growth.toFixed(0)} %)`, growth < targets.growthPercent))
