@@ -231,7 +231,7 @@ export const needs: readonly Need[] = [
     "ways",
     ...databaseUpgrades,
   ]),
-  program("chromium-headless-shell", "chromium-headless-shell", ["dashboard"]),
+  program("chromium-headless-shell", "chromium-headless-shell", ["page-script", "dashboard"]),
   {
     what: "PostgreSQL 17 or later, with its binaries in $POSTGRESQL_BIN",
     isThere: () => existsSync(join(process.env.POSTGRESQL_BIN ?? "/nowhere", "pg_walsummary")),

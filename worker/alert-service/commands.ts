@@ -32,7 +32,8 @@ export const settingsSchema = v.record(
 )
 
 export type AlertCommand =
-  | ({ readonly kind: "list-incidents"; readonly state: "live" | "all" } & PageQuery)
+  /** `worst-first` is the dashboard's only page: unresolved incidents by urgency, then resolved ones. */
+  | ({ readonly kind: "list-incidents"; readonly state: "live" | "all" | "worst-first" } & PageQuery)
   | { readonly kind: "explain"; readonly incident: string }
   | { readonly kind: "acknowledge" | "resolve"; readonly incident: string; readonly by: string }
   | ({ readonly kind: "list-silences" } & PageQuery)

@@ -31,6 +31,14 @@ export function describeIncident(incident: Incident): object {
   }
 }
 
+/** Open incidents first, then the most severe, the unacknowledged and the newest. */
+export function byUrgency(a: Incident, b: Incident): number {
+  const phase = (each: Incident): number => ["open", "pending", "clearing", "resolved"].indexOf(each.phase)
+  const severity = (each: Incident): number => ["critical", "warning", "info"].indexOf(each.severity)
+  const seen = (each: Incident): number => Number(each.acknowledged !== undefined)
+  return phase(a) - phase(b) || severity(a) - severity(b) || seen(a) - seen(b) || b.since - a.since
+}
+
 /** All inputs that determine which receivers are notified of an incident. */
 export interface Context {
   readonly rules: AlertRules

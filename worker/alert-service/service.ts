@@ -32,7 +32,7 @@ import { Heartbeat } from "./heartbeat.ts"
 import { isPingNews, notePing } from "./heartbeat-failures.ts"
 import { IncidentsStore, silencesMax } from "./incidents-store.ts"
 import { StoredOutbox } from "./outbox.ts"
-import { describeDelivery, describeIncident, describeSilence, explain } from "./overview.ts"
+import { byUrgency, describeDelivery, describeIncident, describeSilence, explain } from "./overview.ts"
 import { dropReceiver, forgetFormer, type RuleParts, takeReceiver, takeRules } from "./rule-changes.ts"
 import { StoredSecrets } from "./secrets.ts"
 import { AlertTables } from "./tables.ts"
@@ -210,6 +210,12 @@ export class AlertService {
   }
 
   #listIncidents({ state, after, limit }: AlertCommand & { readonly kind: "list-incidents" }): AlertAnswer {
+    if (state === "worst-first") {
+      const live = this.incidents.all.filter(isLive).toSorted(byUrgency)
+      const resolved = this.tables.newestIncidents(limit).filter((incident) => !isLive(incident))
+      const incidents = [...live.slice(0, limit), ...resolved].map(describeIncident)
+      return ok({ incidents, omitted: Math.max(live.length - limit, 0) })
+    }
     const cursor = readTimeCursor(after)
     const cursorOf = ({ since, id }: Incident): string => formatTimeCursor({ time: since, id })
     if (state === "all") {

@@ -2,6 +2,7 @@
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import type { AlertCommand } from "../alert-service/commands.ts"
+import { formatMatcher } from "../alerts/rules/matchers.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
 import { formatTimeCursor, nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
 import type { CountedSql } from "../storage/sql.ts"
@@ -67,13 +68,16 @@ function subjectOf(command: AlertCommand | AdminCommand): string | undefined {
     case "resolve":
       return command.incident
     case "silence":
-      return `${command.silence.match.length} matchers: ${command.silence.reason}`
+      return `${command.silence.match.map(formatMatcher).join(" and ")}: ${command.silence.reason}`
     case "end-silence":
     case "replay":
     case "revoke-credential":
       return command.id
     case "replace-rules":
       return "alert rules"
+    case "add-receiver":
+      return String(command.settings.name ?? command.settings.kind)
+    case "remove-receiver":
     case "replay-dead":
     case "test":
       return command.receiver

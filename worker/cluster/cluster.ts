@@ -60,7 +60,8 @@ export interface KeyUse {
 
 /** The answer to an operator's request; `body` is JSON. */
 export type ObjectAnswer =
-  | { readonly kind: "ok"; readonly body: string }
+  /** `openIncidents` is for the dashboard's navigation. Counting them reads no row. */
+  | { readonly kind: "ok"; readonly body: string; readonly openIncidents?: number }
   | { readonly kind: "refused"; readonly reason: RequestReason; readonly detail: string }
 
 /** The cron trigger calls a cluster without an alarm this often. */
@@ -237,7 +238,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       const answer = await this.#alerts.run(command)
       if (answer.kind === "ok") this.#changes.note(by, command, readClock())
       await this.#alarm.keep()
-      return asText(answer)
+      return asText(answer, this.#alerts)
     })
   }
 
@@ -258,7 +259,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       if (answer.kind === "ok") changes.note(by, command, readClock())
       await this.#alarm.keep()
       await this.#copyAccess("keep")
-      return asText(answer)
+      return asText(answer, this.#alerts)
     })
   }
 
@@ -445,6 +446,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   }
 }
 
-function asText(answer: AlertAnswer | AdminAnswer): ObjectAnswer {
-  return answer.kind === "ok" ? { kind: "ok", body: JSON.stringify(answer.body) } : answer
+function asText(answer: AlertAnswer | AdminAnswer, { incidents }: AlertService): ObjectAnswer {
+  const openIncidents = incidents.all.filter(({ phase }) => phase === "open").length
+  return answer.kind === "ok" ? { kind: "ok", body: JSON.stringify(answer.body), openIncidents } : answer
 }

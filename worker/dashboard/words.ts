@@ -26,6 +26,11 @@ export function durationText(ms: number): string {
   return `${Math.floor(seconds / size)} ${unit}${rest === 0 ? "" : ` ${rest} ${next?.[0]}`}`
 }
 
+/** `1 attempt` or `3 attempts`. */
+export function countText(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`
+}
+
 export function milliseconds(value: number | undefined): string {
   return value === undefined ? "-" : `${value < 10 ? value.toFixed(2) : Math.round(value)} ms`
 }

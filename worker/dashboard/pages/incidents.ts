@@ -1,20 +1,31 @@
 /** Incidents, with who acknowledged them and who was notified. */
-import { type Element, h } from "../element.ts"
-import type { Tone } from "../overview.ts"
-import { timeText } from "../time.ts"
-import { agoText } from "../words.ts"
-import { badge, button, facts, section } from "./parts.ts"
+import { type Child, type Element, h } from "../element.ts"
+import { time } from "../time.ts"
+import { agoText, countText, durationText } from "../words.ts"
+import { type DeliveryRow, deliveryTable } from "./deliveries.ts"
+import { badge, button, empty, facts, heading, note, section, table, withCode } from "./parts.ts"
 
 /** In the format of the witness API. */
 export interface IncidentRow {
   readonly id: string
   readonly state: string
+  readonly kind: string
+  readonly subject: string
   readonly severity: string
   readonly title: string
   readonly detail: string
+  readonly site?: string
+  readonly count: number
   readonly since_ms: number
-  readonly opened_at_ms?: number
+  readonly resolved_at_ms?: number
   readonly acknowledged_by?: string
+}
+
+export interface IncidentList {
+  /** Most severe first. */
+  readonly rows: readonly IncidentRow[]
+  /** The number of unresolved incidents that did not fit. */
+  readonly omitted: number
 }
 
 export interface IncidentsOptions {
@@ -22,76 +33,158 @@ export interface IncidentsOptions {
   readonly canOperate: boolean
 }
 
-const tones: Readonly<Record<string, Tone>> = { critical: "bad", warning: "between", info: "good" }
+const isOpen = ({ state }: IncidentRow): boolean => state === "open" || state === "acknowledged"
 
-export function incidents(rows: readonly IncidentRow[], options: IncidentsOptions): Element {
-  const open = rows.filter(({ state }) => state !== "resolved")
-  const ended = rows.filter(({ state }) => state === "resolved")
+export function incidents({ rows, omitted }: IncidentList, options: IncidentsOptions): Element {
+  const open = rows.filter(isOpen)
+  const group = (title: string, state: string, remark: string): Child => {
+    const found = rows.filter((row) => row.state === state)
+    return found.length === 0 ? undefined : section(title, list(title, found, options), note(remark))
+  }
+  const overview = h("a", { href: "./" }, "overview")
   return h(
     "div",
-    null,
+    { class: "lists" },
+    heading("Incidents", open.length === 0 ? undefined : summaryOf(open, omitted)),
     section(
-      "Open incidents",
-      open.length === 0 ? h("p", null, "No open incidents.") : undefined,
-      h("ul", { class: "cards" }, ...open.map((row) => card(row, options))),
+      "Open",
+      open.length === 0
+        ? empty("bell", "No open incidents", "The ", overview, " shows the state of the cluster.")
+        : list("Open", open, options),
+      omitted === 0
+        ? undefined
+        : note(
+            `Not shown: ${omitted} more, none of them more urgent. \`quorumbeat alerts list\` lists them.`,
+          ),
     ),
-    ended.length === 0
-      ? undefined
-      : section("Resolved", h("ul", { class: "cards" }, ...ended.map((row) => card(row, options)))),
+    group("Just begun", "pending", "An incident opens only if its problem lasts. Nobody is notified before."),
+    group("Recovered", "clearing", "The problem has ended. The incident is resolved if it does not return."),
+    group("Resolved", "resolved", "Only recent ones are shown. `quorumbeat alerts list --all` lists more."),
   )
 }
 
-function card(row: IncidentRow, { now, canOperate }: IncidentsOptions): Element {
-  const { id, state, severity, title, detail, since_ms, opened_at_ms = since_ms, acknowledged_by } = row
-  const act = (verb: string) => ({ method: "POST", path: `incidents/${id}/${verb}` })
-  const isOpen = state === "open" || state === "acknowledged"
-  return h(
-    "li",
-    { key: `${id}${since_ms}` },
-    h("h3", null, title),
-    badge(severity, tones[severity] ?? "between"),
-    h("span", null, state),
-    facts([
-      ["since", `${timeText(opened_at_ms)}, ${agoText(opened_at_ms, now)}`],
-      ["by", acknowledged_by],
-      ["detail", detail],
-    ]),
-    h("p", null, h("a", { href: `incidents?id=${id}` }, "Who was notified, and why")),
-    canOperate && isOpen
-      ? h(
-          "p",
-          { class: "actions" },
-          state === "open"
-            ? button({ label: "Acknowledge", about: title, request: act("acknowledge") })
-            : undefined,
-          button({
-            label: "Resolve",
-            about: title,
-            request: act("resolve"),
-            confirm: "Resolve this incident? It reopens only if the problem occurs again.",
-          }),
-        )
-      : undefined,
+function summaryOf(open: readonly IncidentRow[], omitted: number): string {
+  if (omitted > 0) return "The most severe come first."
+  const critical = open.filter(({ severity }) => severity === "critical").length
+  const waiting = open.filter(({ state }) => state === "open").length
+  return `${open.length} open: ${critical} critical, ${waiting} not acknowledged. The most severe come first.`
+}
+
+function list(label: string, rows: readonly IncidentRow[], options: IncidentsOptions): Element {
+  const hasActions = options.canOperate && rows.some(isOpen)
+  return table(
+    label,
+    ["Incident", "Severity", "Began", "State", ...(hasActions ? ["Actions"] : [])],
+    rows.map((row) => ({
+      key: `${row.id} ${row.since_ms}`,
+      class: row.state === "open" && row.severity === "critical" ? "urgent" : "",
+      cells: [
+        h(
+          "div",
+          null,
+          h("a", { href: `incidents?id=${row.id}` }, row.title),
+          row.detail === "" ? undefined : h("small", null, ...withCode(row.detail)),
+        ),
+        severityBadge(row),
+        h(
+          "div",
+          null,
+          agoText(row.since_ms, options.now),
+          h("small", null, time(row.since_ms, "date-minute")),
+        ),
+        stateText(row),
+        ...(hasActions ? [h("div", { class: "actions" }, ...actions(row))] : []),
+      ],
+    })),
   )
+}
+
+/** Only a problem that is present has a colour. */
+function severityBadge(row: IncidentRow): Element {
+  if (row.severity === "critical") return badge("Critical", isOpen(row) ? "bad" : "plain", "down")
+  if (row.severity === "warning") return badge("Warning", isOpen(row) ? "warn" : "plain", "risk")
+  return badge("Info", "plain", "info")
+}
+
+function stateText({ state, acknowledged_by, since_ms, resolved_at_ms }: IncidentRow): string {
+  if (state === "open") return "Not acknowledged"
+  if (state === "acknowledged") return `Acknowledged by ${acknowledged_by}`
+  if (state === "pending") return "Not open yet"
+  if (state === "clearing") return "Recovered"
+  return resolved_at_ms === undefined
+    ? "Resolved"
+    : `Resolved after ${durationText(resolved_at_ms - since_ms)}`
+}
+
+function actions(row: IncidentRow): readonly Child[] {
+  const { id, state, title: about } = row
+  const request = (verb: string) => ({ method: "POST", path: `incidents/${id}/${verb}` })
+  const confirm = `Resolve \u201c${about}\u201d? It reopens only if the problem occurs again, not while it lasts.`
+  return [
+    state === "open" ? button({ label: "Acknowledge", about, request: request("acknowledge") }) : undefined,
+    isOpen(row) ? button({ label: "Resolve", about, request: request("resolve"), confirm }) : undefined,
+  ]
+}
+
+interface Explanation {
+  readonly receiver?: string
+  readonly text: string
 }
 
 export interface ExplainedIncident extends IncidentRow {
-  readonly now: readonly { readonly receiver?: string; readonly text: string }[]
-  readonly history: readonly { readonly at_ms: number; readonly receiver?: string; readonly text: string }[]
+  readonly now: readonly Explanation[]
+  readonly history: readonly (Explanation & { readonly at_ms: number })[]
+  readonly deliveries: readonly DeliveryRow[]
 }
 
 /** One incident with everything that was sent or not sent. */
-export function incident(row: ExplainedIncident, options: IncidentsOptions): Element {
-  const words = ({ receiver, text }: { readonly receiver?: string; readonly text: string }): string =>
-    receiver === undefined ? text : `${receiver}: ${text}`
+export function incident(row: ExplainedIncident, { now, canOperate }: IncidentsOptions): Element {
+  const { id, kind, subject, site, count, since_ms, detail, history, deliveries } = row
+  const match = `kind="${kind}" subject="${subject}"`
+  const silence = h(
+    "a",
+    { class: "button needs-script", href: `silences?${new URLSearchParams({ match })}` },
+    "Silence\u2026",
+  )
+  const said = ({ text }: Explanation): Element => h("span", null, ...withCode(text))
   return h(
     "div",
-    null,
-    section("Incident", h("ul", { class: "cards" }, card(row, options))),
-    section("Now", h("ul", null, ...row.now.map((each) => h("li", null, words(each))))),
-    section(
-      "Notification history",
-      h("ul", null, ...row.history.map((each) => h("li", null, `${timeText(each.at_ms)} ${words(each)}`))),
+    { class: "lists" },
+    heading(
+      row.title,
+      detail === "" ? undefined : h("span", null, ...withCode(detail)),
+      canOperate && isOpen(row) ? h("div", { class: "actions" }, ...actions(row), silence) : undefined,
     ),
+    h(
+      "div",
+      { class: "columns" },
+      section(
+        "Incident",
+        facts([
+          ["Severity", severityBadge(row)],
+          ["State", stateText(row)],
+          ["Began", h("span", null, time(since_ms), `, ${agoText(since_ms, now)}`)],
+          ["Occurred", count > 1 ? countText(count, "time") : undefined],
+          ["Site", site],
+          ["Kind", h("code", null, kind)],
+          ["Full report", h("code", null, `quorumbeat report ${id.slice(0, 8)}`)],
+        ]),
+      ),
+      section(
+        "Who is notified",
+        facts(row.now.map((each) => [each.receiver ?? "All receivers", said(each)])),
+      ),
+    ),
+    history.length === 0
+      ? undefined
+      : section(
+          "History",
+          table(
+            "History",
+            ["What happened", "Receiver", "Time"],
+            history.map((each) => [said(each), each.receiver, time(each.at_ms)]),
+          ),
+        ),
+    deliveries.length === 0 ? undefined : section("Deliveries", deliveryTable(deliveries, canOperate)),
   )
 }

@@ -1,24 +1,35 @@
 /** All pages by name. The server and the browser render them from the same data. */
 import type { Element } from "../element.ts"
 import type { Overview } from "../overview.ts"
-import { type ChangeRow, changes } from "./changes.ts"
+import { type ChangeList, changes } from "./changes.ts"
 import { type DeliveryRow, deliveries } from "./deliveries.ts"
 import { heartbeats } from "./heartbeats.ts"
-import { type ExplainedIncident, type IncidentRow, incident, incidents } from "./incidents.ts"
+import { type ExplainedIncident, type IncidentList, incident, incidents } from "./incidents.ts"
 import { overview } from "./overview.ts"
-import { rules, type SilenceRow, silences } from "./silences.ts"
+import { rules, type ShownRules } from "./rules.ts"
+import { type SilenceRow, silences } from "./silences.ts"
 import { type TimelineData, timeline } from "./timeline.ts"
 import { unknownConfiguration, type WhatIfAnswer, type WhatIfPart, whatIfPage } from "./what-if.ts"
 
 export type Page =
   | { readonly kind: "overview" | "heartbeats"; readonly picture: Overview; readonly canOperate: boolean }
   | { readonly kind: "timeline"; readonly data: TimelineData }
-  | { readonly kind: "changes"; readonly rows: readonly ChangeRow[] }
-  | { readonly kind: "incidents"; readonly rows: readonly IncidentRow[]; readonly canOperate: boolean }
+  | ({ readonly kind: "changes" } & ChangeList)
+  | ({ readonly kind: "incidents"; readonly canOperate: boolean } & IncidentList)
   | { readonly kind: "incident"; readonly row: ExplainedIncident; readonly canOperate: boolean }
-  | { readonly kind: "deliveries"; readonly rows: readonly DeliveryRow[]; readonly canOperate: boolean }
-  | { readonly kind: "silences"; readonly rows: readonly SilenceRow[]; readonly canOperate: boolean }
-  | { readonly kind: "rules"; readonly text: string }
+  | {
+      readonly kind: "deliveries"
+      readonly rows: readonly DeliveryRow[]
+      readonly hasMore: boolean
+      readonly canOperate: boolean
+    }
+  | {
+      readonly kind: "silences"
+      readonly rows: readonly SilenceRow[]
+      readonly match: string | undefined
+      readonly canOperate: boolean
+    }
+  | { readonly kind: "rules"; readonly rules: ShownRules }
   | { readonly kind: "unknown-configuration" }
   | {
       readonly kind: "what-if"
@@ -44,17 +55,17 @@ export function draw(page: Page, now: number, { cursor, whatIf }: Choices = {}):
     case "timeline":
       return timeline(page.data, cursor)
     case "changes":
-      return changes(page.rows)
+      return changes(page)
     case "incidents":
-      return incidents(page.rows, { now, canOperate: page.canOperate })
+      return incidents(page, { now, canOperate: page.canOperate })
     case "incident":
       return incident(page.row, { now, canOperate: page.canOperate })
     case "deliveries":
-      return deliveries(page.rows, page.canOperate)
+      return deliveries(page.rows, page.hasMore, page.canOperate)
     case "silences":
-      return silences(page.rows, page.canOperate)
+      return silences(page.rows, { now, ...page })
     case "rules":
-      return rules(page.text)
+      return rules(page.rules)
     case "unknown-configuration":
       return unknownConfiguration()
     case "what-if":

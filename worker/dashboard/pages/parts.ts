@@ -87,6 +87,27 @@ export function section(title: string, ...children: readonly Child[]): Element {
   return h("section", { class: "panel", key: title, "aria-label": title }, bar, ...children)
 }
 
+/** A card without a title. */
+export function panel(...children: readonly Child[]): Element {
+  return h("div", { class: "panel" }, ...children)
+}
+
+/** The small print at the end of a card. */
+export function note(text: string): Element {
+  return h("p", { class: "note" }, ...withCode(text))
+}
+
+/** Shows the parts of a text between backticks as code. */
+export function withCode(text: string): readonly Child[] {
+  return text.split(/`([^`]+)`/).map((part, index) => (index % 2 === 0 ? part : h("code", null, part)))
+}
+
+/** The conditions of a silence or a rule. */
+export function matchers(all: readonly string[]): Child {
+  if (all.length === 0) return "All incidents"
+  return h("span", { class: "matchers" }, ...all.flatMap((each) => [h("code", null, each), " "]))
+}
+
 /** What a card shows instead of an empty list. */
 export function empty(symbol: IconName, title: string, ...text: readonly Child[]): Element {
   return h("div", { class: "empty" }, icon(symbol), h("b", null, title), h("p", null, ...text))

@@ -1,5 +1,6 @@
 /** Builds the pages' data from the witness's state of a cluster. */
 
+import { silencesMax } from "../../alert-service/incidents-store.ts"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
 import { type Described, heardAt, overviewOf } from "../../cluster/dashboard/overview.ts"
 import type { SessionId } from "../../cluster/dashboard/sessions.ts"
@@ -12,7 +13,9 @@ import { whatIfOf } from "../../dashboard/what-if.ts"
 import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
+import { changeRow } from "./changes.ts"
 import { readRegistered } from "./configuration.ts"
+import { shownRules } from "./rules.ts"
 import { timelineOf } from "./timeline.ts"
 
 export const pages = [
@@ -63,12 +66,18 @@ export async function viewOf(
       staleAfter: staleAfter + described.configuration.dead_man_ms,
     }
   }
-  const page = await listOf(viewer, name, query, now)
-  return page && { page, now, age: 0, staleAfter, live }
+  const visit: Visit = { ...viewer }
+  const page = await listOf(visit, name, query, now)
+  return page && { page, now, age: 0, staleAfter, live, openIncidents: visit.openIncidents }
+}
+
+/** Each answer of the cluster's object also sets the number of open incidents, which so costs no request. */
+interface Visit extends Viewer {
+  openIncidents?: number | undefined
 }
 
 async function listOf(
-  viewer: Viewer,
+  viewer: Visit,
   name: Exclude<PageName, "overview">,
   query: Readonly<Record<string, string>>,
   now: number,
@@ -83,29 +92,32 @@ async function listOf(
       }
       const answer = await ask(viewer, {
         to: "alerts",
-        command: { kind: "list-incidents", state: "all", ...first },
+        command: { kind: "list-incidents", state: "worst-first", ...first },
       })
-      return answer && { kind: "incidents", rows: answer.incidents, canOperate }
+      return answer && { kind: "incidents", rows: answer.incidents, omitted: answer.omitted ?? 0, canOperate }
     }
     case "deliveries": {
       const command = { kind: "list-deliveries", state: "", ...first } as const
       const answer = await ask(viewer, { to: "alerts", command })
-      return answer && { kind: "deliveries", rows: answer.deliveries, canOperate }
+      return answer && { kind: "deliveries", rows: answer.deliveries, hasMore: "next" in answer, canOperate }
     }
     case "silences": {
-      const answer = await ask(viewer, { to: "alerts", command: { kind: "list-silences", ...first } })
-      return answer && { kind: "silences", rows: answer.silences, canOperate }
+      const answer = await ask(viewer, {
+        to: "alerts",
+        command: { kind: "list-silences", ...first, limit: silencesMax },
+      })
+      return answer && { kind: "silences", rows: answer.silences, match: query.match, canOperate }
     }
     case "rules": {
       const answer = await ask(viewer, { to: "alerts", command: { kind: "show-rules" } })
-      return answer && { kind: "rules", text: JSON.stringify(answer, null, 2) }
+      return answer && { kind: "rules", rules: shownRules(answer) }
     }
     case "changes": {
       const answer = await ask(viewer, {
         to: "administration",
         command: { kind: "list-changes", ...first },
       })
-      return answer && { kind: "changes", rows: answer.changes.map(changeRow) }
+      return answer && { kind: "changes", rows: answer.changes.map(changeRow), hasMore: "next" in answer }
     }
     case "what-if": {
       const described = await describe(viewer, "live")
@@ -121,31 +133,25 @@ async function listOf(
   }
 }
 
-interface ListedChange {
-  readonly at_ms: number
-  readonly by: string
-  readonly what: string
-  readonly subject: string
-}
-
-function changeRow({ at_ms, by, what, subject }: ListedChange) {
-  return { at: at_ms, by, what: `${what} ${subject}`, result: "done" }
-}
-
-async function describe(
-  { environment, cluster, session }: Viewer,
-  detail: Detail,
-): Promise<Described | undefined> {
+async function describe(visit: Visit, detail: Detail): Promise<Described | undefined> {
+  const { environment, cluster, session } = visit
   const text = await askCluster(
     environment,
     cluster,
     async (object) => await object.describe(detail, session),
   )
-  return text === undefined ? undefined : JSON.parse(text)
+  const described: Described | undefined = text === undefined ? undefined : JSON.parse(text)
+  visit.openIncidents = described?.incidents.filter(({ state }) =>
+    ["open", "acknowledged"].includes(state),
+  ).length
+  return described
 }
 
 /** The object's answer has the form that the API documents. */
-async function ask({ environment, cluster, session }: Viewer, command: ApiCommand) {
+async function ask(visit: Visit, command: ApiCommand) {
+  const { environment, cluster, session } = visit
   const answer = await runCommand(environment, cluster, command, "", session)
-  return answer?.kind === "ok" ? JSON.parse(answer.body) : undefined
+  if (answer?.kind !== "ok") return undefined
+  visit.openIncidents = answer.openIncidents
+  return JSON.parse(answer.body)
 }

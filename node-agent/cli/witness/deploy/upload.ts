@@ -24,6 +24,7 @@ const observability = { enabled: true, head_sampling_rate: 0.01 }
 const assetTypes: Readonly<Record<string, string>> = {
   ".js": "text/javascript; charset=utf-8",
   ".css": "text/css; charset=utf-8",
+  ".svg": "image/svg+xml",
 }
 
 interface Asset {
