@@ -18,8 +18,11 @@ export const conditions = [
 ] as const
 export type Condition = (typeof conditions)[number]
 
-/** Whether a failure would be survived, worst first. `partly` is a limit of the configuration, not a fault. */
-export const answers = ["no", "unknown", "partly", "yes"] as const
+/**
+ * Whether a failure would be survived, worst first. `not-covered` (by no service) and `partly` are limits of
+ * the configuration, not faults.
+ */
+export const answers = ["no", "unknown", "not-covered", "partly", "yes"] as const
 export type Answer = (typeof answers)[number]
 
 /** What one failure would do to all services. */

@@ -1,0 +1,93 @@
+/** The band that says how the cluster is and what to do, and the list of further problems. */
+import { type Child, type Element, h } from "../element.ts"
+import { icon } from "../icons.ts"
+import type { Problem, Verdict } from "../overview.ts"
+import { badge } from "../pages/parts.ts"
+import { agoText } from "../words.ts"
+import { answerLooks, classes, conditionLooks, type Shown, shown } from "./looks.ts"
+
+export function verdictBand(verdict: Verdict, now: number): Element {
+  const { kind, condition, sentence, why, fix, nextFailure } = verdict
+  const { word, look, symbol } = conditionLooks[condition]
+  const isLoud = look === "bad" || condition === "at-risk"
+  return h(
+    "section",
+    {
+      class: classes("verdict", look, isLoud && (condition === "blocked" ? "tinted" : "loud")),
+      ...{ key: "verdict", "aria-label": "Verdict" },
+      ...{ "data-verdict": kind, "data-condition": condition, "data-next-failure": nextFailure },
+    },
+    h("span", { class: "mark" }, icon(symbol)),
+    h(
+      "div",
+      null,
+      h("h1", null, h("span", { role: "status" }, h("b", null, `${word}.`), ` ${sentence}`)),
+      why === undefined ? undefined : h("p", { class: "why" }, why),
+      fix === undefined ? undefined : h("p", { class: "fix" }, ...withCommands(fix, "command")),
+    ),
+    outlook(verdict, now),
+  )
+}
+
+function outlook({ answers, rehearsal }: Verdict, now: number): Element {
+  const known = answers.length > 0 ? answers : [{ about: "Any failure", answer: "unknown" } as const]
+  const tiles = known.map(({ about, answer }) => {
+    const { word, look, symbol } = answerLooks[answer]
+    const parts = [h("dt", null, about), h("dd", null, icon(symbol), word)]
+    return h("div", { class: look, "data-answer": answer }, ...parts)
+  })
+  const when = typeof rehearsal === "number" ? agoText(rehearsal, now) : rehearsal
+  return h(
+    "div",
+    { class: "outlook" },
+    h("h2", null, "Would the next failure be survived?"),
+    h("dl", null, ...tiles),
+    when && h("small", null, "Last rehearsal of a takeover: ", h("b", null, when)),
+  )
+}
+
+/** A command ends at punctuation, or at a word with which its sentence goes on. */
+const commands =
+  /((?:quorumbeat|systemctl|journalctl)(?: (?!(?:and|at|here|if|or|to) |there\b)(?:[^\s,;().]|\.(?=\S))+)+)/
+
+/** Sets the commands in a remedy apart, so that they can be selected. */
+export function withCommands(text: string, style?: string): readonly Child[] {
+  const parts = text.replace(/ \((systemctl [^)]*)\)\./, ": $1.").split(commands)
+  return parts.map((part, index) => {
+    if (index % 2 === 1) return h("code", { class: style }, part)
+    return index === parts.length - 1 && part === "." ? undefined : part
+  })
+}
+
+/** In the order of the list. */
+const severities: Readonly<Record<NonNullable<Problem["severity"]>, Shown>> = {
+  outage: shown("Down", "bad", "down"),
+  threat: shown("Risk", "warn", "risk"),
+  fault: shown("Fault", "warn", "half"),
+  doubt: shown("Unknown", "plain", "ask"),
+  limit: shown("Limit", "plain", "info"),
+}
+
+/** More would push the diagram off the screen. */
+const openMax = 3
+
+export function problemList({ problems }: Verdict): Child {
+  if (problems.length === 0) return undefined
+  const rank = ({ severity = "fault" }: Problem): number => Object.keys(severities).indexOf(severity)
+  const items = problems
+    .toSorted((a, b) => rank(a) - rank(b))
+    .map(({ text, fix, severity = "fault" }) => {
+      const { word, look, symbol } = severities[severity]
+      const remedy = fix === undefined ? undefined : h("small", null, ...withCommands(fix))
+      return h("li", null, badge(word, look, symbol), h("div", null, text, remedy))
+    })
+  const folded = items.length > openMax + 1 ? items.splice(openMax) : []
+  return h(
+    "section",
+    { key: "problems", class: "panel problems", "aria-label": "Further problems" },
+    h("ul", null, ...items),
+    folded.length === 0
+      ? undefined
+      : h("details", null, h("summary", null, `${folded.length} more`), h("ul", null, ...folded)),
+  )
+}
