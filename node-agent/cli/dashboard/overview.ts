@@ -2,141 +2,177 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { formatLink, linksOf } from "../../../protocol/configuration/spare-links.ts"
-import type { Ballot, LinkRow, NodeRow, Overview, ServiceRow } from "../../../worker/dashboard/overview.ts"
-import { addressWords } from "../../../worker/dashboard/words.ts"
+import type { Loss } from "../../../protocol/losses.ts"
+import type {
+  IfLost,
+  LinkRow,
+  NodeRow,
+  Overview,
+  SiteRow,
+  Topology,
+} from "../../../worker/dashboard/overview.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
-import { siteLossWords } from "../status/site-loss.ts"
-import { judge } from "../status/verdict.ts"
-import { idleAtHolder, lostTickets } from "../status/whereabouts.ts"
-import { shownReason } from "../status/words.ts"
+import { judge, type Verdict } from "../status/verdict.ts"
+import { briefOf } from "./overview/brief.ts"
+import { standbyAnswers } from "./overview/losses.ts"
+import { serviceRows } from "./overview/services.ts"
+import { ballotsOf, nodeLeg, pathsOf, siteLeg, witnessOf } from "./overview/votes.ts"
+import { named } from "./overview/words.ts"
+
+interface Source {
+  readonly answer: StatusAnswer
+  readonly verdict: Verdict
+  readonly losses: readonly Loss[]
+  readonly now: number
+}
 
 /** `now` is this machine's wall-clock time. */
 export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: number): Overview {
   const { status } = answer
   const verdict = judge(answer)
-  const { witness, node } = status
-  const lost = lostTickets(status)
-  return {
-    cluster: status.cluster,
-    from: node.name,
-    verdict: {
-      kind: verdict.state,
-      problems: [...verdict.not_running, ...verdict.faults, ...verdict.threats, ...verdict.site_loss],
-      ...{ condition: verdict.kind === "healthy" ? "healthy" : "degraded", sentence: "", answers: [] },
-      nextFailure: verdict.next_failure.outcome,
-      notes: [
-        `Next failure: ${verdict.next_failure.text}`,
-        ...verdict.next_failure.details,
-        ...verdict.standby_site,
-      ],
+  const { losses, ...brief } = briefOf(answer, verdict)
+  const source = { answer, verdict, losses, now }
+  const witness = witnessOf(status, answer.witness_location)
+  const topology: Topology = {
+    sites: status.sites.map((site) => siteRow(site, source)),
+    nodes: nodeRows(source),
+    services: serviceRows(answer, verdict, config),
+    witness: witness && {
+      ...witness,
+      ifLost: witness.state === "unreachable" ? undefined : ifLost(source, "witness"),
     },
-    services: status.services.map((service) => serviceRow(service, answer, config)),
-    nodes: nodeRows(status, now),
-    sites: status.sites.map(({ name, state, heard_ms }) => ({
-      name,
-      state: state === "silent" ? state : "up",
-      heardAt: before(now, heard_ms),
-    })),
-    paths: [],
-    ballots: status.rights.mandates.map((mandate) =>
-      ticketRow(lost.includes(mandate) ? { ...mandate, holder: undefined } : mandate, config),
-    ),
-    witness:
-      witness.state === "none"
-        ? undefined
-        : { state: "unknown", title: witness.state, detail: witness.reason ?? answer.witness_location ?? "" },
+    paths: pathsOf(status),
+    ballots: ballotsOf(status, config),
+  }
+  return {
+    ...(verdict.kind === "hangs" ? outOfDate(topology, now - answer.age_ms) : topology),
+    cluster: status.cluster,
+    from: status.node.name,
+    verdict: { ...brief, notes: notesOf(verdict) },
     maintenance: status.maintenance,
     links: linkRows(status),
     addresses: config.nodes
-      .filter(({ site }) => site === node.site)
+      .filter(({ site }) => site === status.node.site)
       .map((each) => ({ node: each.name, links: linksOf(each).map(formatLink) })),
   }
+}
+
+/** All that is left of a status that is no longer renewed is where things were. */
+function outOfDate({ sites, nodes, services, witness }: Topology, heardAt: number): Topology {
+  return {
+    sites: sites.map(({ name }) => ({ name, state: "unknown", heardAt })),
+    nodes: nodes.map((node) => ({
+      ...node,
+      state: "unknown",
+      isHere: false,
+      needsConfirmation: false,
+      toWitness: undefined,
+    })),
+    services: services.map((service) => ({ ...service, heardAt, replicas: [] })),
+    witness: witness && { state: "unknown", title: "unknown", detail: "The status is out of date." },
+    paths: [],
+    ballots: [],
+  }
+}
+
+/** The other sites that run services. */
+function activeSites({ services }: Verdict): readonly string[] {
+  return [...new Set(services.flatMap(({ site }) => site ?? []))]
+}
+
+function notesOf(verdict: Verdict): readonly string[] {
+  return activeSites(verdict).map((site) => {
+    const names = verdict.services.filter((each) => each.site === site).map(({ name }) => name)
+    return `To move or stop ${named(names)}, or for the full forecast, open the dashboard on a node of ${site}.`
+  })
+}
+
+/** A site forecasts only for its own services. */
+function ifLost({ losses, verdict }: Source, kind: Loss["kind"], name?: string): IfLost | undefined {
+  const found = losses.find((each) => each.kind === kind && each.name === name)
+  if (found !== undefined) return { answer: found.answer, text: found.text }
+  const sites = activeSites(verdict)
+  return sites.length === 0 || kind === "node"
+    ? undefined
+    : { answer: "unknown", text: `known only at ${named(sites, "other sites")}` }
 }
 
 function before(now: number, ago: number | undefined): number | undefined {
   return ago === undefined ? undefined : now - ago
 }
 
-function serviceRow(
-  service: NodeStatus["services"][number],
-  { status: { peers, node }, virtual_ips }: StatusAnswer,
-  config: ClusterConfig,
-): ServiceRow {
-  const { name, state, owner, failures, preferred, maintenance, replicas = [] } = service
-  const reason = shownReason(service)
-  const isElsewhere = state === "stopped" && service.expected === false && service.active_site !== undefined
-  const able = config.services.find((each) => each.name === name)?.nodes ?? []
-  const here = [
-    { id: node.id, name: node.name, canRun: !node.standby },
-    ...peers
-      .filter(({ site }) => site === node.site)
-      .map((peer) => ({ id: peer.id, name: peer.name, canRun: peer.state === "alive" && !peer.standby })),
-  ]
+function siteRow(site: NodeStatus["sites"][number], source: Source): SiteRow {
+  const { name, heard_ms } = site
+  const { status } = source.answer
   return {
-    ...{ name, owner, maintenance },
-    state: isElsewhere ? "elsewhere" : state,
-    remarks: [
-      ...(service.active_site === undefined ? [] : [`active at site ${service.active_site}`]),
-      ...addressWords(virtual_ips, name),
-      ...[idleAtHolder(service.at_holder) ?? []].flat(),
-      ...failures.map((each) => `failures on ${each.node}: ${each.count} of ${service.migration_threshold}`),
-      ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
-      ...(reason === undefined ? [] : [reason]),
-      ...(service.site_loss === undefined
-        ? []
-        : siteLossWords(service.site_loss).map((text, index) => (index === 0 ? `site loss ${text}` : text))),
-    ],
-    replicas: replicas.map((replica) => ({
-      node: replica.node,
-      role: replica.role,
-      inSync: replica.in_sync,
-    })),
-    controls: {
-      maintenance,
-      isStopped: owner === undefined,
-      targets: here
-        .filter(
-          ({ id, name: target, canRun }) => canRun && target !== owner && able.some((each) => each === id),
-        )
-        .map(({ id, name: target }) => ({ id, name: target })),
-    },
+    name,
+    state: roleOf(site, source),
+    heardAt: before(source.now, heard_ms),
+    toWitness: siteLeg(status, site),
+    ifLost: site.state === "silent" ? undefined : ifLost(source, "site", name),
   }
 }
 
-/** This node comes first. */
-function nodeRows({ node, membership, peers, services }: NodeStatus, now: number): readonly NodeRow[] {
-  const own: NodeRow = {
-    ...{ id: node.id, name: node.name, site: node.site, standby: node.standby, isHere: true },
-    state: membership === "operational" ? "up" : "joining",
-    heardAt: undefined,
-    needsConfirmation: false,
-  }
-  const others = peers.map(
-    ({ id, name, site, state, standby, heard_ms }): NodeRow => ({
-      ...{ id, name, site, standby, isHere: site === node.site },
-      state: state === "alive" ? "up" : state === "init" ? "joining" : state,
-      heardAt: before(now, heard_ms),
-      needsConfirmation: state !== "alive" && services.some((service) => waitsFor(service, name)),
-    }),
+function roleOf(
+  { name, state, takeover = [] }: NodeStatus["sites"][number],
+  { answer, verdict }: Source,
+): SiteRow["state"] {
+  const { sites, rights, services, forecast = [], node } = answer.status
+  if (state === "silent") return state
+  if (state === "own" && verdict.kind === "no-rights") return "no-quorum"
+  const holds = rights.mandates.some(
+    ({ held, holder, holder_heard }) => holder === name && (held || holder_heard),
   )
-  return [own, ...others]
+  const runs = services.some((each) =>
+    state === "own" ? each.state === "running" : each.active_site === name,
+  )
+  if (sites.length === 1 || holds || runs) return "active"
+  if (state === "own") {
+    const answers = standbyAnswers(answer, verdict).map((each) => each.answer)
+    if (answers.includes("no")) return "not-ready"
+    return answers.includes("yes") && !answers.includes("unknown") ? "ready" : "up"
+  }
+  const fates = forecast.find((each) => each.kind === "site" && each.name === node.site)?.services ?? []
+  const isThreat = fates.some(({ outcome, by_design }) => outcome === "not-survived" && by_design !== true)
+  if (isThreat) return "not-ready"
+  const isReady =
+    takeover.some(({ readiness }) => readiness === "ready") &&
+    !takeover.some(({ readiness }) => readiness === "unknown")
+  return isReady && fates.some(({ outcome }) => outcome === "survived") ? "ready" : "up"
+}
+
+const nodeStates = { alive: "up", init: "joining", down: "down" } as const
+
+function nodeRows(source: Source): readonly NodeRow[] {
+  const { status } = source.answer
+  const { node, membership, peers, services, sites } = status
+  const own: NodeRow = {
+    ...{ id: node.id, name: node.name, site: node.site, standby: node.standby, isHere: true, isSelf: true },
+    ...{ heardAt: undefined, needsConfirmation: false },
+    state: membership === "operational" ? "up" : "joining",
+    toWitness: nodeLeg(status, undefined),
+    ifLost: ifLost(source, "node", node.name),
+  }
+  const others = peers.map((peer): NodeRow => {
+    const { id, name, site, state, standby, heard_ms } = peer
+    const isSilent = sites.some((each) => each.name === site && each.state === "silent")
+    const runsOthers = activeSites(source.verdict).includes(site)
+    return {
+      ...{ id, name, site, standby, isHere: site === node.site },
+      state: isSilent ? "unknown" : nodeStates[state],
+      // The nodes of another site are mostly heard of through their coordinator.
+      heardAt: site === node.site ? before(source.now, heard_ms) : undefined,
+      needsConfirmation: state !== "alive" && services.some((service) => waitsFor(service, name)),
+      toWitness: nodeLeg(status, peer),
+      ifLost: runsOthers ? undefined : ifLost(source, "node", name),
+    }
+  })
+  return [own, ...others].toSorted((a, b) => a.id - b.id)
 }
 
 function waitsFor({ reason_code, reason_nodes = [] }: NodeStatus["services"][number], name: string): boolean {
   return reason_code === "needs-confirmation" && reason_nodes.includes(name)
-}
-
-function ticketRow(
-  { ticket, held, holder }: NodeStatus["rights"]["mandates"][number],
-  { tickets }: ClusterConfig,
-): Ballot {
-  const sites = tickets.find(({ name }) => name === ticket)?.sites ?? []
-  return {
-    title: `${holder ?? "no site"} holds ticket ${ticket}`,
-    votes: [],
-    move: { ticket, targets: held ? sites.filter((site) => site !== holder) : [] },
-  }
 }
 
 /** The inbound direction is measured here; the outbound direction is reported by the peer. */

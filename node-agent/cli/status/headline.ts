@@ -39,7 +39,7 @@ const mergedMin = 3
 const names = /[\w-]+(?:\.[\w-]+)*/g
 
 /** Joins faults that differ only in the node that they name, so a large cluster in trouble fits a screen. */
-function merged(faults: readonly Problem[], nodes: readonly string[]): readonly Problem[] {
+export function merged(faults: readonly Problem[], nodes: readonly string[]): readonly Problem[] {
   const parts = faults.map((fault) => {
     const node = fault.text.match(names)?.find((word) => nodes.includes(word))
     const naming = (name: string, text: string): string =>

@@ -137,10 +137,15 @@ function siteFaults({ configuration, node }: Status, site: Status["sites"][numbe
   ]
 }
 
-export function withLinkDoubts(next: NextFailure, { status, host }: StatusAnswer): NextFailure {
+/** Why no failure is known to be survived. */
+export function pathDoubts({ status, host }: StatusAnswer): readonly string[] {
   // The core learns of a disk's trouble only with the next health sample.
   const disks = (host.spare_links ?? []).flatMap(({ trouble }) => trouble?.text ?? [])
-  const doubts = [...new Set(status.path_doubts?.map(({ reason }) => reason) ?? disks)]
+  return [...new Set(status.path_doubts?.map(({ reason }) => reason) ?? disks)]
+}
+
+export function withLinkDoubts(next: NextFailure, answer: StatusAnswer): NextFailure {
+  const doubts = pathDoubts(answer)
   if (next.outcome !== "survived" || doubts.length === 0) return next
   return { outcome: "unknown", text: `unknown: ${doubts.join("; ")}`, details: [] }
 }

@@ -26,9 +26,8 @@ export function nextFailureOf(
     return { outcome: "not-survived", text: "some failures are not covered by this configuration", details }
   if (outlook === undefined) return unknownBecause("this agent is too old to make a forecast")
   if (found.not_running.length > 0) return unknownBecause("not all services are running")
-  // A held node is no member, so the forecast leaves it out anyway.
-  const flapping = status.flapping?.find(({ node }) => status.ring?.members.includes(node))
-  if (flapping !== undefined) return unknownBecause(`node ${flapping.node} is flapping`)
+  const flapping = flappingMember(status)
+  if (flapping !== undefined) return unknownBecause(`node ${flapping} is flapping`)
   if (doubts.length > 0) return { outcome: "unknown", text: "unknown", details }
   if (found.site_loss.length > 0) return unknownBecause("the loss of the whole site may not be survived")
   const [first] = outlook
@@ -52,6 +51,11 @@ export function nextFailureOf(
   const vote = first.needs_witness ? ", with the witness's vote" : ""
   const text = `survived: without ${first.owner}, ${first.service} runs on ${successor} within ${duration(first.takeover_ms)}${vote}`
   return { outcome: "survived", text, details: slowLines(forecast, first.takeover_ms) }
+}
+
+/** A held node is no member, so the forecast leaves it out anyway. */
+export function flappingMember({ flapping, ring }: NodeStatus): string | undefined {
+  return flapping?.find(({ node }) => ring?.members.includes(node))?.node
 }
 
 /** The slowest failure, if it takes longer than the time that is `shown`, or for an unusual reason. */

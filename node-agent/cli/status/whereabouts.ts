@@ -74,12 +74,21 @@ export function idleAtHolder(there: AtHolder | undefined): string | undefined {
 }
 
 /** Whether this site would take over the services whose ticket it does not hold. */
-export function standbyLines({ services }: NodeStatus, doubt?: string): readonly string[] {
-  const lines = new Map<string, StandbySite & { readonly names: readonly string[] }>()
-  for (const { name, standby_site: found } of services) {
-    if (found === undefined) continue
+export function standbysIn(
+  { services }: NodeStatus,
+  doubt?: string,
+): readonly (StandbySite & { readonly service: string })[] {
+  return services.flatMap(({ name: service, standby_site: found }) => {
+    if (found === undefined) return []
     const standby: StandbySite =
       found.readiness === "ready" && doubt !== undefined ? { readiness: "unknown", reason: doubt } : found
+    return { ...standby, service }
+  })
+}
+
+export function standbyLines(status: NodeStatus, doubt?: string): readonly string[] {
+  const lines = new Map<string, StandbySite & { readonly names: readonly string[] }>()
+  for (const { service: name, ...standby } of standbysIn(status, doubt)) {
     const key = `${standby.readiness} ${standby.reason}`
     lines.set(key, { ...standby, names: [...(lines.get(key)?.names ?? []), name] })
   }

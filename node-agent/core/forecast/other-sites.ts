@@ -8,6 +8,7 @@ import {
 } from "../../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../../protocol/proof-sheet/grade.ts"
 import type { NodeId, SiteId } from "../../../protocol/units.ts"
+import { isByDesign } from "../service/coordinator/standby-site.ts"
 import { siteTakeoverOf } from "../service/grade.ts"
 import { siteLossOf } from "../service/replicas/site-loss.ts"
 import type { ServiceState } from "../service/state.ts"
@@ -67,7 +68,7 @@ function successorSite({ node, now }: Scene, service: ServiceConfig): SuccessorS
     return { reason: `${site} would get its ticket, and may not run it`, by_design: true }
   const takeover = takeoverAt(node, service, site)
   if (takeover.readiness === "not-ready") {
-    const by_design = takeover.cause === "manual" || takeover.cause === "placement-rule"
+    const by_design = isByDesign(takeover.cause)
     return { reason: `site ${site} is not ready: ${takeover.reason}`, by_design }
   }
   const path = needsWitness ? witnessPathAt(node, site) : undefined

@@ -24,6 +24,8 @@ export interface StandbySite {
   readonly reason?: string
   /** The node that would start the service. Left out unless the site is ready, and for replicas. */
   readonly node?: string
+  /** It is not ready because of the configuration, so there is nothing to repair. Left out otherwise. */
+  readonly by_design?: true
 }
 
 export type Takeovers = ReadonlyMap<ServiceName, Takeover>
@@ -115,7 +117,10 @@ export function takeoversAt(
   })
 }
 
+const notCovered = (reason: string): StandbySite => ({ ...notReady(reason), by_design: true })
 const notReady = (reason: string): StandbySite => ({ readiness: "not-ready", reason })
+
+export const isByDesign = (cause: NotReadyCause): boolean => cause === "manual" || cause === "placement-rule"
 
 /** Adds what depends on `holder`, the other site that has the ticket: the data and the votes. */
 export function standbySiteOf(
@@ -124,15 +129,16 @@ export function standbySiteOf(
   { holder, takeover }: { readonly holder: SiteId; readonly takeover: Takeover },
   now: Instant,
 ): StandbySite {
-  if (takeover.readiness === "not-ready") return notReady(takeover.reason)
+  if (takeover.readiness === "not-ready")
+    return isByDesign(takeover.cause) ? notCovered(takeover.reason) : notReady(takeover.reason)
   if (service.replicas === true) {
-    if (service.otherSites === undefined) return notReady(`its last writes would be at site ${holder} only`)
+    if (service.otherSites === undefined) return notCovered(`its last writes would be at site ${holder} only`)
     const readiness = readinessHere(node, service, now)
     if (readiness?.kind === "unready") return notReady(readiness.reason)
     if (readiness?.kind !== "ready") return { readiness: "unknown", reason: "no primary is known there" }
   }
   if (gradeOf(node.config, service).takeover.site === undefined)
-    return notReady(`an operator has to confirm that it stopped at site ${holder}`)
+    return notCovered(`an operator has to confirm that it stopped at site ${holder}`)
   const votes = votesWithout(node, service, holder)
   if (votes.readiness !== "ready") return votes
   if (takeover.readiness === "unknown") return { readiness: "unknown", reason: takeover.reason }

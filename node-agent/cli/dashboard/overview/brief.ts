@@ -1,0 +1,236 @@
+/** The verdict of `judge` as the dashboards word it. It needs only the status, and decides nothing anew. */
+import type { Condition, Loss } from "../../../../protocol/losses.ts"
+import type { Whereabouts } from "../../../../protocol/verdict.ts"
+import type { Problem, Verdict as Shown } from "../../../../worker/dashboard/overview.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { StatusAnswer } from "../../../host/control/api/local-api.ts"
+import { merged } from "../../status/headline.ts"
+import { doubtsIn } from "../../status/threats.ts"
+import type { Verdict } from "../../status/verdict.ts"
+import { lostTickets } from "../../status/whereabouts.ts"
+import { answersOf, lossesOf, standbyAnswers, worstAnswer } from "./losses.ts"
+import { doing, named } from "./words.ts"
+
+export interface Brief extends Omit<Shown, "notes"> {
+  readonly losses: readonly Loss[]
+}
+
+interface Facts {
+  readonly answer: StatusAnswer
+  readonly status: NodeStatus
+  readonly verdict: Verdict
+  readonly losses: readonly Loss[]
+  readonly problems: readonly Problem[]
+}
+
+interface Lead {
+  readonly sentence: string
+  /** The problems that the band tells. The sentence tells the first one if `isTold` is set. */
+  readonly about: readonly (Problem | undefined)[]
+  readonly isTold?: boolean
+  /** The second line if there is no problem for it. */
+  readonly otherwise?: string | undefined
+}
+
+export function briefOf(answer: StatusAnswer, verdict: Verdict): Brief {
+  const { status } = answer
+  const losses = lossesOf(answer, verdict)
+  const problems = problemsOf(answer, verdict)
+  const condition = conditionOf(status, verdict)
+  const lead = leadOf(condition, { answer, status, verdict, losses, problems })
+  const about = lead.about.filter((each) => each !== undefined)
+  const why = about.slice(lead.isTold === true ? 1 : 0).map(({ text }) => text)
+  const sentence = (text: string): string => `${capitalised(text, status)}${text.endsWith(".") ? "" : "."}`
+  const fix = about.find((each) => each.fix !== undefined)
+  return {
+    ...{ kind: verdict.state, condition, losses, nextFailure: verdict.next_failure.outcome },
+    sentence: sentence(lead.sentence),
+    why: (why.length > 0 ? why : [lead.otherwise ?? []].flat()).map(sentence).join(" ") || undefined,
+    fix: fix?.fix,
+    problems: problems
+      .filter((each) => !about.includes(each) || (each.fix !== undefined && each.fix !== fix?.fix))
+      .map((each) => ({ ...each, text: capitalised(each.text, status) })),
+    answers: answersOf(answer, verdict, losses),
+    rehearsal: rehearsalOf(answer),
+  }
+}
+
+/** Names and files keep their spelling. */
+function capitalised(text: string, { node, peers, sites, services, clones = [] }: NodeStatus): string {
+  const [word = ""] = text.split(/[ ,:]/, 1)
+  const isName = [node, ...peers, ...sites, ...services, ...clones].some(({ name }) => name === word)
+  return isName || word.includes(".") ? text : text.charAt(0).toUpperCase() + text.slice(1)
+}
+
+/** The most severe first. */
+function problemsOf(answer: StatusAnswer, verdict: Verdict): readonly Problem[] {
+  const { status } = answer
+  const { not_running, threats, site_loss, faults, limits, standby_site, kind } = verdict
+  const rated = (severity: NonNullable<Problem["severity"]>, all: readonly (Problem | string)[]) =>
+    all.map(
+      (each): Problem => ({
+        ...(typeof each === "string" ? { text: each, fix: undefined } : each),
+        severity,
+      }),
+    )
+  const standbys = standbyAnswers(answer, verdict)
+  const unready = (wanted: string) =>
+    standby_site
+      .filter((line) => standbys.some((each) => each.answer === wanted && line.endsWith(`: ${each.reason}`)))
+      .map((line) => `this site is ${line.replace("NOT READY", "not ready")}`)
+  const nodes = status.peers.map(({ name }) => name)
+  const all = [
+    ...rated("outage", not_running),
+    ...rated("threat", [...threats, ...site_loss, ...unready("no")]),
+    ...rated("fault", merged(faults, nodes)),
+    ...rated("doubt", [
+      ...(kind === "no-rights" || kind === "hangs" ? [] : doubtsIn(status)),
+      ...unready("unknown"),
+    ]),
+    ...rated("limit", [...limits, ...unready("not-covered")]),
+  ]
+  return all.filter(({ text }, index) => all.findIndex((each) => each.text === text) === index)
+}
+
+function conditionOf({ services }: NodeStatus, verdict: Verdict): Condition {
+  const { state, threats, site_loss, next_failure } = verdict
+  switch (state) {
+    case "hangs":
+      return "no-contact"
+    case "no-rights":
+      return "no-quorum"
+    case "service-down": {
+      const idle = namesWhere(verdict, "nowhere", "maintenance")
+      const isBlocked = (name: string) =>
+        services.some((each) => each.name === name && each.state === "blocked")
+      return idle.length > 0 && idle.every(isBlocked) ? "blocked" : "down"
+    }
+    case "degraded":
+      return threats.length > 0 || (site_loss.length > 0 && next_failure.outcome === "not-survived")
+        ? "at-risk"
+        : "degraded"
+    case "healthy":
+      return state
+  }
+}
+
+function namesWhere({ services }: Verdict, ...places: readonly Whereabouts["runs"][]): readonly string[] {
+  return services.filter(({ runs }) => places.includes(runs)).map(({ name }) => name)
+}
+
+/** A fault of up to this many characters fits into the sentence. */
+const shortMax = 44
+
+function leadOf(condition: Condition, facts: Facts): Lead {
+  const { status, verdict, problems } = facts
+  const first = (severity: Problem["severity"]) => problems.find((each) => each.severity === severity)
+  const fault = first("fault")
+  const { text: running, isAll } = runningWords(facts)
+  switch (condition) {
+    case "no-contact":
+      return { sentence: `The agent on ${status.node.name} is not responding`, about: [fault] }
+    case "no-quorum": {
+      const away = namesWhere(verdict, "elsewhere")
+      const elsewhere = away.length === 0 ? "" : `; ${doing(away, "run")} at another site`
+      return { sentence: `Nothing may run on ${status.node.name}${elsewhere}`, about: [fault] }
+    }
+    case "blocked":
+      return { sentence: blockedWords(facts), about: [first("outage")] }
+    case "down":
+      return { sentence: downWords(facts), about: [first("outage")] }
+    case "at-risk":
+      return { sentence: `${running}, but ${riskWords(facts)}`, about: [fault, first("threat")] }
+    case "degraded": {
+      const cause = fault ?? first("threat")
+      if (!isAll || cause === undefined) return { sentence: running, about: [cause] }
+      return cause.text.length > shortMax || cause.text.includes(",")
+        ? { sentence: `${running}, but something needs attention`, about: [cause] }
+        : { sentence: `${cause.text}, but ${running}`, about: [cause, first("limit")], isTold: true }
+    }
+    default: {
+      const { text, outcome } = verdict.next_failure
+      const promise = text.replace(/^survived(: )?/, "").replace(/^any one failure/, "$& is survived")
+      const otherwise = outcome === "survived" ? promise : text.replace(/^unknown: /, "")
+      const about = [first("threat") ?? first("doubt") ?? first("limit")]
+      const isIdle = namesWhere(verdict, "here", "elsewhere").length === 0
+      return {
+        sentence: `${running}${healthyWords(facts)}`,
+        about,
+        otherwise: isIdle ? undefined : otherwise || undefined,
+      }
+    }
+  }
+}
+
+function runningWords({ verdict, status }: Facts): { readonly text: string; readonly isAll: boolean } {
+  const { services } = verdict
+  const unknown = namesWhere(verdict, "unknown")
+  const running = namesWhere(verdict, "here", "elsewhere")
+  const instances = (status.clones ?? []).flatMap((each) => each.instances)
+  const some = (text: string) => ({ text, isAll: false })
+  if (services.length + instances.length === 0) return some("the cluster is ready for its first service")
+  if (unknown.length > 0) return some(`it is not known here whether ${doing(unknown, "run")}`)
+  if (running.length < services.length) {
+    const idle = doing(namesWhere(verdict, "stopped", "maintenance", "nowhere"), "are", "is")
+    return some(`${idle} stopped${running.length === 0 ? "" : " and the rest runs"}`)
+  }
+  if (instances.some(({ expected, state }) => expected && state !== "running"))
+    return some("a clone does not run on all its nodes")
+  const sites = [...new Set(services.map(({ site }) => site))]
+  const place = sites.length === 1 && sites[0] !== undefined ? ` at ${sites[0]}` : ""
+  return { text: `everything runs${place}`, isAll: true }
+}
+
+function healthyWords({ answer, verdict, losses }: Facts): string {
+  if (namesWhere(verdict, "here").length === 0) {
+    const standbys = standbyAnswers(answer, verdict)
+    if (standbys.length === 0 || namesWhere(verdict, "elsewhere").length === 0) return ""
+    const ready = standbys.filter((each) => each.answer === "yes").map(({ service }) => service)
+    const worst = worstAnswer(standbys.map((each) => each.answer))
+    if (worst === "yes") return ", and this site is ready to take over"
+    if (worst === "partly") return `, and this site is ready to take over ${named(ready)}`
+    return worst === "unknown" ? "" : ", but this site is not ready to take over"
+  }
+  if (verdict.next_failure.outcome === "survived") return ", and would survive the next failure"
+  const nodes = losses.filter(({ kind }) => kind === "node").map((each) => each.answer)
+  return worstAnswer(nodes) === "yes" ? ", and would survive the loss of any node" : ""
+}
+
+function riskWords({ losses }: Facts): string {
+  const fatal = losses.filter(({ answer }) => answer === "no")
+  if (fatal.some(({ kind }) => kind === "witness")) return "only on the witness\u2019s vote"
+  const names = fatal.flatMap(({ kind, name }) => ((kind === "node" || kind === "site") && name) || [])
+  return names.length === 0 || names.length > 2
+    ? "would not survive the next failure"
+    : `would not survive the loss of ${names.join(" or ")}`
+}
+
+function blockedWords({ status: { services } }: Facts): string {
+  const blocked = services.filter(({ state }) => state === "blocked")
+  const names = blocked.map(({ name }) => name)
+  const nodes = [...new Set(blocked.flatMap(({ reason_nodes = [] }) => reason_nodes))]
+  return blocked.every(({ reason_code }) => reason_code === "needs-confirmation")
+    ? `${doing(names, "wait")} for you to confirm that ${named(nodes, "nodes")} ${nodes.length === 1 ? "is" : "are"} off`
+    : `${named(names)} cannot start safely yet`
+}
+
+function downWords({ status, verdict }: Facts): string {
+  const idle = namesWhere(verdict, "nowhere", "maintenance")
+  const running = namesWhere(verdict, "here", "elsewhere")
+  const rest = running.length === 0 ? "" : `; ${doing(running, "still run")}`
+  const all = status.services.filter(({ name }) => idle.includes(name))
+  if (all.length === 0) return "a service is not known to run"
+  if (all.every(({ state, reason_code }) => state === "starting" || reason_code === "starting"))
+    return `${doing(idle, "are", "is")} starting${rest}`
+  const isUnheard = lostTickets(status).length > 0 && status.sites.some(({ state }) => state === "silent")
+  if (isUnheard) return `${doing(idle, "are", "is")} not known to run anywhere${rest}`
+  const isTotal = idle.length > 1 && idle.length === verdict.services.length
+  return isTotal ? "no service runs" : `${doing(idle, "run")} nowhere${rest}`
+}
+
+/** The service that has gone longest without running on its successor counts. */
+function rehearsalOf({ successor_runs: runs = [] }: StatusAnswer): Shown["rehearsal"] {
+  if (runs.some(({ outcome }) => outcome === "never")) return "never"
+  const times = runs.flatMap((run) => (run.outcome === "ran" ? run.at_ms : []))
+  return times.length === 0 || times.length < runs.length ? undefined : Math.min(...times)
+}

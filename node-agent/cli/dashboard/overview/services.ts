@@ -1,0 +1,188 @@
+/** The services and clones of a status as rows of the overview. */
+import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
+import type { ClusterConfig, ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { isScoped } from "../../../../protocol/configuration/scope.ts"
+import type { FailureForecast, Whereabouts } from "../../../../protocol/verdict.ts"
+import type { ServiceRow, Successor } from "../../../../worker/dashboard/overview.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { StatusAnswer } from "../../../host/control/api/local-api.ts"
+import { kinds } from "../../../resources/kinds.ts"
+import { roundTrip } from "../../status/site-loss.ts"
+import type { Verdict } from "../../status/verdict.ts"
+import { idleAtHolder } from "../../status/whereabouts.ts"
+import { shownReason } from "../../status/words.ts"
+import { answerFor, forecastOf, standbyAnswers } from "./losses.ts"
+import { atMost } from "./words.ts"
+
+type Service = NodeStatus["services"][number]
+
+export function serviceRows(
+  answer: StatusAnswer,
+  verdict: Verdict,
+  config: ClusterConfig,
+): readonly ServiceRow[] {
+  const { status, virtual_ips } = answer
+  const forecast = forecastOf(answer, verdict)
+  const standbys = standbyAnswers(answer, verdict)
+  const services = status.services.map((service): ServiceRow => {
+    const { name, replicas = [], maintenance } = service
+    const {
+      resources = [],
+      pointers = [],
+      nodes = [],
+    } = config.services.find((each) => each.name === name) ?? {}
+    const whereabouts = verdict.services.find((each) => each.name === name) ?? { name, runs: "unknown" }
+    const place = placeOf(service, whereabouts, { status, verdict })
+    const isOurs = isOperatedHere(service, status, config) && verdict.kind !== "hangs"
+    const fixed = virtualIpsOf({ resources: resources.filter((each) => !isScoped(each)) }, kinds)
+    const standby = standbys.find((each) => each.service === name)
+    const successors =
+      standby === undefined ? successorsOf(service, forecast, status) : [standbyOf(standby, status)]
+    const controls = {
+      targets: targetsOf(service, status, nodes, successors),
+      isStopped: service.expected === false && service.owner === undefined && isStoppedByHand(service),
+      maintenance: maintenance && !status.maintenance,
+    }
+    return {
+      ...{ name, maintenance, successors, ...place, ...(isOurs && { controls }) },
+      addresses:
+        virtual_ips?.find((each) => each.service === name)?.addresses ?? fixed.map(({ address }) => address),
+      resources: kindsOf([...resources, ...pointers]),
+      remarks: remarksOf(service, place.state, verdict),
+      replicas: replicas.map(({ node, role, in_sync, behind }) => ({
+        ...{ node, role, inSync: in_sync },
+        behind: behind === undefined ? undefined : behind === 0 ? "< 1 MiB" : `${behind / 2 ** 20} MiB`,
+      })),
+    }
+  })
+  return [...services, ...cloneRows(status, verdict, config)]
+}
+
+/** Addresses have their own column. */
+function kindsOf(resources: readonly ResourceConfig[]): readonly string[] {
+  return [...new Set(resources.map(({ kind }) => kind))].filter((kind) => kind !== "ip")
+}
+
+function isStoppedByHand({ reason_code: code, maintenance }: Service): boolean {
+  return code === "stopped-by-operator" || code === "manual" || maintenance
+}
+
+function isOperatedHere(
+  { ticket }: Service,
+  { rights, node }: NodeStatus,
+  { tickets }: ClusterConfig,
+): boolean {
+  const mandate = rights.mandates.find((each) => each.ticket === ticket)
+  if (mandate === undefined)
+    return tickets.find(({ name }) => name === ticket)?.sites.some((site) => site === node.site) ?? true
+  return mandate.held
+}
+
+function placeOf(
+  { state, owner, replicas = [], at_holder, reason_code, reason_nodes = [] }: Service,
+  { runs, site }: Whereabouts,
+  { status, verdict }: { readonly status: NodeStatus; readonly verdict: Verdict },
+): Pick<ServiceRow, "state" | "owner" | "site"> {
+  const own = status.node.site
+  switch (runs) {
+    case "here":
+      return { state, owner, site: own }
+    case "elsewhere":
+      return { state: "running", owner: replicas.find(({ role }) => role === "primary")?.node, site }
+    case "stopped":
+    case "maintenance":
+      return { state: state === "stopping" ? state : "stopped", owner, site: at_holder?.site ?? own }
+    case "unknown":
+      return { state: "unknown", owner, site: owner && own }
+    case "nowhere": {
+      // Nodes without quorum cannot tell what the others do.
+      if (verdict.kind === "no-rights") return { state: "unknown", owner, site: owner && own }
+      if (at_holder !== undefined) return { state: "down", owner: undefined, site: at_holder.site }
+      if (reason_code === "no-ticket") return { state: "down", owner: undefined }
+      const last = owner ?? (state === "blocked" ? reason_nodes[0] : undefined)
+      return { state: state === "stopped" || state === "running" ? "down" : state, owner: last, site: own }
+    }
+  }
+}
+
+/** What the verdict does not tell already. */
+function remarksOf(service: Service, state: string, { not_running, kind }: Verdict): readonly string[] {
+  const { failures, migration_threshold, preferred, site_loss, at_holder, reason_code } = service
+  const reason =
+    at_holder === undefined && reason_code !== "no-ticket" ? shownReason(service) : idleAtHolder(at_holder)
+  const isNews = reason !== undefined && kind !== "hangs" && reason_code !== "maintenance" && state !== "down"
+  return [
+    ...(isNews && !not_running.some(({ text }) => text.includes(reason)) ? [reason] : []),
+    ...failures.map(({ node, count }) => `failures on ${node}: ${count} of ${migration_threshold}`),
+    ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
+    ...(site_loss?.commits_cross_sites === true ? [roundTrip] : []),
+  ]
+}
+
+/** After the loss of its node, and after that of its site. */
+function successorsOf(
+  { name, owner }: Service,
+  forecast: readonly FailureForecast[],
+  { node: { site: own } }: NodeStatus,
+): readonly Successor[] {
+  const after = (kind: "node" | "site", lost: string | undefined): readonly Successor[] => {
+    const failure = forecast.find((each) => each.kind === kind && each.name === lost)
+    const fate = failure?.services.find(({ service }) => service === name)
+    if (fate === undefined) return []
+    const answer = answerFor(fate)
+    if (fate.outcome === "not-survived") return [{ answer, text: `no other ${kind}` }]
+    const [node] = fate.nodes ?? []
+    const site = node === undefined ? fate.sites?.[0] : undefined
+    const who = node ?? site ?? `another ${kind}`
+    const isSure = answer === "yes" && fate.within_ms !== undefined
+    return [{ node, site, answer, text: isSure ? `${who} in ${atMost(fate.within_ms)}` : `perhaps ${who}` }]
+  }
+  const [first, second] = [after("node", owner), after("site", own)]
+  const isSame = first[0]?.site !== undefined && first[0].site === second[0]?.site
+  return isSame ? first : [...first, ...second]
+}
+
+function standbyOf(
+  { answer, node }: ReturnType<typeof standbyAnswers>[number],
+  status: NodeStatus,
+): Successor {
+  const { site } = status.node
+  if (answer === "yes") return { node, site, answer, text: `${node ?? site} is ready` }
+  return { answer, text: answer === "unknown" ? `perhaps ${site}` : `not ${site}` }
+}
+
+/** The successor comes first. */
+function targetsOf(
+  { owner, state }: Service,
+  { node, peers }: NodeStatus,
+  allowed: readonly number[],
+  successors: readonly Successor[],
+): NonNullable<ServiceRow["controls"]>["targets"] {
+  if (state === "blocked") return []
+  const isNext = (name: string): number => Number(name === successors[0]?.node)
+  return [node, ...peers.filter((peer) => peer.site === node.site && peer.state === "alive")]
+    .filter(({ id, name, standby }) => !standby && name !== owner && allowed.includes(id))
+    .toSorted((a, b) => isNext(b.name) - isNext(a.name) || a.id - b.id)
+    .map(({ id, name }) => ({ id, name }))
+}
+
+function cloneRows(
+  { clones = [], node }: NodeStatus,
+  { kind }: Verdict,
+  config: ClusterConfig,
+): readonly ServiceRow[] {
+  return clones.map(({ name, instances: all }) => {
+    const instances = all
+      .filter(({ expected, state }) => expected || state === "running")
+      .map((each) => ({ node: each.node, runs: each.state === "running" }))
+    const running = instances.filter(({ runs }) => runs).length
+    const idle = instances.length === 0 ? "stopped" : "down"
+    return {
+      ...{ name, instances, owner: undefined, site: node.site, replicas: [], maintenance: false },
+      state: kind === "hangs" ? "unknown" : running > 0 ? "running" : idle,
+      resources: ["clone", ...kindsOf(config.clones?.find((each) => each.name === name)?.resources ?? [])],
+      remarks:
+        running > 0 && running < instances.length ? [`on ${running} of ${instances.length} nodes`] : [],
+    }
+  })
+}
