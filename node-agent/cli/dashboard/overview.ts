@@ -105,10 +105,17 @@ function before(now: number, ago: number | undefined): number | undefined {
 function siteRow(site: NodeStatus["sites"][number], source: Source): SiteRow {
   const { name, heard_ms } = site
   const { status } = source.answer
+  const holdsAll = status.services.every(({ ticket }) =>
+    status.rights.mandates.some((each) => each.ticket === ticket && each.held),
+  )
   return {
     name,
     state: roleOf(site, source),
     heardAt: before(source.now, heard_ms),
+    remarks:
+      site.state === "silent" && holdsAll
+        ? ["Cut off or without power. It has no ticket, and starts nothing."]
+        : [],
     toWitness: siteLeg(status, site),
     ifLost: site.state === "silent" ? undefined : ifLost(source, "site", name),
   }

@@ -39,7 +39,10 @@ export function linkFaults(answer: StatusAnswer): readonly Problem[] {
     ...silent.flatMap(({ name }) =>
       orElse(
         peers.filter(({ site }) => site === name).flatMap((peer) => whyUnheard(answer, peer)),
-        { text: `site ${name} is silent`, fix: "Check its power and the network between the sites." },
+        {
+          text: `site ${name} is silent`,
+          fix: `Check its power and the network between the sites: quorumbeat ping ${peers.find(({ site }) => site === name)?.name}`,
+        },
       ),
     ),
     ...hiddenFaults(answer),

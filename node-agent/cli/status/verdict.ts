@@ -4,6 +4,7 @@
  * and the metrics all show the result of `judge`, and derive no verdict of their own.
  */
 import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
+import { excludedText } from "../../core/service/coordinator/reasons.ts"
 import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
@@ -190,8 +191,12 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): string | u
     if (silent.length === 0) return adviceAmongReachable(status, service)
     return `Bring back ${silent.join(" or ")}, or the link to it. If it is destroyed: quorumbeat service accept-loss ${name} NODE --yes`
   }
-  if (reason_code === "needs-confirmation")
-    return "Make sure that these nodes are off, then run quorumbeat fence confirm NODE --yes."
+  if (reason_code === "needs-confirmation") {
+    const [only, ...others] = service.reason_nodes ?? []
+    return only === undefined || others.length > 0
+      ? "Make sure that these nodes are off, then run quorumbeat fence confirm NODE --yes."
+      : `Make sure that ${only} is off, then run quorumbeat fence confirm ${only} --yes.`
+  }
   if (reason_code === "conflicting-data")
     return "Choose the node whose data to keep. On each other one, stop the agent, empty the data directory, and start the agent."
   if (state === "blocked") return undefined
@@ -202,7 +207,15 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): string | u
     return `${logAdvice(failures.map(({ node }) => node))} Then run quorumbeat service cleanup ${name}.`
   // The other nodes then report a duplicate, whose advice is to remove the node's own address.
   const obstacle = unable.find(({ cause }) => cause === "own-address") ?? unable[0]
-  return obstacle === undefined ? undefined : unableAdvice(obstacle.cause)
+  return obstacle === undefined ? endOfStandby(service, status) : unableAdvice(obstacle.cause)
+}
+
+function endOfStandby({ reason }: Service, { node, peers }: StatusAnswer["status"]): string | undefined {
+  const excluded = reason?.split(/[:,] /) ?? []
+  const resting = [node, ...peers].find(({ name }) =>
+    excluded.includes(excludedText([{ node: name, code: "standby" }])),
+  )
+  return resting && `quorumbeat node online ${resting.name}`
 }
 
 /** A site keeps a ticket for its other services, even without the data of this one (SPEC RS21). */

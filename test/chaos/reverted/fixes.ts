@@ -102,9 +102,9 @@ export const fixes: readonly Fix[] = [
     name: "dashboard-verdict",
     patches: [
       patch(
-        "node-agent/cli/dashboard/overview.ts",
-        "nextFailure: verdict.next_failure.outcome,",
-        'nextFailure: verdict.threats.length > 0 ? "survived" : verdict.next_failure.outcome,',
+        "node-agent/cli/dashboard/overview/brief.ts",
+        "nextFailure: verdict.next_failure.outcome",
+        'nextFailure: verdict.threats.length > 0 ? "survived" : verdict.next_failure.outcome',
       ),
     ],
     course: {

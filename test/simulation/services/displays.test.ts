@@ -34,6 +34,8 @@ interface Case {
   readonly nowhere: 0 | 1 | undefined
   /** Text that both the status and the dashboard have. */
   readonly says?: readonly string[]
+  /** Its words on the dashboard, if they differ. */
+  readonly shows?: readonly string[]
 }
 
 /** As the control processes find out. */
@@ -76,6 +78,7 @@ const cases: readonly Case[] = [
     ...{ title: "a standby site", layout: "2x2", done: checkUplinks, at: 4 },
     ...{ state: "healthy", outcome: "unknown", nowhere: 0 },
     says: ["ready to take over ledger", "active at site north"],
+    shows: ["Everything runs at north. This site is ready to take over."],
   },
   {
     ...{ title: "a standby site, when an operator has stopped the service", layout: "2x2", at: 4 },
@@ -120,13 +123,13 @@ const cases: readonly Case[] = [
   ),
 ]
 
-/** The first word of `status`, the dashboard's tone and headline, and the result of `check`. */
-const shownStates: Readonly<Record<VerdictState, readonly [string, string, string, string]>> = {
-  healthy: ["healthy", "good", "Healthy", "OK"],
-  degraded: ["degraded", "between", "Degraded", "WARNING"],
-  "service-down": ["degraded: a service is down", "bad", "Degraded: a service is down", "CRITICAL"],
-  "no-rights": ["no-rights", "bad", "No quorum", "CRITICAL"],
-  hangs: ["hangs", "bad", "The agent is not responding", "CRITICAL"],
+/** The first word of `status`, and the result of `check`. */
+const shownStates: Readonly<Record<VerdictState, readonly [string, string]>> = {
+  healthy: ["healthy", "OK"],
+  degraded: ["degraded", "WARNING"],
+  "service-down": ["degraded: a service is down", "CRITICAL"],
+  "no-rights": ["no-rights", "CRITICAL"],
+  hangs: ["hangs", "CRITICAL"],
 }
 const shownOutcomes = { survived: "survived", "not-survived": "NOT SURVIVED", unknown: "unknown" }
 
@@ -144,17 +147,17 @@ test.each(cases)("$title: $state, next failure $outcome", (each) => {
     status,
     host: { gate: { kind: "none" } },
   } as unknown as StatusAnswer
-  const [word, tone, title, result] = shownStates[state]
+  const [word, result] = shownStates[state]
 
   const lines = headline(answer)
   expect(lines[1]).toBe(word)
   expect(lines.join("\n")).toContain(`next failure   ${shownOutcomes[outcome]}`)
 
   const page = toHtml(overview(overviewOf(answer, world.config, 0), { now: 0, canOperate: false }))
-  expect(page).toContain(`class="verdict ${tone}"`)
-  expect(page).toContain(title)
-  expect(page).toContain(`Next failure: ${shownOutcomes[outcome]}`)
-  for (const text of says) for (const display of [lines.join("\n"), page]) expect(display).toContain(text)
+  expect(page).toContain(`data-verdict="${state}"`)
+  expect(page).toContain(`data-next-failure="${outcome}"`)
+  for (const text of says) expect(lines.join("\n")).toContain(text)
+  for (const text of each.shows ?? says) expect(page.toLowerCase()).toContain(text.toLowerCase())
 
   const findings = findingsIn(answer)
   expect(findings.result).toBe(result)

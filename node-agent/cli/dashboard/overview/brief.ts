@@ -80,7 +80,7 @@ function problemsOf(answer: StatusAnswer, verdict: Verdict): readonly Problem[] 
       .map((line) => `this site is ${line.replace("NOT READY", "not ready")}`)
   const nodes = status.peers.map(({ name }) => name)
   const all = [
-    ...rated("outage", not_running),
+    ...rated("outage", joined(not_running)),
     ...rated("threat", [...threats, ...site_loss, ...unready("no")]),
     ...rated("fault", merged(faults, nodes)),
     ...rated("doubt", [
@@ -90,6 +90,26 @@ function problemsOf(answer: StatusAnswer, verdict: Verdict): readonly Problem[] 
     ...rated("limit", [...limits, ...unready("not-covered")]),
   ]
   return all.filter(({ text }, index) => all.findIndex((each) => each.text === text) === index)
+}
+
+/** Services that do not run for the same reason share a line. */
+function joined(outages: readonly Problem[]): readonly Problem[] {
+  const parts = outages.map((problem) => {
+    const [, name = "", rest] = /^service (\S+) is (.*)$/s.exec(problem.text) ?? []
+    return { problem, name, rest }
+  })
+  const groups = Map.groupBy(parts, ({ problem, rest }) =>
+    rest === undefined ? problem : `${rest} ${problem.fix}`,
+  )
+  return [...groups.values()].flatMap((same) =>
+    same
+      .slice(0, 1)
+      .map(({ problem, rest }) =>
+        same.length === 1
+          ? problem
+          : { ...problem, text: `${named(same.map(({ name }) => name))} are ${rest}` },
+      ),
+  )
 }
 
 function conditionOf({ services }: NodeStatus, verdict: Verdict): Condition {
@@ -132,10 +152,16 @@ function leadOf(condition: Condition, facts: Facts): Lead {
     case "no-quorum": {
       const away = namesWhere(verdict, "elsewhere")
       const elsewhere = away.length === 0 ? "" : `; ${doing(away, "run")} at another site`
-      return { sentence: `Nothing may run on ${status.node.name}${elsewhere}`, about: [fault] }
+      const sentence = `Nothing may run on ${status.node.name}${elsewhere}`
+      if (status.start_hold !== undefined || status.membership !== "operational")
+        return { sentence, about: [fault] }
+      // The first fault is the lack of quorum itself.
+      const [lack] = verdict.faults
+      const otherwise = "It reaches too few voters to rule out that services run elsewhere"
+      return { sentence, about: [problems.find(({ text }) => text === lack?.text)], isTold: true, otherwise }
     }
     case "blocked":
-      return { sentence: blockedWords(facts), about: [first("outage")] }
+      return blockedLead(facts, first("outage"))
     case "down":
       return { sentence: downWords(facts), about: [first("outage")] }
     case "at-risk":
@@ -172,7 +198,7 @@ function runningWords({ verdict, status }: Facts): { readonly text: string; read
   if (unknown.length > 0) return some(`it is not known here whether ${doing(unknown, "run")}`)
   if (running.length < services.length) {
     const idle = doing(namesWhere(verdict, "stopped", "maintenance", "nowhere"), "are", "is")
-    return some(`${idle} stopped${running.length === 0 ? "" : " and the rest runs"}`)
+    return some(`${idle} stopped${running.length === 0 ? "" : ". The rest runs"}`)
   }
   if (instances.some(({ expected, state }) => expected && state !== "running"))
     return some("a clone does not run on all its nodes")
@@ -187,13 +213,14 @@ function healthyWords({ answer, verdict, losses }: Facts): string {
     if (standbys.length === 0 || namesWhere(verdict, "elsewhere").length === 0) return ""
     const ready = standbys.filter((each) => each.answer === "yes").map(({ service }) => service)
     const worst = worstAnswer(standbys.map((each) => each.answer))
-    if (worst === "yes") return ", and this site is ready to take over"
-    if (worst === "partly") return `, and this site is ready to take over ${named(ready)}`
-    return worst === "unknown" ? "" : ", but this site is not ready to take over"
+    if (worst === "yes") return ". This site is ready to take over"
+    if (worst === "partly") return `. This site can take over ${named(ready)}`
+    return worst === "unknown" ? "" : ", but has no standby here"
   }
-  if (verdict.next_failure.outcome === "survived") return ", and would survive the next failure"
+  const subject = namesWhere(verdict, "elsewhere").length === 0 ? "" : "this site "
+  if (verdict.next_failure.outcome === "survived") return `, and ${subject}would survive the next failure`
   const nodes = losses.filter(({ kind }) => kind === "node").map((each) => each.answer)
-  return worstAnswer(nodes) === "yes" ? ", and would survive the loss of any node" : ""
+  return worstAnswer(nodes) === "yes" ? `, and ${subject}would survive the loss of any node` : ""
 }
 
 function riskWords({ losses }: Facts): string {
@@ -205,13 +232,17 @@ function riskWords({ losses }: Facts): string {
     : `would not survive the loss of ${names.join(" or ")}`
 }
 
-function blockedWords({ status: { services } }: Facts): string {
+function blockedLead({ status: { services } }: Facts, outage: Problem | undefined): Lead {
   const blocked = services.filter(({ state }) => state === "blocked")
   const names = blocked.map(({ name }) => name)
+  if (blocked.some(({ reason_code }) => reason_code !== "needs-confirmation"))
+    return { sentence: `${named(names)} cannot start safely yet`, about: [outage] }
   const nodes = [...new Set(blocked.flatMap(({ reason_nodes = [] }) => reason_nodes))]
-  return blocked.every(({ reason_code }) => reason_code === "needs-confirmation")
-    ? `${doing(names, "wait")} for you to confirm that ${named(nodes, "nodes")} ${nodes.length === 1 ? "is" : "are"} off`
-    : `${named(names)} cannot start safely yet`
+  const off = `${named(nodes, "nodes")} ${nodes.length === 1 ? "is" : "are"} off`
+  return {
+    ...{ sentence: `${doing(names, "wait")} for you to confirm that ${off}`, about: [outage], isTold: true },
+    otherwise: "Without proof that the old owner has stopped, a start could run a service twice",
+  }
 }
 
 function downWords({ status, verdict }: Facts): string {

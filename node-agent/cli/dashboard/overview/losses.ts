@@ -3,7 +3,7 @@
  * process can report it to the witness too.
  */
 import { type Answer, answers, type Loss } from "../../../../protocol/losses.ts"
-import type { FailureForecast, ServiceForecast } from "../../../../protocol/verdict.ts"
+import { type FailureForecast, type ServiceForecast, worstOf } from "../../../../protocol/verdict.ts"
 import type { Verdict as Shown } from "../../../../worker/dashboard/overview.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import type { StatusAnswer } from "../../../host/control/api/local-api.ts"
@@ -39,7 +39,6 @@ export function worstAnswer(all: readonly Answer[]): Answer {
   return worst === "not-covered" && all.some((each) => each !== worst) ? "partly" : worst
 }
 
-/** Services that a failure would affect alike. */
 interface Effect {
   readonly answer: Answer
   /** Undefined if there is nothing to tell. */
@@ -59,7 +58,7 @@ export function lossesOf(answer: StatusAnswer, verdict: Verdict): readonly Loss[
     const effects = [...effectsOf(failure, status), ...((kind === "site" && takeovers.get(name ?? "")) || [])]
     const told = effects.flatMap(({ text }) => text ?? [])
     const scope = takeovers.size === 0 ? "" : ` at ${status.node.site}`
-    const quiet = `${kind === "witness" ? "nothing stops" : "nothing moves"}${scope}${pauseOf(failure)}`
+    const quiet = `${quietWords(failure)}${scope}`
     return {
       kind,
       name,
@@ -69,48 +68,43 @@ export function lossesOf(answer: StatusAnswer, verdict: Verdict): readonly Loss[
   })
 }
 
-function pauseOf({ services }: FailureForecast): string {
-  const longest = Math.max(0, ...services.map(({ within_ms = 0 }) => within_ms))
-  return longest === 0 ? "" : `, pause ${atMost(longest)}`
+function quietWords({ kind, services }: FailureForecast): string {
+  const pause = Math.max(0, ...services.map(({ within_ms = 0 }) => within_ms))
+  if (pause > 0) return `a pause of ${atMost(pause)}`
+  return kind === "witness" ? "nothing stops" : "nothing moves"
 }
 
 function effectsOf({ kind, services }: FailureForecast, { outlook = [] }: NodeStatus): readonly Effect[] {
-  const fateOf = (each: ServiceForecast) => {
+  const fates = services.map((each) => {
     const { owner, threats = [] } = outlook.find(({ service }) => service === each.service) ?? {}
-    const { outcome, reason, nodes = [], sites = [] } = each
-    const places = [...nodes, ...sites]
-    const isLossy = threats.some((threat) => threat.reason === reason && threat.loses_writes === true)
-    const to = outcome === "survived" && places.some((place) => place !== owner) ? places.join(" or ") : ""
-    return { answer: answerFor(each), isLossy, to }
+    const places = [...(each.nodes ?? []), ...(each.sites ?? [])]
+    const isMoved = each.outcome === "survived" && places.some((place) => place !== owner)
+    const isLossy = threats.some(({ reason, loses_writes }) => reason === each.reason && loses_writes)
+    const fate = isMoved ? "moves" : isLossy ? "lossy" : each.outcome
+    return { ...each, fate, to: places.join(" or ") }
+  })
+  const told = (fate: string, words: (names: readonly string[]) => string | undefined): readonly Effect[] => {
+    const same = fates.filter((each) => each.fate === fate)
+    return same.map((each, index) => ({
+      answer: answerFor(each),
+      text: index === 0 ? words(same.map(({ service }) => service)) : undefined,
+    }))
   }
-  const groups = [...Map.groupBy(services, (each) => JSON.stringify(fateOf(each))).values()].flatMap((same) =>
-    same.slice(0, 1).map((first) => ({
-      ...fateOf(first),
-      names: same.map(({ service }) => service),
-      within: atMost(Math.max(...same.map(({ within_ms = 0 }) => within_ms))),
-    })),
-  )
-  const moves = groups.filter(({ to }) => to !== "")
-  const isOnlyMove = kind === "node" && groups.every(({ answer }) => answer === "yes")
-  const others = groups
-    .filter(({ to }) => to === "")
-    .map(({ answer, isLossy, names }): Effect => {
-      if (answer === "yes") return { answer, text: undefined }
-      if (answer === "unknown") return { answer, text: `not known for ${named(names)}` }
-      return { answer, text: isLossy ? `${named(names)} may lose writes` : doing(names, "stop") }
-    })
-  if (moves.length === 0) return others
-  const moved = services.filter((each) => fateOf(each).to !== "")
-  const longest = atMost(Math.max(...moved.map(({ within_ms = 0 }) => within_ms)))
-  const targets = named(
-    moves.map(({ to }) => to),
-    "nodes",
-  )
-  const text =
-    isOnlyMove || moves.length > 2
-      ? `${targets} ${moves.length === 1 ? "takes" : "take"} over in ${longest}`
-      : moves.map(({ names, to, within }) => `${doing(names, "move")} to ${to} in ${within}`).join("; ")
-  return [{ answer: "yes", text }, ...others]
+  const moved = fates.filter(({ fate }) => fate === "moves")
+  const targets = [...new Set(moved.map(({ to }) => to))]
+  const within = atMost(Math.max(0, ...moved.map(({ within_ms = 0 }) => within_ms)))
+  const isShort = targets.length > 1 || (kind === "node" && worstOf(services) === "survived")
+  const takeover = `${named(targets, "nodes")} ${targets.length === 1 ? "takes" : "take"} over`
+  return [
+    ...told(
+      "moves",
+      (names) => `${isShort ? takeover : `${doing(names, "move")} to ${targets[0]}`} in ${within}`,
+    ),
+    ...told("not-survived", (names) => doing(names, "stop")),
+    ...told("lossy", (names) => `${named(names)} may lose writes`),
+    ...told("unknown", (names) => `not known for ${named(names)}`),
+    ...told("survived", () => undefined),
+  ]
 }
 
 /** Whether this site would take over, for each service whose ticket another site holds. */
@@ -143,12 +137,14 @@ function takeoversOf(answer: StatusAnswer, verdict: Verdict): ReadonlyMap<string
   return new Map(
     [...Map.groupBy(away, ({ site }) => site)].map(([site, all]) => [
       site,
-      [...Map.groupBy(all, (each) => each.answer)].map(([fate, same]) =>
-        effectOf(
-          fate,
-          same.map(({ name }) => name),
+      [...Map.groupBy(all, (each) => each.answer)]
+        .toSorted(([a], [b]) => answers.indexOf(b) - answers.indexOf(a))
+        .map(([fate, same]) =>
+          effectOf(
+            fate,
+            same.map(({ name }) => name),
+          ),
         ),
-      ),
     ]),
   )
 }
@@ -169,13 +165,16 @@ export function answersOf(
   const sites = losses.filter(({ kind }) => kind === "site")
   const [only] = sites
   const tiles = [
-    tile("A node", ({ kind }) => kind === "node"),
-    ...(status.witness.state === "none" ? [] : [tile("The witness", ({ kind }) => kind === "witness")]),
+    tile(
+      hasForecast && verdict.services.some(({ site }) => site !== undefined) ? "A node here" : "A node",
+      ({ kind }) => kind === "node",
+    ),
+    ...(!["ok", "unknown"].includes(status.witness.state)
+      ? []
+      : [tile("The witness", ({ kind }) => kind === "witness")]),
     ...(only === undefined
       ? []
-      : [
-          tile(hasForecast || sites.length > 1 ? "A site" : "The active site", ({ kind }) => kind === "site"),
-        ]),
+      : [tile(hasForecast || sites.length > 1 ? "A site" : "Active site", ({ kind }) => kind === "site")]),
   ]
   const isLink = ({ kind }: Loss): boolean => kind === "node-link" || kind === "site-link"
   if (!losses.some(isLink)) return tiles

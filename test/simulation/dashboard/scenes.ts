@@ -1,0 +1,143 @@
+/** Simulated clusters in each state that the overview has to show. */
+import { statusOf } from "../../../node-agent/core/status.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { calmRing, calmVotes } from "../../support/calm.ts"
+import {
+  accepted,
+  oneSite,
+  type Plain,
+  parse,
+  service,
+  sitesOf,
+  witness,
+} from "../../support/config-builder.ts"
+import { selfLease } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
+
+const address = (last: number) => ({ kind: "ip", name: `ip${last}`, address: `10.9.0.${last}/24` })
+const web = service("web", { resource: [address(50)] })
+const api = (more: Plain = {}) => service("api", { ...selfLease, ...more })
+const db = (more: Plain = {}) =>
+  service("db", {
+    ...{ ...selfLease, replicas: true, ...more },
+    resource: [{ kind: "postgresql", name: "data", data: "/srv/db" }, address(62)],
+  })
+const many = Array.from({ length: 32 }, (_, index) =>
+  service(`app-${index + 1}`, { resource: [address(index + 100)] }),
+)
+
+const pair = { ...oneSite(2), witness, service: [web] }
+const trio = { ...oneSite(3), service: [web, api()] }
+const twoSites = { ...sitesOf({ north: 2, south: 2 }), witness, service: [web, db()] }
+const twoTickets = {
+  ...twoSites,
+  ticket: [
+    { name: "shop", sites: ["north", "south"] },
+    { name: "office", sites: ["south", "north"] },
+  ],
+  service: [{ ...web, ticket: "shop" }, api({ ticket: "office" })],
+}
+
+interface Scene {
+  readonly file: Plain
+  /** Done once everything runs. */
+  readonly done?: (world: World) => void
+  /** The node that is asked. */
+  readonly at?: number
+  readonly age?: number
+}
+
+const withoutWitness = (world: World): void => {
+  world.witness.up = false
+  for (const id of world.hosts.keys()) world.event(id, { kind: "uplink-checked", problem: "timeout" })
+}
+const standby =
+  (...ids: readonly number[]) =>
+  (world: World) => {
+    for (const id of ids) world.command(id, { kind: "node-standby", node: nodeId(id) })
+  }
+
+export const scenes = {
+  pair: { file: pair },
+  "pair without its spare": { file: pair, done: (world) => world.powerOff(2) },
+  "pair without the witness": { file: pair, done: withoutWitness },
+  "pair with a hung agent": { file: pair, age: 9_000 },
+  blocked: {
+    file: {
+      ...pair,
+      service: [web, api({ proof: "operator", self_lease_margin_ms: undefined, nodes: ["n1", "n2"] })],
+    },
+    done: (world) => world.powerOff(1),
+    at: 2,
+  },
+  "single node": { file: { ...oneSite(1), service: [web] } },
+  "no services": { file: { ...oneSite(2), witness } },
+  "three nodes": { file: trio },
+  "no quorum": { file: trio, done: (world) => world.powerOff(2, 3) },
+  down: { file: trio, done: standby(1, 2, 3) },
+  maintenance: {
+    file: trio,
+    done: (world) => world.command(1, { kind: "maintenance-on", service: undefined }),
+  },
+  stopped: {
+    file: trio,
+    done: (world) => world.command(1, { kind: "service-stop", service: serviceName("api") }),
+  },
+  clones: { file: { ...trio, service: [service("proxy", { clone: true }), web] } },
+  "32 services": { file: { ...pair, service: many } },
+  "30 nodes": {
+    file: { ...oneSite(30), witness, service: [web, api()] },
+    done: (world) => world.powerOff(7),
+  },
+  "two sites": { file: twoSites },
+  "standby site": { file: twoSites, at: 3 },
+  "standby site that is not ready": { file: twoSites, done: standby(3, 4), at: 3 },
+  "standby site without the witness and north": {
+    file: twoSites,
+    done: (world) => [withoutWitness(world), world.powerOff(1, 2)],
+    at: 3,
+  },
+  "WAN cut": { file: twoSites, done: (world) => world.cut("north", "south") },
+  "WAN cut, seen from the standby site": {
+    file: twoSites,
+    done: (world) => world.cut("north", "south"),
+    at: 3,
+  },
+  "two tickets": { file: twoTickets },
+  "three sites": {
+    file: { ...twoSites, ...sitesOf({ north: 5, south: 3, east: 3 }) },
+    done: (world) => world.powerOff(5),
+  },
+  "five sites": {
+    file: { ...sitesOf({ north: 1, south: 1, east: 1, west: 1, cloud: 1 }), witness, service: [web] },
+    done: (world) => world.powerOff(4),
+  },
+} satisfies Readonly<Record<string, Scene>>
+
+export type SceneName = keyof typeof scenes
+
+export function played(name: SceneName): { readonly answer: StatusAnswer; readonly config: ClusterConfig } {
+  const { file, done, at = 1, age = 0 }: Scene = scenes[name]
+  const config = accepted(
+    parse(JSON.parse(JSON.stringify({ ...file, timings: { ...calmRing, ...calmVotes } }))),
+  )
+  const world = new World(config, { seed: 3 })
+  world.start()
+  if (!world.runUntil(() => config.services.every((each) => world.active(each.name).length > 0), 60_000))
+    throw new Error(`the services of "${name}" did not start`)
+  if (config.witness !== undefined)
+    for (const id of world.hosts.keys()) world.event(id, { kind: "uplink-checked", problem: undefined })
+  world.run(config.sites.length > 1 ? 20_000 : 5_000)
+  if (done !== undefined) {
+    done(world)
+    world.run(config.sites.length > 1 ? 30_000 : 8_000)
+  }
+  const status = statusOf(world.core(at), localTime(world.host(at), world.now))
+  return {
+    answer: { age_ms: age, status, host: { gate: { kind: "none" } } } as unknown as StatusAnswer,
+    config,
+  }
+}
