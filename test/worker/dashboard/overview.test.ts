@@ -213,8 +213,8 @@ it.each<[string, (cluster: TestCluster) => Promise<unknown>]>([
   await cause(cluster)
   const { api, page, metrics } = await displays(cluster)
   expect(api).toMatchObject({ state: "unknown", next_failure: { outcome: "unknown" } })
-  expect(page).toContain("Unknown: no recent verdict")
-  expect(page).toContain("Next failure: </strong>unknown")
+  expect(page).toContain('data-verdict="unknown"')
+  expect(page).toContain('data-next-failure="unknown"')
   expect(metrics).toEqual(["unknown", "unknown"])
 })
 
@@ -225,7 +225,7 @@ it("[A2] an open incident does not change a healthy verdict, and is not listed a
   expect((await shown(cluster)).verdict).toMatchObject({ kind: "healthy", problems: [] })
   const { api, page, metrics } = await displays(cluster)
   expect([api?.state, metrics?.[0]]).toEqual(["healthy", "healthy"])
-  expect(page).toContain("not part of this verdict: </strong>node a1 cannot use one of its files")
+  expect(page).toContain("not part of this verdict: node a1 cannot use one of its files")
 })
 
 it("shows the words of a node as text", async () => {
@@ -233,5 +233,5 @@ it("shows the words of a node as text", async () => {
   await linked(cluster, "a", { ...threatened, problems: [{ text: "<b>one</b>\n\u001b[2Jtwo" }] })
   const { api, page } = await displays(cluster)
   expect(api?.problems).toEqual([{ text: "<b>one</b> [2Jtwo" }])
-  expect(page).not.toContain("<b>")
+  expect(page).not.toContain("<b>one")
 })
