@@ -89,12 +89,13 @@ function explainGroup(
   const held = suppression(incident, incidents, { rules, silences }, now)
   const route = rules.route[group.route]
   const muted = route === undefined ? undefined : mutedByTime(route, rules.time, now)
-  const wait =
-    escalation === 0 ? "waiting for `group_wait` or `group_interval`" : "waiting for its escalation step"
+  const isAcknowledged = incident.acknowledged !== undefined
+  const step = isAcknowledged ? "not escalated, because it is acknowledged" : "waiting for its escalation step"
+  const wait = escalation === 0 ? "waiting for `group_wait` or `group_interval`" : step
   const text =
     held?.reason ??
     muted?.reason ??
-    (sent === "acknowledged"
+    (sent === "acknowledged" || (sent === "firing" && isAcknowledged)
       ? "sent; no repeats, because it is acknowledged"
       : sent === "explained"
         ? "not sent: inhibited by another incident when it began"

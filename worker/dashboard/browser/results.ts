@@ -21,11 +21,13 @@ export function dismissResults(): void {
 export class Result {
   readonly #box = document.createElement("div")
   readonly #beside: DOMRect
+  readonly #isInForm: boolean
   /** The control and its ancestors. The first that still exists gets the focus back. */
   readonly #origins: HTMLElement[] = []
 
   constructor(control: HTMLElement) {
     this.#beside = (control.closest(".actions") ?? control).getBoundingClientRect()
+    this.#isInForm = control.closest("form") !== null
     for (let each: HTMLElement | null = control; each !== null; each = each.parentElement)
       this.#origins.push(each)
   }
@@ -70,7 +72,7 @@ export class Result {
   #draw(look: string, ...content: readonly Child[]): void {
     this.#box.className = `answer ${look}`
     drawInto(this.#box, h("div", null, ...content))
-    const { left, top } = placeBeside(this.#beside, this.#box.getBoundingClientRect())
+    const { left, top } = placeBeside(this.#beside, this.#box.getBoundingClientRect(), this.#isInForm)
     // The content security policy forbids style attributes in markup, but not these properties.
     Object.assign(this.#box.style, { left: `${left}px`, top: `${top}px` })
   }
@@ -79,10 +81,17 @@ export class Result {
 const focusable = "button, summary, [tabindex]"
 const inPlace = { preventScroll: true }
 
-/** At the side if there is room, so that the buttons of the next row stay free. Always within the window. */
-function placeBeside(control: DOMRect, { width, height }: DOMRect): { left: number; top: number } {
+/**
+ * At the side if there is room, so that the buttons of the next row stay free. In a form, not at the left,
+ * where its fields are. Always within the window.
+ */
+function placeBeside(
+  control: DOMRect,
+  { width, height }: DOMRect,
+  isInForm: boolean,
+): { left: number; top: number } {
   const { clientWidth, clientHeight } = document.documentElement
-  const side = [control.left - gap - width, control.right + gap].find(
+  const side = [...(isInForm ? [] : [control.left - gap - width]), control.right + gap].find(
     (left) => left >= gap && left + width <= clientWidth - gap,
   )
   const fitsBelow = control.bottom + gap + height <= clientHeight - gap

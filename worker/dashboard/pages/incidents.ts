@@ -44,7 +44,7 @@ export function incidents({ rows, omitted }: IncidentList, options: IncidentsOpt
   const overview = h("a", { href: "./" }, "overview")
   return h(
     "div",
-    { class: "lists" },
+    { class: "lists incidents" },
     heading("Incidents", open.length === 0 ? undefined : summaryOf(open, omitted)),
     section(
       "Open",
@@ -128,7 +128,19 @@ function actions(row: IncidentRow): readonly Child[] {
 
 interface Explanation {
   readonly receiver?: string
+  readonly escalation?: number
   readonly text: string
+}
+
+const nouns = { trigger: "alert", update: "update", acknowledge: "acknowledgement", resolve: "resolution" }
+
+/** `alert sent` for `sent: trigger`. */
+function noteText(text: string): string {
+  return Object.entries(nouns).reduce((all, [action, noun]) => all.replace(new RegExp(`^sent: ${action}\\b`), `${noun} sent`), text)
+}
+
+function recipient({ receiver = "All receivers", escalation = 0 }: Explanation): string {
+  return escalation === 0 ? receiver : `${receiver}, step ${escalation}`
 }
 
 export interface ExplainedIncident extends IncidentRow {
@@ -146,7 +158,7 @@ export function incident(row: ExplainedIncident, { now, canOperate }: IncidentsO
     { class: "button needs-script", href: `silences?${new URLSearchParams({ match })}` },
     "Silence\u2026",
   )
-  const said = ({ text }: Explanation): Element => h("span", null, ...withCode(text))
+  const said = ({ text }: Explanation): Element => h("span", null, ...withCode(noteText(text)))
   return h(
     "div",
     { class: "lists" },
@@ -163,17 +175,14 @@ export function incident(row: ExplainedIncident, { now, canOperate }: IncidentsO
         facts([
           ["Severity", severityBadge(row)],
           ["State", stateText(row)],
-          ["Began", h("span", null, time(since_ms), `, ${agoText(since_ms, now)}`)],
+          ["Began", h("div", null, agoText(since_ms, now), h("small", null, time(since_ms)))],
           ["Occurred", count > 1 ? countText(count, "time") : undefined],
           ["Site", site],
           ["Kind", h("code", null, kind)],
           ["Full report", h("code", null, `quorumbeat report ${id.slice(0, 8)}`)],
         ]),
       ),
-      section(
-        "Who is notified",
-        facts(row.now.map((each) => [each.receiver ?? "All receivers", said(each)])),
-      ),
+      section("Who is notified", facts(row.now.map((each) => [recipient(each), said(each)]))),
     ),
     history.length === 0
       ? undefined

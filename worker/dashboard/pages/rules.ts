@@ -106,7 +106,7 @@ function receivers({ receivers: all }: ShownRules): Element {
       kind,
       host,
       failing === undefined
-        ? h("span", { class: "soft" }, "No known failure")
+        ? h("span", { class: "soft" }, "No lasting failure")
         : h("div", null, badge("Failing", "bad"), h("small", null, failing)),
     ]),
   )
@@ -145,7 +145,7 @@ function routeRow(route: ShownRoute): readonly Child[] {
     h(
       "div",
       null,
-      `After ${durationText(route.group_wait)}, reminder every ${durationText(route.repeat_interval)}`,
+      `${route.group_wait === 0 ? "At once" : `After ${durationText(route.group_wait)}`}, reminder every ${durationText(route.repeat_interval)}`,
       small(
         `${groupBy.length === 0 ? "One group" : `Grouped by ${groupBy.join(", ")}`}; updates at most every ${durationText(route.group_interval)}`,
       ),
