@@ -90,7 +90,9 @@ function explainGroup(
   const route = rules.route[group.route]
   const muted = route === undefined ? undefined : mutedByTime(route, rules.time, now)
   const isAcknowledged = incident.acknowledged !== undefined
-  const step = isAcknowledged ? "not escalated, because it is acknowledged" : "waiting for its escalation step"
+  const step = isAcknowledged
+    ? "not escalated, because it is acknowledged"
+    : "waiting for its escalation step"
   const wait = escalation === 0 ? "waiting for `group_wait` or `group_interval`" : step
   const text =
     held?.reason ??

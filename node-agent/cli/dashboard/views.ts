@@ -1,6 +1,7 @@
 /** Builds the data of each page from the local agent's answers. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../protocol/units.ts"
+import { conditionLooks } from "../../../worker/dashboard/diagram/looks.ts"
 import type { Page } from "../../../worker/dashboard/pages/index.ts"
 import type { View } from "../../../worker/dashboard/view.ts"
 import { whatIfOf } from "../../../worker/dashboard/what-if.ts"
@@ -56,6 +57,7 @@ export class Views {
     return {
       page: { kind: name, picture: overview, canOperate: true },
       ...{ now, age: answer.age_ms, staleAfter },
+      state: conditionLooks[overview.verdict.condition].word,
       live: { kind: "stream", path: `live?page=${name}` },
     }
   }

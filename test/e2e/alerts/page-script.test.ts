@@ -9,6 +9,7 @@ import { dirname, extname, join } from "node:path"
 import type { Browser, Locator, Page } from "playwright-core"
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
 import { securityHeaders, viewDocument } from "../../../worker/dashboard/document.ts"
+import type { Overview } from "../../../worker/dashboard/overview.ts"
 import type { IncidentRow } from "../../../worker/dashboard/pages/incidents.ts"
 import type { Answered, View } from "../../../worker/dashboard/view.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../../support/cluster/workplace.ts"
@@ -98,6 +99,29 @@ function incidents(numbers: readonly number[], state = "open"): View["page"] {
   return { kind: "incidents", rows, omitted: 0, canOperate: true }
 }
 
+function services(...names: readonly string[]): View["page"] {
+  const controls = { targets: [], isStopped: false, maintenance: false }
+  const running = {
+    state: "running",
+    owner: undefined,
+    remarks: [],
+    replicas: [],
+    maintenance: false,
+    controls,
+  }
+  const picture: Overview = {
+    ...{ cluster: "shop", from: "n1", maintenance: false, witness: undefined },
+    ...{ nodes: [], paths: [], ballots: [], links: [], addresses: [] },
+    sites: [{ name: "north", state: "active", heardAt: undefined }],
+    services: names.map((name) => ({ name, ...running })),
+    verdict: {
+      ...{ kind: "unknown", condition: "unknown", sentence: "", nextFailure: "unknown" },
+      ...{ problems: [], answers: [], notes: [] },
+    },
+  }
+  return { kind: "overview", picture, canOperate: true }
+}
+
 const many = Array.from({ length: 20 }, (_, index) => index + 1)
 const button = (name: string): Locator => page.getByRole("button", { name, exact: true })
 const focused = (): Promise<string> =>
@@ -162,6 +186,22 @@ describe("an update", () => {
     await button("Acknowledge: n1 is down").focus()
     await update({ page: incidents([2, 3, 1]) })
     expect(await focused()).toBe("Acknowledge: n1 is down")
+  })
+
+  it("keeps a menu open, which closes with Escape or with its action", async () => {
+    await open(services("db", "web"))
+    const menu = page.getByLabel("Actions for web")
+    await menu.click()
+    await button("Stop: web").focus()
+    await update({ page: services("web", "mail", "db") })
+    expect(await focused()).toBe("Stop: web")
+    await page.keyboard.press("Escape")
+    expect([await focused(), await button("Stop: web").isVisible()]).toEqual(["Actions for web", false])
+    await menu.press("Enter")
+    await button("Stop: web").click()
+    await page.getByRole("dialog").getByRole("button", { name: "Stop" }).click()
+    await page.getByText("It worked.").waitFor()
+    expect([await focused(), await button("Stop: web").isVisible()]).toEqual(["Actions for web", false])
   })
 
   it("keeps typed text, and so does a refusal", async () => {

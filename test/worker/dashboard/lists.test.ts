@@ -74,7 +74,9 @@ describe("Incidents", () => {
     const id = (await cluster.describe()).incidents[0]?.id ?? ""
     expect(await act(`incidents/${id}/acknowledge`)).toMatchObject({ isDone: true })
     expect(await text(`incidents?id=${id}`)).toContain("Severity Critical State Acknowledged by operator")
-    expect(await text(`incidents?id=${id}`)).toContain("pager, step 1 not escalated, because it is acknowledged")
+    expect(await text(`incidents?id=${id}`)).toContain(
+      "pager, step 1 not escalated, because it is acknowledged",
+    )
     expect(await text("changes")).toContain(`Acknowledged incident ${id.slice(0, 8)} operator`)
     expect(await act("incidents/none/resolve")).toEqual({ isDone: false, message: "no such incident" })
   })

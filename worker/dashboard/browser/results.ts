@@ -91,7 +91,7 @@ function placeBeside(
   isInForm: boolean,
 ): { left: number; top: number } {
   const { clientWidth, clientHeight } = document.documentElement
-  const side = [...(isInForm ? [] : [control.left - gap - width]), control.right + gap].find(
+  const side = [control.right + gap, ...(isInForm ? [] : [control.left - gap - width])].find(
     (left) => left >= gap && left + width <= clientWidth - gap,
   )
   const fitsBelow = control.bottom + gap + height <= clientHeight - gap

@@ -136,7 +136,10 @@ const nouns = { trigger: "alert", update: "update", acknowledge: "acknowledgemen
 
 /** `alert sent` for `sent: trigger`. */
 function noteText(text: string): string {
-  return Object.entries(nouns).reduce((all, [action, noun]) => all.replace(new RegExp(`^sent: ${action}\\b`), `${noun} sent`), text)
+  return Object.entries(nouns).reduce(
+    (all, [action, noun]) => all.replace(new RegExp(`^sent: ${action}\\b`), `${noun} sent`),
+    text,
+  )
 }
 
 function recipient({ receiver = "All receivers", escalation = 0 }: Explanation): string {
