@@ -13,7 +13,7 @@ const shapes = {
   clock: ['<circle cx="8" cy="8" r="6.5"/>', '<path d="M8 4.5V8l2.3 1.5"/>'],
   copy: [
     '<rect x="5.5" y="5.5" width="8" height="8" rx="1.5"/>',
-    '<path d="M2.5 10.5v-6.5a1.5 1.5 0 0 1 1.5-1.5h6.5"/>',
+    '<path d="m2.5 10.5v-6.5a1.5 1.5 0 0 1 1.5-1.5h6.5"/>',
   ],
   cross: ['<path d="m4 4 8 8m0-8-8 8"/>'],
   down: ['<circle cx="8" cy="8" r="6.5"/>', '<path d="m5.7 5.7 4.6 4.6m0-4.6-4.6 4.6"/>'],

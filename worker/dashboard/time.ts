@@ -17,7 +17,7 @@ export function shownZone(): Zone {
   return zone
 }
 
-/** How far the shown zone is ahead of UTC at that time, in ms. An axis adds it to find full hours and days. */
+/** How far the shown zone is ahead of UTC at that time, in ms. An axis needs it to find full hours. */
 export function zoneOffset(at: number): number {
   return zone === "utc" ? 0 : -new Date(at).getTimezoneOffset() * 60_000
 }

@@ -97,7 +97,11 @@ function optional(title: string, header: readonly string[], rows: readonly (read
 
 function receivers({ receivers: all }: ShownRules): Element {
   if (all.length === 0)
-    return empty("risk", "Nobody is notified", ...withCode("Add a receiver with `quorumbeat alerts add`."))
+    return empty(
+      "risk",
+      "Nobody is notified",
+      ...withCode("Add a receiver with `quorumbeat alerts add KIND URL-OR-KEY`."),
+    )
   return table(
     "Receivers",
     ["Name", "Kind", "Server", "State"],

@@ -80,8 +80,8 @@ function matchersIn(text: string): readonly string[] {
 /** The cluster's answer to a command of `commandFor`, in words for the user. */
 export function outcomeOf({ command }: ApiCommand, answer: ObjectAnswer): Answered {
   if (answer.kind === "refused") {
-    const { message } = errorAnswer(answer.reason)
-    const isDetailAnId = answer.reason.startsWith("unknown-") || answer.reason === "delivery-pending"
+    const { message, status } = errorAnswer(answer.reason)
+    const isDetailAnId = status === 404 || answer.reason === "delivery-pending"
     return {
       message: isDetailAnId || answer.detail === "" ? message : `${message} (${answer.detail})`,
       isDone: false,
