@@ -95,6 +95,8 @@ export interface SiteRow {
    */
   readonly state: "active" | "ready" | "not-ready" | "up" | "no-quorum" | "silent" | "never-heard" | "unknown"
   readonly heardAt: number | undefined
+  /** The ring links inside the site: `2 links up`. */
+  readonly links?: string | undefined
   readonly remarks?: readonly string[]
   readonly toWitness?: Line | undefined
   readonly ifLost?: IfLost | undefined
@@ -160,10 +162,12 @@ export interface ServiceRow {
   readonly replicas: readonly ReplicaRow[]
   /** Set for a clone, which has no owner. */
   readonly instances?: readonly { readonly node: string; readonly runs: boolean }[]
-  /** Left out if this site cannot operate the service, for example because another site has its ticket. */
+  /** Left out if this site has no say about the service. */
   readonly controls?: {
     /** Nodes of this site to which an operator can move the service. */
     readonly targets: readonly { readonly id: number; readonly name: string }[]
+    /** This site holds its ticket. Otherwise it is not started, stopped or moved from here. */
+    readonly isOurs: boolean
     /** An operator has stopped it. */
     readonly isStopped: boolean
     /** It is in maintenance by itself, and not just with its site. */

@@ -95,7 +95,7 @@ function ifLost({ losses, verdict }: Source, kind: Loss["kind"], name?: string):
   const sites = activeSites(verdict)
   return sites.length === 0 || kind === "node"
     ? undefined
-    : { answer: "unknown", text: `known only at ${named(sites, "other sites")}` }
+    : { answer: "unknown", text: `only ${named(sites, "other sites")} can tell` }
 }
 
 function before(now: number, ago: number | undefined): number | undefined {
@@ -116,9 +116,22 @@ function siteRow(site: NodeStatus["sites"][number], source: Source): SiteRow {
       site.state === "silent" && holdsAll
         ? ["Cut off or without power. It has no ticket, and starts nothing."]
         : [],
+    links: site.state === "own" && !isPair(status) ? linksUp(status) : undefined,
     toWitness: siteLeg(status, site),
     ifLost: site.state === "silent" ? undefined : ifLost(source, "site", name),
   }
+}
+
+/** A pair has a line for its links. */
+const isPair = ({ sites, peers }: NodeStatus): boolean => sites.length === 1 && peers.length === 1
+
+/** The links over which this node reaches all members. */
+function linksUp({ peers }: NodeStatus): string | undefined {
+  const links = peers.flatMap((peer) => (peer.state === "alive" ? peer.links : []))
+  const byNumber = [...Map.groupBy(links, ({ link }) => link).values()]
+  const up = byNumber.filter((same) => same.every(({ state }) => state === "up")).length
+  if (up < byNumber.length) return `${up} of ${byNumber.length} links up`
+  return up === 0 ? undefined : `${up} ${up === 1 ? "link" : "links"} up`
 }
 
 function roleOf(
@@ -164,6 +177,7 @@ function nodeRows(source: Source): readonly NodeRow[] {
   const others = peers.map((peer): NodeRow => {
     const { id, name, site, state, standby, heard_ms } = peer
     const isSilent = sites.some((each) => each.name === site && each.state === "silent")
+    const broken = state === "alive" ? peer.links.filter((link) => link.state === "down") : []
     const runsOthers = activeSites(source.verdict).includes(site)
     return {
       ...{ id, name, site, standby, isHere: site === node.site },
@@ -171,6 +185,7 @@ function nodeRows(source: Source): readonly NodeRow[] {
       // The nodes of another site are mostly heard of through their coordinator.
       heardAt: site === node.site ? before(source.now, heard_ms) : undefined,
       needsConfirmation: state !== "alive" && services.some((service) => waitsFor(service, name)),
+      remark: broken.map(({ link }) => `link ${link} is down`).join(", ") || undefined,
       toWitness: nodeLeg(status, peer),
       ifLost: runsOthers ? undefined : ifLost(source, "node", name),
     }

@@ -45,7 +45,7 @@ export function serviceActions({ name, controls }: ServiceRow): {
   readonly others: readonly Action[]
 } {
   if (controls === undefined) return { first: undefined, others: [] }
-  const { targets, isStopped, maintenance } = controls
+  const { targets, isOurs, isStopped, maintenance } = controls
   const action = (label: string, kind: string, more: object = {}): Action => ({
     ...{ label, about: name },
     request: command({ kind, service: name, ...more }),
@@ -53,6 +53,7 @@ export function serviceActions({ name, controls }: ServiceRow): {
   const upkeep = maintenance
     ? action("End maintenance", "maintenance-off")
     : action("Maintenance", "maintenance-on")
+  if (!isOurs) return { first: undefined, others: [upkeep] }
   if (isStopped) return { first: action("Start", "service-start"), others: [upkeep] }
   const [first, ...moves] = targets.map(({ id, name: node }) => ({
     ...action(`Move to ${node}`, "service-move", { to: id, once: true }),

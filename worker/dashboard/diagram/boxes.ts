@@ -100,14 +100,14 @@ const roles: Readonly<Record<SiteRow["state"], readonly [string, Look?]>> = {
   unknown: ["Unknown", "plain"],
 }
 
-/** A larger site shows its nodes as tiles. */
-const nodesMax = 4
+/** A larger site shows its nodes as tiles. Three or more sites have less room each. */
+const nodesMax = ({ sites }: Scene): number => (sites.length < 3 ? 4 : 2)
 
 export function siteBox(scene: Scene, site: SiteRow, place: string, ...lines: readonly Child[]): Element {
   const { name, state, remarks = [], ifLost } = site
   const [taken, control] = picked(scene, { kind: "site", name })
   const nodes = scene.nodes.filter((node) => node.site === name)
-  const hasTiles = nodes.length > nodesMax
+  const hasTiles = nodes.length > nodesMax(scene)
   const [role, look] = roles[state]
   return h(
     "section",
@@ -148,11 +148,16 @@ export function siteFrame(scene: Scene, site: SiteRow): Element {
   )
 }
 
-function count({ nodes, now }: Scene, { name, state, heardAt }: SiteRow): Element {
+function count({ nodes, now }: Scene, { name, state, heardAt, links }: SiteRow): Element {
   const all = nodes.filter(({ site }) => site === name)
   if (state !== "silent" && all.some((node) => node.state !== "unknown")) {
     const up = all.filter((node) => node.state === "up")
-    return h("small", null, `${up.length} of ${all.length} ${all.length === 1 ? "node" : "nodes"}`)
+    return h(
+      "small",
+      null,
+      `${up.length} of ${all.length} ${all.length === 1 ? "node" : "nodes"}`,
+      links && h("span", { class: "wide" }, ` \u00b7 ${links}`),
+    )
   }
   return heardAt === undefined
     ? h("small", null, state === "silent" ? "not heard" : undefined)

@@ -194,7 +194,10 @@ function runningWords({ verdict, status }: Facts): { readonly text: string; read
   const running = namesWhere(verdict, "here", "elsewhere")
   const instances = (status.clones ?? []).flatMap((each) => each.instances)
   const some = (text: string) => ({ text, isAll: false })
-  if (services.length + instances.length === 0) return some("the cluster is ready for its first service")
+  if (services.length + instances.length === 0)
+    return some(
+      verdict.kind === "healthy" ? "the cluster is ready for its first service" : "there are no services yet",
+    )
   if (unknown.length > 0) return some(`it is not known here whether ${doing(unknown, "run")}`)
   if (running.length < services.length) {
     const idle = doing(namesWhere(verdict, "stopped", "maintenance", "nowhere"), "are", "is")

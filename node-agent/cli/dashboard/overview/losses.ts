@@ -57,8 +57,7 @@ export function lossesOf(answer: StatusAnswer, verdict: Verdict): readonly Loss[
     const { kind, name } = failure
     const effects = [...effectsOf(failure, status), ...((kind === "site" && takeovers.get(name ?? "")) || [])]
     const told = effects.flatMap(({ text }) => text ?? [])
-    const scope = takeovers.size === 0 ? "" : ` at ${status.node.site}`
-    const quiet = `${quietWords(failure)}${scope}`
+    const quiet = quietWords(failure, takeovers.size === 0 ? "" : ` at ${status.node.site}`)
     return {
       kind,
       name,
@@ -68,10 +67,10 @@ export function lossesOf(answer: StatusAnswer, verdict: Verdict): readonly Loss[
   })
 }
 
-function quietWords({ kind, services }: FailureForecast): string {
+function quietWords({ kind, services }: FailureForecast, where: string): string {
   const pause = Math.max(0, ...services.map(({ within_ms = 0 }) => within_ms))
   if (pause > 0) return `a pause of ${atMost(pause)}`
-  return kind === "witness" ? "nothing stops" : "nothing moves"
+  return `nothing ${kind === "witness" ? "stops" : "moves"}${where}`
 }
 
 function effectsOf({ kind, services }: FailureForecast, { outlook = [] }: NodeStatus): readonly Effect[] {

@@ -33,18 +33,21 @@ export function serviceRows(
     } = config.services.find((each) => each.name === name) ?? {}
     const whereabouts = verdict.services.find((each) => each.name === name) ?? { name, runs: "unknown" }
     const place = placeOf(service, whereabouts, { status, verdict })
-    const isOurs = isOperatedHere(service, status, config) && verdict.kind !== "hangs"
+    const ticket = config.tickets.find((each) => each.name === service.ticket)
+    const hasSay =
+      verdict.kind !== "hangs" && ticket?.sites.every((site) => site !== status.node.site) !== true
     const fixed = virtualIpsOf({ resources: resources.filter((each) => !isScoped(each)) }, kinds)
     const standby = standbys.find((each) => each.service === name)
     const successors =
       standby === undefined ? successorsOf(service, forecast, status) : [standbyOf(standby, status)]
     const controls = {
       targets: targetsOf(service, status, nodes, successors),
-      isStopped: service.expected === false && service.owner === undefined && isStoppedByHand(service),
+      isOurs: status.rights.mandates.find((each) => each.ticket === service.ticket)?.held ?? true,
+      isStopped: isStoppedByHand(service),
       maintenance: maintenance && !status.maintenance,
     }
     return {
-      ...{ name, maintenance, successors, ...place, ...(isOurs && { controls }) },
+      ...{ name, maintenance, successors, ...place, ...(hasSay && { controls }) },
       addresses:
         virtual_ips?.find((each) => each.service === name)?.addresses ?? fixed.map(({ address }) => address),
       resources: kindsOf([...resources, ...pointers]),
@@ -63,23 +66,15 @@ function kindsOf(resources: readonly ResourceConfig[]): readonly string[] {
   return [...new Set(resources.map(({ kind }) => kind))].filter((kind) => kind !== "ip")
 }
 
-function isStoppedByHand({ reason_code: code, maintenance }: Service): boolean {
-  return code === "stopped-by-operator" || code === "manual" || maintenance
-}
-
-function isOperatedHere(
-  { ticket }: Service,
-  { rights, node }: NodeStatus,
-  { tickets }: ClusterConfig,
-): boolean {
-  const mandate = rights.mandates.find((each) => each.ticket === ticket)
-  if (mandate === undefined)
-    return tickets.find(({ name }) => name === ticket)?.sites.some((site) => site === node.site) ?? true
-  return mandate.held
+function isStoppedByHand({ reason_code: code, maintenance, owner, expected }: Service): boolean {
+  return (
+    owner === undefined &&
+    (code === "stopped-by-operator" || code === "manual" || (maintenance && expected === false))
+  )
 }
 
 function placeOf(
-  { state, owner, replicas = [], at_holder, reason_code, reason_nodes = [] }: Service,
+  { state, owner, replicas = [], at_holder, expected, reason_code, reason_nodes = [] }: Service,
   { runs, site }: Whereabouts,
   { status, verdict }: { readonly status: NodeStatus; readonly verdict: Verdict },
 ): Pick<ServiceRow, "state" | "owner" | "site"> {
@@ -89,8 +84,9 @@ function placeOf(
       return { state, owner, site: own }
     case "elsewhere":
       return { state: "running", owner: replicas.find(({ role }) => role === "primary")?.node, site }
-    case "stopped":
     case "maintenance":
+      return { state: expected === true ? "down" : "stopped", owner, site: at_holder?.site ?? own }
+    case "stopped":
       return { state: state === "stopping" ? state : "stopped", owner, site: at_holder?.site ?? own }
     case "unknown":
       return { state: "unknown", owner, site: owner && own }
@@ -110,7 +106,12 @@ function remarksOf(service: Service, state: string, { not_running, kind }: Verdi
   const { failures, migration_threshold, preferred, site_loss, at_holder, reason_code } = service
   const reason =
     at_holder === undefined && reason_code !== "no-ticket" ? shownReason(service) : idleAtHolder(at_holder)
-  const isNews = reason !== undefined && kind !== "hangs" && reason_code !== "maintenance" && state !== "down"
+  const isNews =
+    reason !== undefined &&
+    kind !== "hangs" &&
+    kind !== "no-rights" &&
+    reason_code !== "maintenance" &&
+    state !== "down"
   return [
     ...(isNews && !not_running.some(({ text }) => text.includes(reason)) ? [reason] : []),
     ...failures.map(({ node, count }) => `failures on ${node}: ${count} of ${migration_threshold}`),

@@ -142,7 +142,7 @@ export function witnessOf(status: NodeStatus, location: string | undefined): Wit
   }
 }
 
-const unmeasured: Line = { state: "unknown", label: "Not measured here" }
+const unmeasured: Line = { state: "unknown", label: "Not measured" }
 const unreachable: Line = { state: "cut", label: "Unreachable" }
 const reachable: Line = { state: "up", label: "Reachable" }
 const deciding: Line = { state: "deciding", label: "Deciding vote" }
