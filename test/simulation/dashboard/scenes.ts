@@ -108,7 +108,7 @@ export const scenes = {
   },
   "two tickets": { file: twoTickets },
   "three sites": {
-    file: { ...twoSites, ...sitesOf({ north: 5, south: 3, east: 3 }) },
+    file: { ...twoSites, service: [web], ...sitesOf({ north: 5, south: 1, east: 1 }) },
     done: (world) => world.powerOff(5),
   },
   "five sites": {

@@ -112,7 +112,7 @@ function joined(outages: readonly Problem[]): readonly Problem[] {
   )
 }
 
-function conditionOf({ services }: NodeStatus, verdict: Verdict): Condition {
+function conditionOf(status: NodeStatus, verdict: Verdict): Condition {
   const { state, threats, site_loss, next_failure } = verdict
   switch (state) {
     case "hangs":
@@ -120,10 +120,8 @@ function conditionOf({ services }: NodeStatus, verdict: Verdict): Condition {
     case "no-rights":
       return "no-quorum"
     case "service-down": {
-      const idle = namesWhere(verdict, "nowhere", "maintenance")
-      const isBlocked = (name: string) =>
-        services.some((each) => each.name === name && each.state === "blocked")
-      return idle.length > 0 && idle.every(isBlocked) ? "blocked" : "down"
+      const idle = idleIn(status, verdict)
+      return idle.length > 0 && idle.every((each) => each.state === "blocked") ? "blocked" : "down"
     }
     case "degraded":
       return threats.length > 0 || (site_loss.length > 0 && next_failure.outcome === "not-survived")
@@ -132,6 +130,17 @@ function conditionOf({ services }: NodeStatus, verdict: Verdict): Condition {
     case "healthy":
       return state
   }
+}
+
+/** The services that should run and do not, or that are stuck. */
+function idleIn({ services }: NodeStatus, verdict: Verdict): NodeStatus["services"] {
+  const [nowhere, unmanaged] = [namesWhere(verdict, "nowhere"), namesWhere(verdict, "maintenance")]
+  return services.filter(
+    ({ name, state, expected }) =>
+      nowhere.includes(name) ||
+      (expected && unmanaged.includes(name)) ||
+      ["blocked", "failed"].includes(state),
+  )
 }
 
 function namesWhere({ services }: Verdict, ...places: readonly Whereabouts["runs"][]): readonly string[] {
@@ -174,18 +183,24 @@ function leadOf(condition: Condition, facts: Facts): Lead {
         : { sentence: `${cause.text}, but ${running}`, about: [cause, first("limit")], isTold: true }
     }
     default: {
-      const { text, outcome } = verdict.next_failure
-      const promise = text.replace(/^survived(: )?/, "").replace(/^any one failure/, "$& is survived")
-      const otherwise = outcome === "survived" ? promise : text.replace(/^unknown: /, "")
       const about = [first("threat") ?? first("doubt") ?? first("limit")]
-      const isIdle = namesWhere(verdict, "here", "elsewhere").length === 0
-      return {
-        sentence: `${running}${healthyWords(facts)}`,
-        about,
-        otherwise: isIdle ? undefined : otherwise || undefined,
-      }
+      return { sentence: `${running}${healthyWords(facts)}`, about, otherwise: promiseOf(facts) }
     }
   }
+}
+
+/** What would happen next, if nothing is wrong. */
+function promiseOf({ answer, verdict }: Facts): string | undefined {
+  const { text, outcome } = verdict.next_failure
+  if (outcome === "survived")
+    return text.replace(/^survived(: )?/, "").replace(/^any one failure/, "$& is survived") || undefined
+  if (namesWhere(verdict, "here").length > 0)
+    return text.replace(/^unknown: /, "the effect of the next failure is unknown: ")
+  const ready = standbyAnswers(answer, verdict).filter((each) => each.answer === "yes")
+  const starts = [...Map.groupBy(ready, ({ node }) => node ?? "a replica")].map(
+    ([node, same]) => `${node} would start ${named(same.map(({ service }) => service))}`,
+  )
+  return starts.join("; ") || undefined
 }
 
 function runningWords({ verdict, status }: Facts): { readonly text: string; readonly isAll: boolean } {
@@ -249,16 +264,17 @@ function blockedLead({ status: { services } }: Facts, outage: Problem | undefine
 }
 
 function downWords({ status, verdict }: Facts): string {
-  const idle = namesWhere(verdict, "nowhere", "maintenance")
-  const running = namesWhere(verdict, "here", "elsewhere")
+  const all = idleIn(status, verdict)
+  const idle = all.map(({ name }) => name)
+  const running = namesWhere(verdict, "here", "elsewhere").filter((name) => !idle.includes(name))
   const rest = running.length === 0 ? "" : `; ${doing(running, "still run")}`
-  const all = status.services.filter(({ name }) => idle.includes(name))
   if (all.length === 0) return "a service is not known to run"
   if (all.every(({ state, reason_code }) => state === "starting" || reason_code === "starting"))
     return `${doing(idle, "are", "is")} starting${rest}`
-  const isUnheard = lostTickets(status).length > 0 && status.sites.some(({ state }) => state === "silent")
-  if (isUnheard) return `${doing(idle, "are", "is")} not known to run anywhere${rest}`
+  if (all.every(({ state }) => state === "failed")) return `${doing(idle, "have", "has")} failed${rest}`
   const isTotal = idle.length > 1 && idle.length === verdict.services.length
+  if (lostTickets(status).length > 0)
+    return isTotal ? "no service is known to run" : `${doing(idle, "are", "is")} not known to run${rest}`
   return isTotal ? "no service runs" : `${doing(idle, "run")} nowhere${rest}`
 }
 

@@ -114,9 +114,7 @@ export function standbyAnswers(answer: StatusAnswer, verdict: Verdict) {
     const outcome = ({ ready: "survived", "not-ready": "not-survived", unknown: "unknown" } as const)[
       readiness
     ]
-    const { ticket } = answer.status.services.find(({ name }) => name === standby.service) ?? {}
-    const holder = answer.status.rights.mandates.find((each) => each.ticket === ticket)?.holder
-    return { ...standby, holder, answer: answerFor({ service: standby.service, outcome, by_design }) }
+    return { ...standby, answer: answerFor({ service: standby.service, outcome, by_design }) }
   })
 }
 

@@ -79,6 +79,9 @@ function placeOf(
   { status, verdict }: { readonly status: NodeStatus; readonly verdict: Verdict },
 ): Pick<ServiceRow, "state" | "owner" | "site"> {
   const own = status.node.site
+  // A failed stop matters also if the service is meant to be stopped.
+  if ((state === "failed" || state === "blocked") && runs !== "unknown")
+    return { state, owner: owner ?? reason_nodes[0], site: own }
   switch (runs) {
     case "here":
       return { state, owner, site: own }
@@ -95,8 +98,7 @@ function placeOf(
       if (verdict.kind === "no-rights") return { state: "unknown", owner, site: owner && own }
       if (at_holder !== undefined) return { state: "down", owner: undefined, site: at_holder.site }
       if (reason_code === "no-ticket") return { state: "down", owner: undefined }
-      const last = owner ?? (state === "blocked" ? reason_nodes[0] : undefined)
-      return { state: state === "stopped" || state === "running" ? "down" : state, owner: last, site: own }
+      return { state: state === "stopped" || state === "running" ? "down" : state, owner, site: own }
     }
   }
 }

@@ -127,6 +127,8 @@ export function witnessOf(status: NodeStatus, location: string | undefined): Wit
       detail: detail("Its vote is the deciding one.", where),
     }
   }
+  if (rights.mandates.some(({ held, needs_witness }) => held && needs_witness === undefined))
+    return { state: "unknown", title: "reachable", detail: "This agent is too old to tell whether it votes." }
   // It may be voting for nodes that this one does not hear.
   const isSilent = (site: string | undefined) =>
     sites.some((each) => each.name === site && each.state === "silent")

@@ -1,0 +1,248 @@
+/** The overview of a node says what `judge` and the forecast say, in each state of a simulated cluster. */
+import { describe, expect, test } from "vitest"
+import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
+import { judge } from "../../../node-agent/cli/status/verdict.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import type { DiagramOptions } from "../../../worker/dashboard/diagram/scene.ts"
+import { withCommands } from "../../../worker/dashboard/diagram/verdict.ts"
+import type { Child, Element } from "../../../worker/dashboard/element.ts"
+import { overview } from "../../../worker/dashboard/pages/overview.ts"
+import { played, type SceneName, scenes } from "./scenes.ts"
+
+const results = new Map<SceneName, ReturnType<typeof played>>()
+
+function shown(
+  name: SceneName,
+  changed = (answer: StatusAnswer) => answer,
+  more: Partial<DiagramOptions> = {},
+) {
+  const result = results.get(name) ?? played(name)
+  results.set(name, result)
+  const answer = changed(result.answer)
+  const model = overviewOf(answer, result.config, 0)
+  const page = overview(model, { now: 0, canOperate: true, ...more })
+  return { answer, model, page, verdict: judge(answer) }
+}
+
+function all(root: Child, matches: (element: Element) => boolean): readonly Element[] {
+  if (typeof root !== "object") return []
+  return [...(matches(root) ? [root] : []), ...root.children.flatMap((child) => all(child, matches))]
+}
+
+const textOf = (root: Child): string =>
+  typeof root === "object" ? root.children.map(textOf).join("") : (root ?? "").replaceAll("\u00a0", " ")
+const having = (root: Child, name: string, value?: string) =>
+  all(root, ({ attributes }) => name in attributes && (value === undefined || attributes[name] === value))
+const buttons = (root: Child) => all(root, ({ tag }) => tag === "button").map(textOf)
+const box = (page: Element, name: string) => having(page, "data-box", name)[0]
+const row = (page: Element, name: string) => having(page, "data-service", name)[0]
+const footer = (page: Element, name: string) =>
+  box(page, name)?.children.find((child) => typeof child === "object" && "data-answer" in child.attributes) as
+    | Element
+    | undefined
+
+const onWitness = "At risk. Everything runs, but only on the witness\u2019s vote."
+const survives = "Healthy. Everything runs, and would survive the next failure."
+
+/** The headline, and the answers in their order. */
+const expected: Readonly<Record<SceneName, readonly [string, string]>> = {
+  pair: [survives, "yes yes yes"],
+  "pair without its spare": [onWitness, "no no"],
+  "pair without the witness": [
+    "At risk. Everything runs, but would not survive the loss of n1 or n2.",
+    "no no",
+  ],
+  "pair with a hung agent": ["No contact. The agent on n1 is not responding.", ""],
+  blocked: ["Blocked. api waits for you to confirm that n1 is off.", "no no"],
+  "single node": ["Healthy. Everything runs.", "not-covered"],
+  "no services": ["Healthy. The cluster is ready for its first service.", ""],
+  "three nodes": [survives, "yes yes"],
+  "no quorum": ["No quorum. Nothing may run on n1.", ""],
+  down: ["Down. No service runs.", ""],
+  maintenance: ["At risk. Everything runs, but would not survive the loss of n1.", "no no"],
+  stopped: ["Healthy. api is stopped. The rest runs, and would survive the next failure.", "yes yes"],
+  clones: [survives, "yes yes"],
+  "32 services": [survives, "yes yes yes"],
+  "30 nodes": ["Degraded. Node n7 is down, but everything runs.", "yes yes yes"],
+  "two sites": ["Healthy. Everything runs, and would survive the loss of any node.", "yes yes partly"],
+  "standby site": [
+    "Healthy. Everything runs at north. This site can take over web.",
+    "unknown unknown partly",
+  ],
+  "standby site that is not ready": [
+    "Healthy. Everything runs at north, but has no standby here.",
+    "unknown unknown no",
+  ],
+  "standby site without the witness and north": ["Down. No service is known to run.", ""],
+  "WAN cut": [onWitness, "yes no no"],
+  "WAN cut, seen from the standby site": ["Degraded. It is not known here whether db and web run.", ""],
+  "two tickets": ["Healthy. Everything runs, and this site would survive the next failure.", "yes yes yes"],
+  "three sites": ["Degraded. Node n5 is down, but everything runs.", "yes yes yes"],
+  "five sites": ["Degraded. Site west is silent, but everything runs.", "yes yes yes"],
+}
+
+const outcomeOf: Readonly<Record<string, string>> = {
+  ...{ yes: "survived", unknown: "unknown" },
+  ...{ no: "not-survived", partly: "not-survived", "not-covered": "not-survived" },
+}
+
+describe.each(Object.keys(scenes) as SceneName[])("%s", (name) => {
+  test("has the verdict and the answers of the status", () => {
+    const { page, model, verdict } = shown(name)
+    const answers = model.verdict.answers.map(({ answer }) => answer)
+    expect([textOf(all(page, ({ tag }) => tag === "h1")[0]), answers.join(" ")]).toEqual(expected[name])
+    expect(having(page, "data-verdict")[0]?.attributes).toMatchObject({
+      "data-verdict": verdict.state,
+      "data-next-failure": verdict.next_failure.outcome,
+    })
+    expect(answers.length > 0 && answers.every((each) => each === "yes")).toBe(
+      verdict.next_failure.outcome === "survived",
+    )
+  })
+
+  test("has each remedy and each threat, and no line twice", () => {
+    const { model, verdict } = shown(name)
+    const { sentence, why = "", fix, problems } = model.verdict
+    const words = [sentence, why, ...problems.map(({ text }) => text)].join("\n").toLowerCase()
+    const found = [...verdict.not_running, ...verdict.faults, ...verdict.threats]
+    expect(new Set([fix, ...problems.map((each) => each.fix), undefined])).toEqual(
+      new Set([...found.map((each) => each.fix), undefined]),
+    )
+    for (const { text } of verdict.threats) expect(words).toContain(text.toLowerCase())
+    for (const { text } of problems) expect(words.split(text.toLowerCase())).toHaveLength(2)
+  })
+
+  test("has the forecast in its boxes, and shows as running only what runs", () => {
+    const { page, answer, verdict } = shown(name)
+    const isVoid = verdict.kind === "hangs" || verdict.kind === "no-rights"
+    const away = verdict.services.map(({ site }) => site)
+    if (isVoid) expect(all(page, (each) => /\blost\b/.test(`${each.attributes.class}`))).toEqual([])
+    for (const { kind, name: lost, outcome } of isVoid ? [] : (answer.status.forecast ?? [])) {
+      const site = answer.status.peers.find((peer) => peer.name === lost)?.site ?? lost
+      const isGone = kind === "witness" && answer.status.witness.state === "unreachable"
+      if (kind.endsWith("-link") || isGone || (site !== undefined && away.includes(site))) continue
+      const { attributes } = footer(page, kind === "witness" ? "the witness" : `${kind} ${lost}`) ?? {}
+      expect(outcomeOf[`${attributes?.["data-answer"]}`], `${kind} ${lost}`).toBe(outcome)
+    }
+    for (const { name: service, runs } of verdict.services)
+      expect(row(page, service)?.attributes["data-state"] === "running").toBe(
+        runs === "here" || runs === "elsewhere",
+      )
+  })
+})
+
+test("the votes and the boxes follow a cut between the sites", () => {
+  const votes = (name: SceneName) => shown(name).model.ballots[0]?.votes.map(({ state }) => state)
+  expect(votes("two sites")).toEqual(["given", "given", "rests"])
+  expect(votes("WAN cut")).toEqual(["given", "missing", "deciding"])
+  expect(votes("WAN cut, seen from the standby site")).toEqual(["missing", "unknown", "unknown"])
+  const { page, model } = shown("WAN cut")
+  expect(model.ballots[0]?.title).toBe("north holds ticket main with 2 of 3 votes")
+  expect(textOf(box(page, "the witness"))).toMatch(/votes for north.*If lost: db and web stop/)
+  expect(textOf(box(page, "node n3"))).toBe("n3Unknowndbwas replica")
+  expect(textOf(footer(shown("two sites").page, "site north"))).toMatch(
+    /web moves to south in \u2264 [\d.]+ s; db stops$/,
+  )
+})
+
+test("an agent that does not list its voters is not taken to do without the witness", () => {
+  const { model } = shown("WAN cut", (answer) =>
+    JSON.parse(
+      JSON.stringify(answer, (key, value) =>
+        key === "voters" || key === "needs_witness" ? undefined : value,
+      ),
+    ),
+  )
+  expect([model.witness?.state, model.ballots[0]?.votes.at(-1)?.state]).toEqual(["unknown", "unknown"])
+})
+
+test("a doubt about a path leaves no answer and no box at Yes", () => {
+  const path_doubts = [{ reason: "a link drops large frames", between_sites: false }]
+  const { page, verdict } = shown("pair", (answer) => ({
+    ...answer,
+    status: { ...answer.status, path_doubts },
+  }))
+  expect(verdict.next_failure.outcome).toBe("unknown")
+  expect(new Set(having(page, "data-answer").map(({ attributes }) => attributes["data-answer"]))).toEqual(
+    new Set(["unknown"]),
+  )
+})
+
+test("a service that fails to stop is shown as failed", () => {
+  const { page, model } = shown("stopped", ({ status, ...answer }) => {
+    const services = status.services.map((each) =>
+      each.name === "api" ? { ...each, state: "failed", owner: "n1" } : each,
+    )
+    return { ...answer, status: { ...status, services } }
+  })
+  expect(model.verdict.sentence).toBe("api has failed; web still runs.")
+  expect(row(page, "api")?.attributes["data-state"]).toBe("failed")
+})
+
+test("the rehearsal is that of the least tested service", () => {
+  const ran = (at_ms: number) => ({ outcome: "ran", at_ms })
+  const rehearsal = (...successor_runs: readonly object[]) =>
+    shown("three nodes", (answer) => ({ ...answer, successor_runs }) as StatusAnswer).model.verdict.rehearsal
+  expect([
+    rehearsal(ran(7), ran(5)),
+    rehearsal(ran(7), { outcome: "never" }),
+    rehearsal(ran(7), { outcome: "unknown" }),
+  ]).toEqual([5, "never", undefined])
+})
+
+test("offers the actions that can succeed, Move first and Stop last", () => {
+  const ofService = (name: SceneName, service: string) => buttons(row(shown(name).page, service))
+  expect(ofService("three nodes", "web")).toEqual([
+    "Move to n2\u2026",
+    "Move to n3\u2026",
+    "Maintenance",
+    "Stop\u2026",
+  ])
+  expect(ofService("stopped", "api")).toEqual(["Start", "Maintenance"])
+  expect(ofService("standby site", "web")).toEqual(["Maintenance"])
+  const ofNode = (name: SceneName, node: string) => buttons(box(shown(name).page, `node ${node}`))
+  expect(ofNode("pair", "n2")).toEqual(["Standby\u2026"])
+  expect(ofNode("pair without its spare", "n2")).toEqual([])
+  expect(ofNode("down", "n2")).toEqual(["Online"])
+  expect(ofNode("blocked", "n1")).toEqual(["Confirm that it is off\u2026"])
+  expect(buttons(shown("two sites").page).slice(0, 2)).toEqual([
+    "Move to south\u2026",
+    "Site maintenance\u2026",
+  ])
+  expect(buttons(shown("maintenance").page)[0]).toBe("End maintenance")
+  expect(buttons(shown("blocked", undefined, { canOperate: false }).page)).toEqual([])
+})
+
+test("a page can make each box and line clickable", () => {
+  const parts: string[] = []
+  const { page } = shown("pair", undefined, {
+    pick: (part) => {
+      parts.push(Object.values(part).join(" "))
+      return { control: "lose it", isLost: part.kind === "witness" }
+    },
+  })
+  expect(parts.toSorted()).toEqual(["leg n1", "leg n2", "node n1", "node n2", "path n1,n2", "witness"])
+  expect(all(page, ({ attributes }) => `${attributes.class}`.includes("taken"))).toEqual([
+    box(page, "the witness"),
+  ])
+})
+
+test.each([
+  [
+    "Make sure that n1 is off, then run quorumbeat fence confirm n1 --yes.",
+    ["quorumbeat fence confirm n1 --yes"],
+  ],
+  ["Start n7 and its agent (systemctl start quorumbeat).", ["systemctl start quorumbeat"]],
+  ["Run quorumbeat status at site south.", ["quorumbeat status"]],
+  ["quorumbeat config apply /etc/a.toml, or not", ["quorumbeat config apply /etc/a.toml"]],
+  [
+    "quorumbeat node online a; quorumbeat node online b",
+    ["quorumbeat node online a", "quorumbeat node online b"],
+  ],
+])("sets the commands apart in: %s", (text, commands) => {
+  expect(
+    withCommands(text)
+      .filter((part) => typeof part === "object")
+      .map(textOf),
+  ).toEqual(commands)
+})
