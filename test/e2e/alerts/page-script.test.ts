@@ -100,7 +100,7 @@ function incidents(numbers: readonly number[], state = "open"): View["page"] {
 }
 
 function services(...names: readonly string[]): View["page"] {
-  const controls = { targets: [], isStopped: false, maintenance: false }
+  const controls = { targets: [], isOurs: true, isStopped: false, maintenance: false }
   const running = {
     state: "running",
     owner: undefined,
