@@ -31,7 +31,12 @@ export function overview(data: Overview, options: DiagramOptions): Element {
 function noServices({ verdict: { kind } }: Overview): Element {
   return kind === "unknown" || kind === "silent"
     ? empty("ask", "No services have been reported.")
-    : empty("run", "The cluster has no services.", "Add one with ", h("code", null, "quorumbeat service add"))
+    : empty(
+        "run",
+        "The cluster has no services.",
+        "To add one, see ",
+        h("code", null, "quorumbeat service add --help"),
+      )
 }
 
 function silences({ silences: all = [] }: Overview): Child {
