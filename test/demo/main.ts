@@ -7,21 +7,10 @@ import { Cluster } from "../support/cluster/cluster.ts"
 import { now } from "../support/cluster/waiting.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
 import { type DemoOptions, readOptions, usage } from "./options.ts"
-import { Stage, ttl } from "./stage.ts"
+import { Stage, timings } from "./stage.ts"
 import { stay } from "./stay.ts"
 import { stepsOn, tracesOf } from "./steps.ts"
 import { formatTable, isPassed, playAll } from "./verdict.ts"
-
-/** The industrial profile's ring; between the sites half the default timeouts, so that the demo takes half the time. */
-const timings = {
-  voice_ttl_ms: ttl,
-  mandate_ttl_ms: ttl,
-  renewal_ms: 1_000,
-  summary_interval_ms: 500,
-  wan_heartbeat_ms: 500,
-  wan_silent_ms: 2_500,
-  claim_stagger_ms: 1_000,
-}
 
 async function main(): Promise<number> {
   const options = readOptions(process.argv.slice(2))

@@ -50,6 +50,8 @@ export interface ClusterLayout {
   readonly witnessPort: number
   readonly witnessUrl: string
   readonly receiverPort: number
+  /** The first of five ports that the cluster does not use. */
+  readonly sparePort: number
   /** The output of the service's daemons, all in one file. */
   readonly ledgerFile: string
   readonly sites: readonly SiteLayout[]
@@ -64,7 +66,7 @@ export interface SitePlan {
 }
 
 /** Offsets into a cluster's block of ports. UDP ports are used on every node's own address. */
-const offsets = { reserved: 0, witness: 1, link: 2, wan: 3, wanBind: 4, receiver: 5, forwarders: 10 } as const
+const offsets = { reserved: 0, witness: 1, link: 2, wan: 3, wanBind: 4, receiver: 5, spare: 6, forwarders: 10 } as const
 const portsPerCluster = 20
 /** Below the range from which the system takes ports of outgoing connections. */
 const portMin = 20_000
@@ -97,6 +99,7 @@ export function layOut(plan: LayoutPlan, runtimeRoot: string, basePort: number):
     witnessPort,
     witnessUrl: `http://127.0.0.1:${witnessPort}`,
     receiverPort: basePort + offsets.receiver,
+    sparePort: basePort + offsets.spare,
     ledgerFile: join(directory, "ledger.log"),
     sites: laidOut,
     nodes: laidOut.flatMap((site) => site.nodes),
