@@ -6,6 +6,7 @@ import { checkTraces } from "../check-trace/checks.ts"
 import { Cluster } from "../support/cluster/cluster.ts"
 import { now } from "../support/cluster/waiting.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
+import { launch } from "./live/launch.ts"
 import { type DemoOptions, readOptions, usage } from "./options.ts"
 import { Stage, timings } from "./stage.ts"
 import { stay } from "./stay.ts"
@@ -18,6 +19,7 @@ async function main(): Promise<number> {
     process.stdout.write(`${options}\n`)
     return options === usage ? 0 : 2
   }
+  if (options.dashboard) return launch(options)
   endEverythingAtExit()
   return demonstrate(options)
 }

@@ -348,7 +348,7 @@ function program(name: string, from: string, tests: readonly string[]): Need {
 }
 
 /** An ordinary user's PATH may not include the directories of system programs. */
-function isOnPath(name: string): boolean {
+export function isOnPath(name: string): boolean {
   const folders = [...(process.env.PATH ?? "").split(":"), "/usr/sbin", "/sbin"]
   return folders.some((folder) => existsSync(join(folder, name)))
 }

@@ -50,7 +50,7 @@ export interface ClusterLayout {
   readonly witnessPort: number
   readonly witnessUrl: string
   readonly receiverPort: number
-  /** The first of five ports that the cluster does not use. */
+  /** The first of four ports that the cluster does not use. */
   readonly sparePort: number
   /** The output of the service's daemons, all in one file. */
   readonly ledgerFile: string
