@@ -2,7 +2,16 @@
 import { type Child, type Element, h } from "../../../worker/dashboard/element.ts"
 import { type IconName, icon } from "../../../worker/dashboard/icons.ts"
 import { answerGapMax, type Span, shownPeriod } from "./answers.ts"
-import { clusterName, type LiveCluster, nodes, type Part, parts, services, sites, virtualIps } from "./cluster.ts"
+import {
+  clusterName,
+  type LiveCluster,
+  nodes,
+  type Part,
+  parts,
+  services,
+  sites,
+  virtualIps,
+} from "./cluster.ts"
 import type { Viewer } from "./dashboards.ts"
 
 export const viewers: readonly Viewer[] = [...nodes, "witness"]
@@ -42,7 +51,12 @@ export function bar(live: LiveCluster, place: Place): Element {
     "div",
     { class: "demo" },
     h("div", { class: "demo-controls needs-script" }, ...controls(live)),
-    h("div", { class: "demo-client" }, h("h2", null, "A client sees"), ...services.map((name) => answers(live, name))),
+    h(
+      "div",
+      { class: "demo-client" },
+      h("h2", null, "A client sees"),
+      ...services.map((name) => answers(live, name)),
+    ),
     h(
       "nav",
       { class: "demo-views", "aria-label": "Whose view" },
@@ -59,7 +73,12 @@ function controls(live: LiveCluster): readonly Element[] {
       ? order("repair", which, repairs, "run")
       : order("break", which, breaks, "cross")
   const group = (name: string, hue: string, ...buttons: readonly Element[]): Element =>
-    h("div", { class: `demo-group ${hue}`, role: "group", "aria-label": name }, h("h2", null, name), ...buttons)
+    h(
+      "div",
+      { class: `demo-group ${hue}`, role: "group", "aria-label": name },
+      h("h2", null, name),
+      ...buttons,
+    )
   return [
     ...sites.map((site, index) =>
       group(
@@ -114,7 +133,8 @@ function hint(live: LiveCluster, { viewer, lost }: Place): string {
   if (viewer === "witness") return "The witness knows only what the sites report, so its view lags behind."
   if (isBroken("wan") && isBroken("witness"))
     return "Neither site has a majority, so both stop: better no owner than two."
-  if (isBroken("wan")) return "The witness's vote decides which site continues. Compare the views of both sites."
+  if (isBroken("wan"))
+    return "The witness's vote decides which site continues. Compare the views of both sites."
   if (parts.some(isBroken)) return "Break something else, or repair it. The Timeline shows each failover."
   const owner = live.client.spans.web?.at(-1)?.node
   return `A real cluster on this machine. Kill ${owner ?? "a node"} and watch the services move.`
@@ -147,7 +167,12 @@ function answers({ client, plan }: LiveCluster, service: (typeof services)[numbe
 function strip(spans: readonly Span[], now: number): Element {
   const x = (at: number): number => Math.max(0, 100 - (100 * (now - at)) / shownPeriod)
   const block = (from: number, until: number, look: string): Element =>
-    h("rect", { class: look, x: `${x(from).toFixed(2)}%`, width: `${(x(until) - x(from)).toFixed(2)}%`, height: "100%" })
+    h("rect", {
+      class: look,
+      x: `${x(from).toFixed(2)}%`,
+      width: `${(x(until) - x(from)).toFixed(2)}%`,
+      height: "100%",
+    })
   const blocks = spans.flatMap(({ node, from, until }, index) => {
     const position = (nodes as readonly string[]).indexOf(node)
     const look = `${hueOf(position >> 1)} demo-node-${position % 2}`

@@ -214,7 +214,13 @@ function servicePlan(name: (typeof services)[number], { workplace, hasMachines }
     name,
     keys: { nodes, proof: "self-lease", self_lease_margin_ms: 50 },
     resources: [
-      { kind: "command", name: `${name}-server`, start: run("start"), stop: run("stop"), monitor: run("monitor") },
+      {
+        kind: "command",
+        name: `${name}-server`,
+        start: run("start"),
+        stop: run("stop"),
+        monitor: run("monitor"),
+      },
       ...(hasMachines ? [{ kind: "ip", name: `${name}-address`, address: `${virtualIps[name]}/24` }] : []),
     ],
   }

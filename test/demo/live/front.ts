@@ -29,7 +29,11 @@ export const firstViewer = "n2"
 
 type Exchange = Context<{ Bindings: Connection }>
 
-export async function createFront(live: LiveCluster, dashboards: Dashboards, sessions: Sessions): Promise<Server> {
+export async function createFront(
+  live: LiveCluster,
+  dashboards: Dashboards,
+  sessions: Sessions,
+): Promise<Server> {
   const files = await filesOf(live)
   const app = new Hono<{ Bindings: Connection }>()
 
@@ -90,7 +94,11 @@ async function forward(live: LiveCluster, dashboards: Dashboards, { req, env }: 
   if (url.pathname === `/${viewer}`) return redirect(homeOf(viewer))
   const withBar = (document: string, waits: boolean): string => {
     const updates = new URLSearchParams({ on: url.pathname + url.search, ...(waits ? { waits: "" } : {}) })
-    const added = h("aside", { id: "demo", "aria-label": "Demo", "data-updates": `/demo/bar?${updates}` }, bar(live, place))
+    const added = h(
+      "aside",
+      { id: "demo", "aria-label": "Demo", "data-updates": `/demo/bar?${updates}` },
+      bar(live, place),
+    )
     return document
       .replace("</head>", () => `${barFiles}</head>`)
       .replace("<header", () => `${toHtml(added)}<header`)
@@ -124,7 +132,14 @@ async function forward(live: LiveCluster, dashboards: Dashboards, { req, env }: 
 const titleOf = (viewer: Viewer): string => (viewer === "witness" ? "The witness" : `Node ${viewer}`)
 
 /** These belong to the connection to a dashboard, or to the demo's session there. */
-const ownHeaders = ["set-cookie", "content-length", "content-encoding", "transfer-encoding", "connection", "keep-alive"]
+const ownHeaders = [
+  "set-cookie",
+  "content-length",
+  "content-encoding",
+  "transfer-encoding",
+  "connection",
+  "keep-alive",
+]
 
 const barFiles = [
   h("link", { rel: "stylesheet", href: "/demo/assets/bar.css" }),
@@ -149,10 +164,14 @@ const anotherLink = "Each link works once. Press Enter in the terminal of the de
 /** Continues through a page, because browsers would not send the cookie after a redirect from elsewhere. */
 function signIn(cookie: string | undefined): Response {
   if (cookie === undefined) return page(403, "This link has already been used", anotherLink)
-  return html(200, plain("Signed in", "The demo opens in a moment."), { "set-cookie": cookie, refresh: "0; url=/" })
+  return html(200, plain("Signed in", "The demo opens in a moment."), {
+    "set-cookie": cookie,
+    refresh: "0; url=/",
+  })
 }
 
-const plain = (title: string, text: string): string => plainDocument(title, "/demo/assets/", h("p", null, text))
+const plain = (title: string, text: string): string =>
+  plainDocument(title, "/demo/assets/", h("p", null, text))
 
 const page = (status: number, title: string, text = ""): Response => html(status, plain(title, text))
 

@@ -46,7 +46,8 @@ export async function launch({ port, basePort, keep, broken, loopback }: DemoOpt
   // Ctrl-C reaches both processes, in any order.
   await new Promise((resolve) => setTimeout(resolve, 100))
   const hasFailed = !interrupt.signal.aborted
-  if (hasFailed || keep) say(`${hasFailed ? "The demo has failed. " : ""}Logs and keys: ${workplace.directory}`)
+  if (hasFailed || keep)
+    say(`${hasFailed ? "The demo has failed. " : ""}Logs and keys: ${workplace.directory}`)
   else rmSync(workplace.directory, { recursive: true, force: true, maxRetries: 10 })
   return hasFailed ? 1 : 0
 }

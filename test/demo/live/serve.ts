@@ -33,7 +33,9 @@ front.listen(listener)
 function invite(): void {
   process.stdout.write(`\n  http://127.0.0.1:${port}/?token=${sessions.invite("visitor")}\n\n`)
 }
-process.stdout.write("\nOpen this link. Kill a node, cut the WAN or stop the witness, and watch the failover:\n")
+process.stdout.write(
+  "\nOpen this link. Kill a node, cut the WAN or stop the witness, and watch the failover:\n",
+)
 invite()
 process.stdout.write(
   `The link works once; press Enter for another one. Ctrl-C stops the demo and removes its files.
