@@ -5,13 +5,13 @@
  * With machines, each node has its own network and processes, and each service has a virtual IP. That needs
  * root. Without them the nodes are plain processes on loopback addresses.
  */
-import { rmSync, writeFileSync } from "node:fs"
+import { globSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { Child } from "../../support/cluster/child.ts"
 import { Cluster } from "../../support/cluster/cluster.ts"
-import type { ServicePlan } from "../../support/cluster/cluster-toml.ts"
+import type { Keys, ServicePlan } from "../../support/cluster/cluster-toml.ts"
 import { lease } from "../../support/cluster/lab.ts"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import type { Workplace } from "../../support/cluster/workplace.ts"
@@ -95,13 +95,6 @@ export class LiveCluster {
     return this.#follow(which)
   }
 
-  /** Makes an action of a service's resource fail on all nodes, or work again. */
-  setFailing(service: string, action: "start" | "stop" | "monitor", fails: boolean): void {
-    const file = join(this.cluster.layout.directory, `${service}.fails-${action}`)
-    if (fails) writeFileSync(file, "")
-    else rmSync(file, { force: true })
-  }
-
   /** Runs `quorumbeat` against the agent of a node. */
   command(node: NodeName, ...words: readonly string[]): Promise<string> {
     return this.cluster.quorumbeat(...words, "--runtime-dir", this.cluster.agent(node).node.runtimeDirectory)
@@ -163,7 +156,7 @@ export class LiveCluster {
     if (agent.child === undefined) return
     if (this.plan.hasMachines) await this.cluster.turnOff(agent.name)
     await Promise.all([agent.kill(), this.#children.get(agent.name)?.kill()])
-    for (const name of services) rmSync(join(agent.node.directory, `${name}.started`), { force: true })
+    for (const file of globSync(join(agent.node.directory, "*.started"))) rmSync(file, { force: true })
   }
 
   async #turnOn(agent: Agent): Promise<void> {
@@ -207,21 +200,17 @@ export class LiveCluster {
 
 const hostOf = ({ node }: Agent): string => node.link.replace(/:\d+$/, "")
 
-function servicePlan(name: (typeof services)[number], { workplace, hasMachines }: LivePlan): ServicePlan {
-  const script = join(import.meta.dirname, "service.sh")
-  const run = (action: string) => ["/bin/sh", script, action, workplace.directory, name]
+function servicePlan(name: (typeof services)[number], plan: LivePlan): ServicePlan {
+  const address = { kind: "ip", name: `${name}-address`, address: `${virtualIps[name]}/24` }
   return {
     name,
     keys: { nodes, proof: "self-lease", self_lease_margin_ms: 50 },
-    resources: [
-      {
-        kind: "command",
-        name: `${name}-server`,
-        start: run("start"),
-        stop: run("stop"),
-        monitor: run("monitor"),
-      },
-      ...(hasMachines ? [{ kind: "ip", name: `${name}-address`, address: `${virtualIps[name]}/24` }] : []),
-    ],
+    resources: [serverResource(name, plan), ...(plan.hasMachines ? [address] : [])],
   }
+}
+
+export function serverResource(service: string, { workplace }: LivePlan): Keys {
+  const script = join(import.meta.dirname, "service.sh")
+  const run = (action: string) => ["/bin/sh", script, action, workplace.directory, service]
+  return { kind: "command", name: `${service}-server`, start: run("start"), stop: run("stop"), monitor: run("monitor") }
 }

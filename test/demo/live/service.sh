@@ -1,9 +1,7 @@
 #!/bin/sh
 # Usage: service.sh start|stop|monitor CLUSTER-DIRECTORY SERVICE
 # The resource of a service of the live demo. server.ts answers for the service while its file exists.
-# An action fails while the file SERVICE.fails-ACTION exists.
 set -u
-[ ! -e "$2/$3.fails-$1" ] || exit 1
 file=$2/$QUORUMBEAT_NODE/$3.started
 
 case $1 in

@@ -30,8 +30,9 @@ async function start(place: HTMLElement): Promise<void> {
 
 async function fetchUpdate(place: HTMLElement): Promise<Update | undefined> {
   const response = await fetch(place.dataset.updates ?? "").catch(() => undefined)
-  const update: Update | undefined = response?.ok ? await response.json().catch(() => undefined) : undefined
-  if (update !== undefined) return update
+  const json = response?.ok ? await response.text().catch(() => undefined) : undefined
+  // JSON has turned each missing child into null.
+  if (json !== undefined) return JSON.parse(json, (_key, value) => value ?? undefined)
   const text = "The demo has ended, or you have signed out. See its terminal."
   const hint = { tag: "p", attributes: { class: "demo-hint", role: "status" }, children: [text] }
   return { bar: hint }
