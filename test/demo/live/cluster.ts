@@ -212,5 +212,11 @@ function servicePlan(name: (typeof services)[number], plan: LivePlan): ServicePl
 export function serverResource(service: string, { workplace }: LivePlan): Keys {
   const script = join(import.meta.dirname, "service.sh")
   const run = (action: string) => ["/bin/sh", script, action, workplace.directory, service]
-  return { kind: "command", name: `${service}-server`, start: run("start"), stop: run("stop"), monitor: run("monitor") }
+  return {
+    kind: "command",
+    name: `${service}-server`,
+    start: run("start"),
+    stop: run("stop"),
+    monitor: run("monitor"),
+  }
 }
