@@ -33,7 +33,7 @@ export function homeOf(viewer: Viewer): string {
 }
 
 /** The same page of another viewer if it has one, otherwise its overview. */
-export function pathTo(target: Viewer, { viewer, page }: Place): string {
+function pathTo(target: Viewer, { viewer, page }: Place): string {
   const hasPage = (target === "witness") === (viewer === "witness") || commonPages.includes(page)
   return homeOf(target) + (hasPage ? page : "")
 }

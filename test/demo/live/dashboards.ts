@@ -21,8 +21,8 @@ export class Dashboards {
 
   originOf(viewer: Viewer): string {
     const { witnessUrl, sparePort } = this.#live.cluster.layout
-    // The first spare port is the application's.
-    return viewer === "witness" ? witnessUrl : `http://127.0.${nodes.indexOf(viewer)}.1:${sparePort + 1}`
+    // An address for each node keeps their cookies apart. The first spare port is the application's.
+    return viewer === "witness" ? witnessUrl : `http://127.2.0.${nodes.indexOf(viewer) + 1}:${sparePort + 1}`
   }
 
   get credential(): string {
@@ -60,18 +60,19 @@ export class Dashboards {
         headers: { ...(options.headers as object), origin, cookie: await cookie },
         redirect: "manual",
       })
-    const cookie = this.#cookieOf(viewer)
+    const cookie = this.cookieOf(viewer)
     const response = await send(cookie)
     if (response.status !== 401) return response
     if (this.#cookies.get(viewer) === cookie) this.#cookies.delete(viewer)
-    return send(this.#cookieOf(viewer))
+    return send(this.cookieOf(viewer))
   }
 
   async end(): Promise<void> {
     await Promise.all([...this.#servers.values()].map((server) => server.kill()))
   }
 
-  #cookieOf(viewer: Viewer): Promise<string> {
+  /** The cookies of the demo's session, as a `Cookie` header. */
+  cookieOf(viewer: Viewer): Promise<string> {
     const cookie = this.#cookies.get(viewer) ?? this.#signIn(viewer)
     this.#cookies.set(viewer, cookie)
     cookie.catch(() => this.#cookies.delete(viewer))

@@ -67,7 +67,7 @@ export async function createFront(
       return answered(400, `parts: expected some of ${parts.join()}`)
     // The bar shows the progress, and any failure.
     live[req.param("verb") === "break" ? "break" : "repair"](...which).catch(() => undefined)
-    return answered(202, "", true)
+    return secured(202, "text/plain", "")
   })
 
   app.all("*", (context) => forward(live, dashboards, context))
