@@ -11,9 +11,14 @@ type Ticket = NodeStatus["rights"]["mandates"][number]
  * The tickets of services that no site is known to hold. `holder` alone is not enough: it may be left from
  * the witness's last reply, or from this site's vote for itself.
  */
-export function lostTickets({ rights, services, sites, witness }: NodeStatus): readonly Ticket[] {
+export function lostTickets({ node, rights, services, sites, witness }: NodeStatus): readonly Ticket[] {
+  // Only the node that posts for its site learns whether the witness votes for a silent site.
+  const mayHaveMissedVote =
+    witness.state === "ok" &&
+    (witness.reporter ?? node.name) !== node.name &&
+    sites.some(({ state }) => state === "silent")
   const isLost = ({ held, holder, holder_heard, pledged_to }: Ticket): boolean => {
-    if (holder === undefined) return true
+    if (holder === undefined) return !mayHaveMissedVote
     if (held || holder_heard !== false || witness.state === "ok") return false
     return !sites.some(({ name, state }) => name === pledged_to && state === "alive")
   }

@@ -107,6 +107,11 @@ const cases: readonly Case[] = [
     says: ["NOT READY to take over ledger: n2 is in standby"],
   },
   {
+    ...{ title: "a node of a cut-off standby site that does not post to the witness", layout: "2x2", at: 4 },
+    done: (world) => world.cut("north", "south"),
+    ...{ wait: 18_000, state: "degraded", outcome: "unknown", nowhere: undefined },
+  },
+  {
     ...{ title: "a standby site that is cut off from a running site", layout: "2x1", at: 2 },
     done: (world) => world.cut("north", "south"),
     ...{ state: "degraded", outcome: "unknown", nowhere: undefined },
