@@ -39,7 +39,10 @@ const withCorosync = [
   ...corosyncPages,
 ]
 
+const withLiveDemo = ["dashboard-states", "dashboard-demo"]
+
 const withNamespaces = [
+  ...withLiveDemo,
   "ansible",
   ...withContainers,
   ...databasePages,
@@ -215,6 +218,7 @@ export const needs: readonly Need[] = [
   program("hcloud", "hcloud-cli", ["pointers"]),
   program("haproxy", "haproxy", ["load-balancer", "patroni-haproxy", "haproxy", "ways"]),
   program("socat", "socat", [
+    ...withLiveDemo,
     "witness-path",
     ...databasePages,
     ...withNewSites,
@@ -231,7 +235,11 @@ export const needs: readonly Need[] = [
     "ways",
     ...databaseUpgrades,
   ]),
-  program("chromium-headless-shell", "chromium-headless-shell", ["page-script", "dashboard"]),
+  program("chromium-headless-shell", "chromium-headless-shell", [
+    "page-script",
+    "dashboard",
+    ...withLiveDemo,
+  ]),
   {
     what: "PostgreSQL 17 or later, with its binaries in $POSTGRESQL_BIN",
     isThere: () => existsSync(join(process.env.POSTGRESQL_BIN ?? "/nowhere", "pg_walsummary")),

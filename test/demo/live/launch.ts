@@ -5,8 +5,10 @@ import { rmSync } from "node:fs"
 import { createServer } from "node:net"
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
+import { runtimeRootPrefix } from "../../support/cluster/cluster.ts"
 import { createWorkplace } from "../../support/cluster/workplace.ts"
 import { isOnPath, mayCreateNamespaces } from "../../support/needs.ts"
+import { memory, removeOrphans } from "../../support/runner/orphans.ts"
 import { throughOwnMachine } from "../../support/runner/own-machine.ts"
 import type { DemoOptions } from "../options.ts"
 import type { LivePlan } from "./cluster.ts"
@@ -42,6 +44,7 @@ export async function launch({ port, basePort, keep, broken, loopback }: DemoOpt
     // With machines, the kernel ends all processes in their namespace.
     interrupt.signal.addEventListener("abort", () => child.kill(hasMachines ? "SIGKILL" : "SIGTERM"))
     await once(child, "exit")
+    if (!hasMachines) removeOrphans(memory, runtimeRootPrefix)
   }
   // Ctrl-C reaches both processes, in any order.
   await new Promise((resolve) => setTimeout(resolve, 100))

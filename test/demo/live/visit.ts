@@ -45,8 +45,8 @@ export async function openFront(live: LiveCluster, dashboards: Dashboards) {
 
 /** The verdict of an overview: the state for programs, and the word for people. */
 export async function shownVerdict(page: Page): Promise<{ verdict: string; word: string }> {
-  return page.getByRole("region", { name: "Verdict" }).evaluate((band) => ({
-    verdict: band.getAttribute("data-verdict") ?? "",
-    word: band.querySelector("h1")?.innerText.split(".")[0] ?? "",
-  }))
+  const band = page.getByRole("region", { name: "Verdict" })
+  const headline = band.getByRole("heading", { level: 1 }).filter({ visible: true })
+  const [word = ""] = ((await headline.textContent()) ?? "").split(".")
+  return { verdict: (await band.getAttribute("data-verdict")) ?? "", word }
 }

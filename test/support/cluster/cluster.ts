@@ -314,7 +314,7 @@ function daemonsOf(layout: ClusterLayout, environment: ClusterPlan["environment"
   return layout.nodes.map(() => shared)
 }
 
-const runtimeRootPrefix = "quorumbeat-run-"
+export const runtimeRootPrefix = "quorumbeat-run-"
 
 /** In memory, as /run is on a node. */
 function createRuntimeRoot(directory: string): string {
