@@ -1,6 +1,8 @@
 /** The hidden command `quorumbeat control`: the second process of the agent, started by the first. */
 import { fstatSync } from "node:fs"
 import { complain, exitStatus } from "../cli/command.ts"
+import { overviewOf } from "../cli/dashboard/overview.ts"
+import { reportedOverview } from "../cli/dashboard/reported.ts"
 import { judge } from "../cli/status/verdict.ts"
 import { runControl } from "../host/control/control.ts"
 import { controlDescriptor } from "../host/control/start.ts"
@@ -8,7 +10,7 @@ import { controlDescriptor } from "../host/control/start.ts"
 export async function control(): Promise<number> {
   if (!isSocket(controlDescriptor))
     return complain(exitStatus.usage, "this command is started by `quorumbeat agent`, not by hand")
-  runControl(controlDescriptor, judge)
+  runControl(controlDescriptor, judge, (...inputs) => reportedOverview(overviewOf(...inputs)))
   return new Promise(() => undefined)
 }
 

@@ -6,11 +6,7 @@ import * as v from "valibot"
 import { listOf } from "../list.ts"
 import { oneLine } from "../printable.ts"
 import { outcomes, verdictStates } from "../verdict.ts"
-
-export const linesMax = 8
-export const lineCharactersMax = 400
-/** More than a configuration has services, or a service resources. */
-const entriesMax = 128
+import { entriesMax, lineCharactersMax, linesMax, reportedOverviewSchema } from "./reported-overview.ts"
 
 const line = v.pipe(v.string(), v.maxLength(lineCharactersMax), v.transform(oneLine))
 const outcome = v.picklist(outcomes)
@@ -28,6 +24,8 @@ export const reportedVerdictSchema = v.object({
   virtual_ips: v.optional(
     listOf(v.object({ service: line, addresses: listOf(line, entriesMax) }), entriesMax),
   ),
+  /** The verdict stays readable if a later version extends this. */
+  overview: v.optional(v.fallback(v.optional(reportedOverviewSchema), undefined)),
 })
 
 export type ReportedVerdict = v.InferOutput<typeof reportedVerdictSchema>

@@ -10,7 +10,8 @@ import {
   type VoteState,
 } from "../../node-agent/qnetd/vote/vote.ts"
 import { incarnation, instant, millis, nodeId, siteId } from "../../protocol/units.ts"
-import { readReply, TestCluster, type TestNode } from "./witness-client.ts"
+import { browse, signIn } from "./dashboard/browser.ts"
+import { operatorCredential, readReply, TestCluster, type TestNode } from "./witness-client.ts"
 
 const start = Date.UTC(2040, 0, 1)
 beforeEach(() => {
@@ -92,6 +93,12 @@ test("[QD1] [QD6] of two nodes that lose each other one gets the vote, and an al
   expect(leases.find(({ name }) => name === "voice:a")).toMatchObject({ epoch: 1, holder: { members: [1] } })
   expect(incidents.map(({ kind, subject }) => `${kind} ${subject}`)).toEqual(["node-down node 2"])
   expect(nodes.slice(0, 2)).toMatchObject([{ state: "alive" }, { state: "down" }])
+  const cookie = await signIn("", operatorCredential)
+  const page = async (path: string): Promise<string> => (await browse(`/dashboard/${path}`, cookie)).text()
+  expect(await page(`${cluster.name}/`)).toMatch(
+    /data-condition="at-risk".*The partition of 1 has the witness/s,
+  )
+  await vi.waitFor(async () => expect(await page("")).toContain("for 1</span>"), 10_000)
 
   vi.setSystemTime(start + 120_000)
   await first.isIn([1, 2], 12)
@@ -100,4 +107,5 @@ test("[QD1] [QD6] of two nodes that lose each other one gets the vote, and an al
   const healed = await cluster.describe()
   expect(healed.leases.find(({ name }) => name === "voice:a")?.holder).toBeUndefined()
   expect(healed.nodes.slice(0, 2)).toMatchObject([{ state: "alive" }, { state: "alive" }])
+  expect(await page(`${cluster.name}/`)).toContain("No partition holds the witness")
 })

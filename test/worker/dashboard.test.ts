@@ -38,9 +38,9 @@ describe("the dashboard of the witness", () => {
     const page = await browse(`/dashboard/${cluster.name}/`, { headers: { cookie } })
     expect(page.status).toBe(200)
     expect(page.headers.get("content-security-policy")).toContain("default-src 'none'")
-    expect(await page.text()).toContain("Unknown: no recent verdict from the nodes")
+    expect(await page.text()).toContain('data-condition="never-heard"')
     const all = await browse("/dashboard/", { headers: { cookie } })
-    expect(await all.text()).toContain(`/dashboard/${cluster.name}/`)
+    expect(await all.text()).toContain(`href="${cluster.name}/"`)
   })
 
   it.each([

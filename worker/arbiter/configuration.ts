@@ -12,6 +12,7 @@ import {
   configurationDocumentMax,
   nameSchema,
   nodeSchema,
+  simulatedCharactersMax,
   siteSchema,
   ticketSchema,
   ttlSchema,
@@ -64,6 +65,8 @@ const configurationSchema = v.object({
   nodelist_changed: v.optional(v.boolean()),
   /** The complete document of a live change, for nodes that missed the change. */
   document: v.optional(v.pipe(v.string(), v.maxLength(configurationDocumentMax))),
+  /** The configuration without commands and secrets, for the What if page. Deflated JSON in base64. */
+  simulated: v.optional(v.pipe(v.string(), v.maxLength(simulatedCharactersMax))),
   receivers: v.optional(
     v.never("receivers belong in the alert rules: quorumbeat alerts apply FILE --credential-file FILE"),
   ),

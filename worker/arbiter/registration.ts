@@ -46,7 +46,7 @@ function merged(
 ): WitnessConfiguration | undefined {
   const changes = objectOf(text)
   if (changes === undefined) return undefined
-  const parsed = parseConfiguration(JSON.stringify({ ...stored, ...changes, document }))
+  const parsed = parseConfiguration(JSON.stringify({ ...stored, ...changes, document, simulated: undefined }))
   return parsed.kind === "ok" ? parsed.value : undefined
 }
 

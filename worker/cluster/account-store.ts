@@ -4,7 +4,16 @@ import type { Plan } from "../common/plan.ts"
 import { Counter } from "../storage/counters.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
-import { type Account, accountAt, describeAccount, type Shortage, shortageOf, withMeters } from "./account.ts"
+import {
+  type Account,
+  accountAt,
+  describeAccount,
+  type Shortage,
+  type ShownAccount,
+  shortageOf,
+  showAccount,
+  withMeters,
+} from "./account.ts"
 import type { Meter } from "./meter.ts"
 
 export class AccountStore {
@@ -24,6 +33,10 @@ export class AccountStore {
 
   shortage(now: WallTime): Shortage | undefined {
     return this.#plan() === "free" ? shortageOf(this.#read(now), now) : undefined
+  }
+
+  shown(now: WallTime): ShownAccount | undefined {
+    return this.#plan() === "free" ? showAccount(this.#read(now), now) : undefined
   }
 
   /** As JSON. */

@@ -10,6 +10,7 @@ import { type WallTime, wallTime } from "../../protocol/units.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { newEvent } from "../alerts/new-event.ts"
 import type { Plan } from "../common/plan.ts"
+import type { Quota } from "../dashboard/pages/clusters.ts"
 import { alertFromPercent, dayMs, dayOf, type Meter } from "./meter.ts"
 
 const limits = ["requests", "rowsRead", "rowsWritten"] as const
@@ -76,13 +77,17 @@ function totalOf({ clusters }: Account, now: WallTime): Use {
   return { requests: sum("requests"), rowsRead: sum("rowsRead"), rowsWritten: sum("rowsWritten") }
 }
 
+/** The recent use per ms. */
+function rateOf({ samples: [since] }: Account, total: Use, limit: Limit, now: WallTime): number {
+  return (total[limit] - since.use[limit]) / (now - since.at)
+}
+
 /** `undefined` if the quota lasts until midnight UTC at the recent rate. */
 export function shortageOf(account: Account, now: WallTime): Shortage | undefined {
   const total = totalOf(account, now)
-  const [since] = account.samples
   const shortages = limits.flatMap((limit): readonly Shortage[] => {
     const left = freePlan[limit] - total[limit]
-    const perMs = (total[limit] - since.use[limit]) / (now - since.at)
+    const perMs = rateOf(account, total, limit, now)
     const endsAt = left <= 0 ? now : perMs > 0 ? now + left / perMs : Number.POSITIVE_INFINITY
     if (endsAt >= (account.day + 1) * dayMs) return []
     return [{ limit, percent: percentOf(total, limit), endsAt: wallTime(Math.round(endsAt)) }]
@@ -114,6 +119,29 @@ export function describeAccount(account: Account, plan: Plan, now: WallTime): ob
     runs_out_at_ms: shortageOf(account, now)?.endsAt,
     resets_at_ms: (account.day + 1) * dayMs,
     clusters: Object.entries(account.clusters).map(([cluster, use]) => ({ cluster, ...describeUse(use) })),
+  }
+}
+
+export interface ShownAccount {
+  readonly quota: Quota
+  /** By cluster, in percent of the limit that it uses most. */
+  readonly shares: ReadonlyMap<string, number>
+}
+
+/** For the dashboard. */
+export function showAccount(account: Account, now: WallTime): ShownAccount {
+  const total = totalOf(account, now)
+  const resetsAt = (account.day + 1) * dayMs
+  const shown = limits.map((limit) => ({
+    ...{ name: limitNames[limit], used: total[limit], limit: freePlan[limit] },
+    expected: total[limit] + Math.max(0, rateOf(account, total, limit, now) || 0) * (resetsAt - now),
+  }))
+  const shares = Object.entries(account.clusters).map(
+    ([name, use]) => [name, Math.max(...limits.map((limit) => percentOf(use, limit)))] as const,
+  )
+  return {
+    quota: { resetsAt, runsOutAt: shortageOf(account, now)?.endsAt, limits: shown },
+    shares: new Map(shares),
   }
 }
 

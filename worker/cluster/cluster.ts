@@ -28,12 +28,13 @@ import { Alarm, alarmLost, overdueMs } from "./alarm.ts"
 import { Changes } from "./changes.ts"
 import { keepingDocument, refuseConfiguration } from "./configuring.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
+import { DigestCopy } from "./dashboard/digest.ts"
 import type { SessionId } from "./dashboard/sessions.ts"
 import { type DocumentAnswer, readDocument, type VerifiedDocument } from "./documents.ts"
 import type { Handover } from "./handover.ts"
 import type { Invitation } from "./invitations.ts"
 import { type Meter, metered } from "./meter.ts"
-import { type Detail, describeCluster, readHistory } from "./overview.ts"
+import { type Detail, describeCluster, describeForPages, readHistory } from "./overview.ts"
 import { expire, mayMeetRivals, type Outcome, receive } from "./record.ts"
 import { RegistryObject } from "./registry-object.ts"
 import { ReplyKeys } from "./reply-keys.ts"
@@ -80,6 +81,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   readonly #replyKeys: ReplyKeys
   readonly #alarm: Alarm
   readonly #accessCopy: AccessCopy
+  readonly #digestCopy: DigestCopy
   /** Posts that claim a quorum lease and wait for rival claims. */
   #rivals: readonly PendingPost[] = []
 
@@ -118,6 +120,10 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     this.#accessCopy = new AccessCopy(this.#alerts.tables, (access) =>
       env.CLUSTER.getByName(registryName).noteAccess(cluster(), access),
     )
+    this.#digestCopy = new DigestCopy(this.#alerts.tables, async (digest) => {
+      this.#store.count({ calls: 1, rowsWritten: 2 }, readClock())
+      await env.CLUSTER.getByName(registryName).noteDigest(cluster(), digest, await this.#nextVisit())
+    })
     this.#alarm = new Alarm(ctx.storage, {
       cluster,
       dueAt,
@@ -145,7 +151,9 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
     if (invitation !== undefined && stored === undefined) this.#changes.clear()
     this.#accessCopy.forget()
+    this.#digestCopy.forget()
     await this.#copyAccess("keep")
+    await this.#copyDigest(await this.#alarm.armed())
     return { kind: "configured", witness: record.witness, created: stored === undefined }
   }
 
@@ -179,6 +187,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       )
     await this.#alarm.keep()
     await this.#copyAccess("keepInBackground", revoked)
+    // A keepalive changes nothing, and no answer waits for the registry.
+    if (this.#store.known?.revision !== known.revision) void this.#copyDigest(undefined)
     const refusedNodes = known.configuration.nodes.filter((each) => revoked.includes(each.public_key))
     const refused = refusedNodes.length === 0 ? undefined : refusedNodes.map(({ node }) => node)
     const next = outcomes.values()
@@ -238,6 +248,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       const answer = await this.#alerts.run(command)
       if (answer.kind === "ok") this.#changes.note(by, command, readClock())
       await this.#alarm.keep()
+      if (command.kind === "resolve") await this.#copyDigest(await this.#alarm.armed())
       return asText(answer, this.#alerts)
     })
   }
@@ -316,9 +327,10 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
 
   /**
    * Called by the cron trigger. Sets the alarm again if the platform has lost it, and reports the loss.
-   * Warns of the account's `shortage`. Returns when the alarm will be overdue, and today's usage.
+   * Warns of the account's `shortage`. Returns when the alarm will be overdue, today's usage, and whether
+   * the registry has the cluster's current state.
    */
-  async visit(shortage?: Shortage): Promise<{ readonly next: WallTime; readonly meter: Meter | undefined }> {
+  async visit(shortage?: Shortage): Promise<{ next: WallTime; meter: Meter | undefined; isListed: boolean }> {
     const now = readClock()
     this.#store.count({ calls: 1 }, now)
     const warnings = this.#store.known === undefined ? [] : shortageEvents(shortage, now)
@@ -327,8 +339,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       this.#store.commitAlerts(now, () => [alarmLost(now)])
     await this.#alarm.keep()
     await this.#copyAccess("keep")
-    const next = wallTime(((await this.#alarm.armed()) ?? now + idleMs) + overdueMs)
-    return { next, meter: this.#store.known?.record.meter }
+    const isListed = await this.#copyDigest(await this.#alarm.armed())
+    return { next: await this.#nextVisit(), meter: this.#store.known?.record.meter, isListed }
   }
 
   /** Checks for silent sites, advances the alerts and sends notifications. Idempotent. */
@@ -340,6 +352,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       if (this.#store.known === undefined) return
       await this.#alerts.work(() => this.#expire(isInTime && isDeadMan(rangAt) ? rangAt : undefined))
     })
+    await this.#copyDigest(await this.#alarm.armed())
     this.#store.storeUsage(readClock())
   }
 
@@ -433,12 +446,26 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     return this.#credentials.authorize(credential, readClock())
   }
 
+  async #nextVisit(): Promise<WallTime> {
+    return wallTime(((await this.#alarm.armed()) ?? readClock() + idleMs) + overdueMs)
+  }
+
+  /** `armed` tells which keepalives are missing. Right after a post, it tells nothing. */
+  async #copyDigest(armed: WallTime | undefined): Promise<boolean> {
+    const { known } = this.#store
+    return known !== undefined && (await this.#digestCopy.keep(this.#present(known, armed), readClock()))
+  }
+
   async #describe(known: KnownCluster, detail: Detail): Promise<string> {
-    const armed = await this.#alarm.armed()
+    const present = this.#present(known, await this.#alarm.armed())
+    const all = { ...present, ...readHistory(detail, this.tables, this.#alerts.tables) }
+    const [{ silences }, now] = [this.#alerts.incidents, readClock()]
+    return JSON.stringify(detail === "all" ? describeCluster(all, now) : describeForPages(all, silences, now))
+  }
+
+  #present(known: KnownCluster, armed: WallTime | undefined) {
     const record = { ...known.record, watch: withTimes(known.record.watch, armed, known.configuration) }
-    const history = readHistory(detail, this.tables, this.#alerts.tables)
-    const incidents = this.#alerts.incidents.all
-    return JSON.stringify(describeCluster({ ...known, ...history, record, armed, incidents }, readClock()))
+    return { ...known, record, armed, incidents: this.#alerts.incidents.all }
   }
 
   #revokedKeys(): readonly string[] {

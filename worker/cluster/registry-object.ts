@@ -9,6 +9,7 @@ import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import type { KnownPlace, Place } from "../common/place.ts"
 import { planOf } from "../common/plan.ts"
+import type { ClusterDigest, ClusterList } from "../dashboard/pages/clusters.ts"
 import { Tables } from "../storage/schema.ts"
 import { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"
@@ -65,9 +66,26 @@ export class RegistryObject<Bindings extends Omit<Environment, "CLUSTER">> exten
   async noteCalled(
     next: Readonly<Record<string, WallTime>>,
     meters: Readonly<Record<string, Meter>> = {},
+    listed: readonly string[] = [],
   ): Promise<void> {
-    this.#registry.noteCalled(next)
+    this.#registry.noteCalled(next, listed, readClock())
     this.#account.note(meters, readClock())
+  }
+
+  /** `next` is when the cron trigger should call the cluster. */
+  async noteDigest(cluster: string, digest: ClusterDigest, next: WallTime): Promise<void> {
+    this.#registry.noteDigest(cluster, digest, { at: readClock(), next })
+  }
+
+  /** As JSON; `undefined` if the session has ended. With `only`, nothing about other clusters or the account. */
+  async listClusters(session: SessionId | undefined, only: string | undefined): Promise<string | undefined> {
+    if (session !== undefined && this.tables.exist() && this.sessions.isEnded(session)) return undefined
+    const { quota, shares } = this.#account.shown(readClock()) ?? {}
+    const rows = this.#registry
+      .rows(only, readClock())
+      .map((row) => ({ ...row, share: shares?.get(row.name) }))
+    const list: ClusterList = { rows, quota: only === undefined ? quota : undefined }
+    return JSON.stringify(list)
   }
 
   async describeUsage(): Promise<string> {

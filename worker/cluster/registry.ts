@@ -1,10 +1,11 @@
 /**
  * The list of all clusters, kept in a separate object: where their objects are located, who may call them,
- * and when the cron trigger has to.
+ * when the cron trigger has to, and how they are.
  */
 import type { WallTime } from "../../protocol/units.ts"
 import { AlertTables } from "../alert-service/tables.ts"
 import { type KnownPlace, movedFrom, type Place } from "../common/place.ts"
+import type { ClusterDigest, ClusterRow } from "../dashboard/pages/clusters.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"
@@ -27,6 +28,21 @@ export interface Move {
   readonly from: Place
   readonly next: Place
 }
+
+/** A cluster's state was true `at` this time. If it stays so, a call at `next` confirms it. */
+interface Confirmation {
+  readonly at: WallTime
+  readonly next: WallTime
+}
+
+/** No cluster can have this name. */
+const confirmations = ":confirmed"
+type Calls = Readonly<Record<string, number>> & {
+  readonly [confirmations]?: Readonly<Record<string, Confirmation>>
+}
+
+/** The cron trigger runs once a minute, and may miss a run. */
+const confirmationGraceMs = 120_000
 
 export class Registry {
   readonly #storage: DurableObjectStorage
@@ -51,6 +67,32 @@ export class Registry {
     this.#tables.unregisterCluster(name)
     // Without a copy the Worker asks the object, so this cannot lock out a cluster that is being recreated.
     this.#settings.removeSetting(`access:${name}`)
+    this.#settings.removeSetting(`digest:${name}`)
+  }
+
+  noteDigest(cluster: string, digest: ClusterDigest, confirmation: Confirmation): void {
+    this.#tables.migrate()
+    // The registry is outside the jurisdiction, so it keeps none of the cluster's words and names.
+    const isConfined = this.#tables.place(cluster)?.jurisdiction !== undefined
+    const kept = isConfined ? { ...digest, reason: "", vote: digest.vote && "some nodes" } : digest
+    this.#settings.storeSetting(`digest:${cluster}`, JSON.stringify({ digest: kept, ...confirmation }))
+    // A cluster that was silent is called only once an hour.
+    if ((this.#nextCalls()[cluster] ?? 0) > confirmation.next + confirmationGraceMs / 2)
+      this.noteCalled({ [cluster]: confirmation.next }, [], confirmation.at)
+  }
+
+  /** Reads two rows for each cluster. */
+  rows(only: string | undefined, now: WallTime): readonly ClusterRow[] {
+    const confirmed = this.#nextCalls()[confirmations] ?? {}
+    const names = only === undefined ? this.names() : this.placeOf(only) === undefined ? [] : [only]
+    return names.map((name) => {
+      const text = this.#settings.setting(`digest:${name}`)
+      if (text === undefined) return { name, isOutdated: true }
+      const sent: Confirmation & { readonly digest: ClusterDigest } = JSON.parse(text)
+      const called = Object.hasOwn(confirmed, name) ? confirmed[name] : undefined
+      const { at, next } = called !== undefined && called.at >= sent.at ? called : sent
+      return { name, digest: sent.digest, confirmedAt: at, isOutdated: now > next + confirmationGraceMs }
+    })
   }
 
   noteAccess(cluster: string, access: Access): void {
@@ -84,11 +126,18 @@ export class Registry {
       .map((name) => ({ name, place: this.placeOf(name) ?? { object: name } }))
   }
 
-  /** Records when the cron trigger must next call each of these clusters. */
-  noteCalled(next: Readonly<Record<string, WallTime>>): void {
-    const all = { ...this.#nextCalls(), ...next }
-    const known = this.names().map((name) => [name, all[name]])
-    this.#settings.storeSetting("next_calls", JSON.stringify(Object.fromEntries(known)))
+  /** Records when the cron trigger must next call each of these clusters, and whose state it has confirmed. */
+  noteCalled(next: Readonly<Record<string, WallTime>>, listed: readonly string[], at: WallTime): void {
+    const before = this.#nextCalls()
+    const names = this.names()
+    const current = (all: Readonly<Record<string, unknown>>): object =>
+      Object.fromEntries(names.map((name) => [name, all[name]]))
+    const confirmed = Object.fromEntries(listed.map((name) => [name, { at, next: next[name] }]))
+    const calls = {
+      ...current({ ...before, ...next }),
+      [confirmations]: current({ ...before[confirmations], ...confirmed }),
+    }
+    this.#settings.storeSetting("next_calls", JSON.stringify(calls))
   }
 
   /** The location of a registered cluster's object. */
@@ -137,7 +186,7 @@ export class Registry {
   }
 
   /** One row for all clusters, because each written row counts towards the quota. */
-  #nextCalls(): Readonly<Record<string, number>> {
+  #nextCalls(): Calls {
     return this.#tables.exist() ? JSON.parse(this.#settings.setting("next_calls") ?? "{}") : {}
   }
 }

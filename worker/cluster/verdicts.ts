@@ -14,7 +14,7 @@ import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { SiteReport } from "./watch/evidence.ts"
 import type { Watch } from "./watch/sites.ts"
 
-export interface ShownVerdict extends Omit<ReportedVerdict, "state"> {
+export interface ShownVerdict extends Omit<ReportedVerdict, "state" | "overview"> {
   readonly state: VerdictState | "unknown"
   /** The nodes that reported it. */
   readonly nodes: readonly string[]
@@ -48,14 +48,22 @@ export function verdictOfSite(site: string, reporting: Reporting): ShownVerdict 
     const why = report.answered === undefined ? "its agents report no verdict" : "it has just changed"
     return unknownBecause(`run quorumbeat status at site ${site}, because ${why}`)
   }
-  return { ...report.verdict, nodes: [nameOfNode(configuration, report.node)], age_ms: Math.max(0, now - at) }
+  const { overview: _, ...verdict } = report.verdict
+  return { ...verdict, nodes: [nameOfNode(configuration, report.node)], age_ms: Math.max(0, now - at) }
+}
+
+/** A lost site counts as heard for `dead_man_ms`, but another one takes over its tickets much sooner. */
+export function isSuperseded({ at, tickets }: SiteReport, { reports = {} }: Watch): boolean {
+  return Object.values(reports).some(
+    (other) => other.at > at && other.tickets.some((each) => tickets.includes(each)),
+  )
 }
 
 /** The site has repeated its report at this time or later. Undefined if it may have stopped posting. */
 function confirmedAt(site: string, report: SiteReport, reporting: Reporting): number | undefined {
   const { configuration, watch, heard, now } = reporting
   const known = watch.sites[site]
-  if (known === undefined || !heard.includes(site)) return undefined
+  if (known === undefined || !heard.includes(site) || isSuperseded(report, watch)) return undefined
   const keepalive = configuration.dead_man_ms / 3
   const others = heard.flatMap((each) => (each === site ? [] : (watch.reports?.[each] ?? [])))
   const isAnswered = others.every(({ answered }) => answered?.some((each) => each === site))

@@ -15,6 +15,13 @@ export interface Overview extends Topology {
   readonly verdict: Verdict
   /** Services of this site are not started, stopped or moved. */
   readonly maintenance: boolean
+  /** The open warnings and critical incidents. Only the witness has them. */
+  readonly incidents?: readonly {
+    readonly id: string
+    readonly title: string
+    readonly isCritical: boolean
+    readonly isAcknowledged: boolean
+  }[]
   /** The active silences. Only the witness has them. */
   readonly silences?: readonly { readonly text: string; readonly until: number }[]
   readonly links: readonly LinkRow[]

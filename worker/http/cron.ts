@@ -30,6 +30,7 @@ export async function visitClusters(
   for (let isMore = true; isMore; ) {
     const overdue: readonly OverdueCluster[] = await registry.overdueClusters(calledAtOnce)
     const meters: Record<string, Meter> = {}
+    const listed: string[] = []
     const calls = overdue.map(async ({ name, place, shortage }, index) => {
       if (isEmbedded) await scheduler.wait(index * embeddedPauseMs)
       const later = wallTime(readClock() + calledAgainMs)
@@ -37,10 +38,11 @@ export async function visitClusters(
         .visit(shortage)
         .catch(() => undefined)
       if (visited?.meter !== undefined) meters[name] = visited.meter
+      if (visited?.isListed === true) listed.push(name)
       return [name, visited?.next ?? later] as const
     })
     const next = Object.fromEntries(await Promise.all(calls))
-    if (overdue.length > 0) await registry.noteCalled(next, meters)
+    if (overdue.length > 0) await registry.noteCalled(next, meters, listed)
     isMore = overdue.length === calledAtOnce && readClock() - from < runLongestMs
   }
 }

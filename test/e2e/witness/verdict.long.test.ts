@@ -2,9 +2,11 @@
 
 import { readFileSync } from "node:fs"
 import { expect, it } from "vitest"
+import { briefOf } from "../../../node-agent/cli/dashboard/overview/brief.ts"
 import { judge, reasonsOf } from "../../../node-agent/cli/status/verdict.ts"
 import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
-import { type Described, overviewOf } from "../../../worker/cluster/dashboard/overview.ts"
+import type { Described } from "../../../worker/cluster/dashboard/described.ts"
+import type { Overview } from "../../../worker/dashboard/overview.ts"
 import { quickSites, twoByTwo, useLab } from "../lab.ts"
 import { useRelease } from "../upgrades/release.ts"
 
@@ -22,6 +24,17 @@ async function ask(path = ""): Promise<string> {
 }
 const described = async (): Promise<Described> => JSON.parse(await ask())
 
+/** The data of the dashboard's overview. */
+async function shown(): Promise<Overview> {
+  const { witnessUrl: origin, credentialFile, name } = lab.cluster.layout
+  const body = new URLSearchParams({ credential: readFileSync(credentialFile, "utf8") })
+  const signIn = { method: "POST", body, headers: { origin }, redirect: "manual" } as const
+  const [cookie = ""] =
+    (await fetch(`${origin}/dashboard/sign-in`, signIn)).headers.get("set-cookie")?.split(";") ?? []
+  const answer = await fetch(`${origin}/dashboard/${name}/data?page=overview`, { headers: { cookie } })
+  return JSON.parse(await answer.text()).page.picture
+}
+
 /** Waits until the witness and the node that reports to it show the same verdict, with this outcome. */
 async function agreed(site: string, state: string, outcome: string): Promise<void> {
   await expect
@@ -33,6 +46,10 @@ async function agreed(site: string, state: string, outcome: string): Promise<voi
       const own = answer && judge(answer)
       expect(verdict?.next_failure.text).toBe(own?.next_failure.text)
       expect(verdict?.problems.map(({ text }) => text)).toEqual(own && reasonsOf(own))
+      const brief = answer && own && briefOf(answer, own)
+      const { condition, answers } = (await shown()).verdict
+      expect(condition).toBe(brief?.condition)
+      expect(answers.map((each) => each.answer)).toEqual(brief?.answers.map((each) => each.answer))
       return [verdict?.state, verdict?.next_failure.outcome]
     }, polling)
     .toEqual([state, outcome])
@@ -59,17 +76,15 @@ it("[A2] [W16] follows the verdict of the site that runs the service, which send
   await agreed("south", "healthy", "survived")
 
   await spare.kill()
-  await expect.poll(async () => overviewOf(await described()).verdict.kind, polling).toBe("degraded")
-  expect(overviewOf(await described()).nodes.find(({ id }) => id === nodeId(spare.node.id))?.state).toBe(
-    "down",
-  )
+  await expect.poll(async () => (await shown()).verdict.kind, polling).toBe("degraded")
+  expect((await shown()).nodes.find(({ id }) => id === nodeId(spare.node.id))?.state).toBe("down")
 })
 
 it("[A2] does not call a cluster healthy that has lost its power", { timeout }, async () => {
   await agreed(lab.ownerAgent().node.site, "healthy", "survived")
   await Promise.all(lab.cluster.agents.map((agent) => agent.kill()))
   await expect.poll(async () => (await described()).verdict?.state, polling).toBe("unknown")
-  const { verdict, services, nodes } = overviewOf(await described())
+  const { verdict, services, nodes } = await shown()
   expect(verdict.kind).not.toBe("healthy")
   expect(new Set([...services, ...nodes].map(({ state }) => state))).toEqual(new Set(["unknown"]))
 })

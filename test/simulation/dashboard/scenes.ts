@@ -119,12 +119,16 @@ export const scenes = {
 
 export type SceneName = keyof typeof scenes
 
-export function played(name: SceneName): { readonly answer: StatusAnswer; readonly config: ClusterConfig } {
+export function played(
+  name: SceneName,
+  prepare?: (world: World) => void,
+): { readonly answer: StatusAnswer; readonly config: ClusterConfig } {
   const { file, done, at = 1, age = 0 }: Scene = scenes[name]
   const config = accepted(
     parse(JSON.parse(JSON.stringify({ ...file, timings: { ...calmRing, ...calmVotes } }))),
   )
   const world = new World(config, { seed: 3 })
+  prepare?.(world)
   world.start()
   if (!world.runUntil(() => config.services.every((each) => world.active(each.name).length > 0), 60_000))
     throw new Error(`the services of "${name}" did not start`)

@@ -12,7 +12,8 @@ import {
 } from "../../../protocol/units.ts"
 import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict.ts"
 import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries.ts"
-import { type Described, overviewOf } from "../../../worker/cluster/dashboard/overview.ts"
+import type { Described } from "../../../worker/cluster/dashboard/described.ts"
+import { overviewOf } from "../../../worker/cluster/dashboard/overview.ts"
 import { toHtml } from "../../../worker/dashboard/html.ts"
 import { lanesOf } from "../../../worker/dashboard/lanes.ts"
 import { overview } from "../../../worker/dashboard/pages/overview.ts"
@@ -25,7 +26,8 @@ beforeEach(() => void vi.useFakeTimers({ toFake: ["Date"], now: start }))
 afterEach(() => void vi.useRealTimers())
 
 const advance = (seconds: number): void => void vi.setSystemTime(Date.now() + seconds * 1_000)
-const shown = async (cluster: TestCluster) => overviewOf((await cluster.describe()) as unknown as Described)
+const shown = async (cluster: TestCluster) =>
+  overviewOf(JSON.parse((await cluster.stub.describe("live")) ?? ""), Date.now())
 
 const survived: ReportedVerdict = {
   ...{ state: "healthy", problems: [], standby_site: [] },
@@ -68,10 +70,10 @@ async function running(): Promise<TestCluster> {
 
 it("is not healthy before every site has reported", async () => {
   const cluster = await TestCluster.create()
-  expect((await shown(cluster)).verdict.kind).toBe("unknown")
+  expect((await shown(cluster)).verdict).toMatchObject({ kind: "unknown", condition: "never-heard" })
   await report(cluster, 1, { web: "running" })
-  const problems = [{ text: "site b has never reported" }]
-  expect((await shown(cluster)).verdict).toMatchObject({ kind: "degraded", problems })
+  const sentence = "Site b has never reported."
+  expect((await shown(cluster)).verdict).toMatchObject({ kind: "degraded", sentence })
 })
 
 it("does not know the nodes and services of a silent site", async () => {
@@ -80,7 +82,7 @@ it("does not know the nodes and services of a silent site", async () => {
   await report(cluster, 11, { web: "stopped" })
   const { verdict, services, nodes } = await shown(cluster)
   expect(verdict.kind).toBe("silent")
-  expect(services).toMatchObject([{ state: "unknown", owner: undefined }])
+  expect(services).toMatchObject([{ state: "unknown", owner: "1", heardAt: start }])
   expect(nodes.filter(({ state }) => state === "up").map(({ id }) => id)).toEqual([11])
 })
 
@@ -100,10 +102,7 @@ it("does not show an assumed time as heard", async () => {
   advance(91)
   await runDurableObjectAlarm(cluster.stub)
   const { verdict, sites } = await shown(cluster)
-  expect([verdict.kind, sites[0]]).toEqual([
-    "silent",
-    { name: "a", state: "silent", heardAt: start, remarks: [] },
-  ])
+  expect([verdict.kind, sites[0]]).toMatchObject(["silent", { name: "a", state: "silent", heardAt: start }])
 })
 
 it("omits a service that was removed", async () => {
@@ -165,7 +164,7 @@ async function displays(cluster: TestCluster) {
   const metrics = await (await sendAsOperator(`/v1/clusters/${cluster.name}/metrics`)).text()
   return {
     api: described.verdict,
-    page: toHtml(overview(overviewOf(described), { now: Date.now(), canOperate: false })),
+    page: toHtml(overview(await shown(cluster), { now: Date.now(), canOperate: false })),
     metrics: metrics.match(/(?<=^quorumbeat_(verdict|next_failure)\{.*=")[a-z-]+(?="\} 1$)/gm),
   }
 }
@@ -194,7 +193,8 @@ it("[A2] shows the verdict of the site that runs the services, and stores nothin
   const { api, page, metrics } = await displays(cluster)
   expect(api).toMatchObject({ state: "degraded", next_failure: threatened.next_failure })
   expect(api?.age_ms).toBeLessThanOrEqual(120_000)
-  for (const text of ["NOT SURVIVED", "quorumbeat node online a2", "at most"]) expect(page).toContain(text)
+  for (const text of ['data-next-failure="not-survived"', "quorumbeat node online a2", "at most"])
+    expect(page).toContain(text)
   expect(metrics).toEqual(["degraded", "not-survived"])
 })
 
@@ -225,7 +225,36 @@ it("[A2] an open incident does not change a healthy verdict, and is not listed a
   expect((await shown(cluster)).verdict).toMatchObject({ kind: "healthy", problems: [] })
   const { api, page, metrics } = await displays(cluster)
   expect([api?.state, metrics?.[0]]).toEqual(["healthy", "healthy"])
-  expect(page).toContain("not part of this verdict: node a1 cannot use one of its files")
+  expect(page).toMatch(/<a href="incidents\?id=\w+">node a1 cannot use one of its files/)
+})
+
+it("lists the silences that are active", async () => {
+  const cluster = await running()
+  const silence = { match: ['site="a"'], author: "ada", reason: "new switch", ends_at_ms: start + 60_000 }
+  await cluster.ask("POST", "/alerts/silences", silence)
+  expect((await displays(cluster)).page).toContain("by ada: new switch, until")
+  advance(61)
+  expect((await shown(cluster)).silences).toEqual([])
+})
+
+it("names the release of agents that send no verdict, and forecasts nothing for them", async () => {
+  const cluster = await TestCluster.create()
+  for (const id of [1, 11])
+    await report(cluster, id, { web: id === 1 ? "running" : "stopped" }, [], { verdict: undefined })
+  const { verdict, services, nodes } = await shown(cluster)
+  expect(verdict).toMatchObject({
+    condition: "unknown",
+    answers: [],
+    why: expect.stringContaining("before release 0.3.0"),
+  })
+  expect(services).toMatchObject([{ state: "running", owner: "1" }])
+  expect(nodes.filter(({ ifLost }) => ifLost !== undefined)).toEqual([])
+})
+
+it("[A2] keeps a verdict whose overview it cannot read", async () => {
+  const cluster = await TestCluster.create()
+  await linked(cluster, "a", { ...threatened, overview: { verdict: "later" } as never })
+  expect((await shown(cluster)).verdict).toMatchObject({ kind: "degraded", fix: "quorumbeat node online a2" })
 })
 
 it("shows the words of a node as text", async () => {

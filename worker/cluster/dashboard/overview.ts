@@ -1,209 +1,170 @@
-/** Converts the witness's description of a cluster to the data that the pages show. */
+/**
+ * The witness's overview of a cluster. States come from the sites' posts, and forecasts and details from the
+ * overviews that travel with them. What a silent site reported last is shown as the past. Pure.
+ */
+import type { Line, NodeRow, Overview, ServiceRow, SiteRow } from "../../dashboard/overview.ts"
+import { agoText } from "../../dashboard/words.ts"
+import type { Described } from "./described.ts"
+import { hasIncident, isReporting, overviewsAbout, type Source, type Sources, sourcesOf } from "./sources.ts"
+import { fromAfar, verdictOf } from "./verdict.ts"
+import { ballots, hasVote, nodeLine, siteLine, witnessRow } from "./votes.ts"
 
-import type { NodeRow, Overview, ServiceRow, SiteRow, Verdict } from "../../dashboard/overview.ts"
-import { addressWords, agoText } from "../../dashboard/words.ts"
-import type { ShownVerdict } from "../verdicts.ts"
-
-/** The fields of `GET /v1/clusters/:cluster` that the pages use. */
-export interface Described {
-  readonly cluster: string
-  /** Missing while the object still runs an older version than the Worker. */
-  readonly verdict?: ShownVerdict
-  readonly configuration: {
-    readonly dead_man_ms: number
-    readonly document?: string
-    readonly nodes: readonly { readonly node: number; readonly name?: string }[]
-  }
-  readonly leases: readonly {
-    readonly name: string
-    readonly epoch: number
-    readonly holder?: { readonly kind: string; readonly site?: string }
-  }[]
-  readonly sites: readonly {
-    readonly site: string
-    readonly state: string
-    readonly last_heard_at_ms?: number
-    /** The witness has lost track of the site's keepalives, and waits one more period. */
-    readonly assumed?: boolean
-    readonly verdict?: ShownVerdict
-  }[]
-  readonly nodes: readonly {
-    readonly node: number
-    readonly site: string
-    readonly state: string
-    readonly last_heard_at_ms?: number
-  }[]
-  readonly services: readonly {
-    readonly name: string
-    readonly state: string
-    readonly owner?: number
-    readonly site?: string
-  }[]
-  readonly incidents: readonly {
-    readonly kind: string
-    readonly subject: string
-    readonly title: string
-    readonly state: string
-    readonly severity: string
-  }[]
-  readonly events: readonly DescribedEvent[]
-}
-
-export interface DescribedEvent {
-  readonly kind: string
-  readonly subject: string
-  readonly severity: "info" | "warning" | "critical"
-  readonly detail: string
-  readonly at_ms: number
-}
-
-/** When any site was last heard. */
-export function heardAt({ sites }: Described): number | undefined {
-  const times = sites.flatMap((site) => siteRow(site).heardAt ?? [])
-  return times.length === 0 ? undefined : Math.max(...times)
-}
-
-function siteRow({ site, state, last_heard_at_ms, assumed }: Described["sites"][number]): SiteRow {
-  const shown = state === "silent" || state === "never-heard" ? state : "up"
-  return assumed === true
-    ? { name: site, state: "unknown", heardAt: undefined }
-    : { name: site, state: shown, heardAt: last_heard_at_ms }
-}
-
-/** Whether the site's last report still describes the present. */
-const isReporting = ({ state }: SiteRow): boolean => state === "up"
-
-const nodeStates: Readonly<Record<string, NodeRow["state"]>> = { alive: "up", init: "joining", down: "down" }
-
-export function overviewOf(described: Described): Overview {
-  const { cluster, configuration, leases, nodes } = described
-  const nameOf = (id: number): string =>
-    configuration.nodes.find(({ node }) => node === id)?.name ?? String(id)
-  const sites = described.sites.map(siteRow)
-  const reporting = sites.filter(isReporting).map(({ name }) => name)
-  // A clearing incident is over, and only waits to see whether it recurs.
-  const open = described.incidents.filter(
-    ({ state, severity }) => (state === "open" || state === "acknowledged") && severity !== "info",
-  )
-  const services = described.services.map(({ name, state, owner, site }): ServiceRow => {
-    const row = { name, replicas: [], maintenance: false }
-    const on = owner === undefined ? undefined : nameOf(owner)
-    const source = site ?? nodes.find(({ node }) => node === owner)?.site
-    if (source === undefined ? reporting.length === 0 : !reporting.includes(source)) {
-      const remarks = [`last reported as ${state}${on === undefined ? "" : ` on ${on}`}`]
-      return { ...row, state: "unknown", owner: undefined, remarks }
-    }
-    if (state !== "running" && open.some((each) => each.kind === "service-blocked" && isAbout(each, name)))
-      return { ...row, state: "blocked", owner: undefined, remarks: [] }
-    const { verdict } = described.sites.find((each) => each.site === source) ?? {}
-    const addresses = state === "running" ? addressWords(verdict?.virtual_ips, name) : []
-    return {
-      ...row,
-      state,
-      owner: on,
-      remarks: [...(site === undefined ? [] : [`at site ${site}`]), ...addresses],
-    }
-  })
+export function overviewOf(described: Described, now: number): Overview {
+  const sources = sourcesOf(described, now)
+  const services = serviceRows(sources)
+  const nodes = sources.sites.flatMap((site) => nodeRows(sources, site))
   return {
-    cluster,
+    cluster: described.cluster,
     from: "the witness",
-    verdict: verdictOf(described, { sites, services, open }),
-    services,
-    nodes: nodes.map(
-      ({ node, site, state, last_heard_at_ms }): NodeRow => ({
-        ...{ id: node, name: nameOf(node), site, heardAt: last_heard_at_ms },
-        state: (reporting.includes(site) && nodeStates[state]) || "unknown",
-        ...{ standby: false, needsConfirmation: false, isHere: false },
-      }),
-    ),
-    sites: described.sites.map((site) => ({ ...siteRow(site), remarks: siteRemarks(site) })),
-    // Tickets are not shown for a single site, because no other site competes for them.
-    ballots: leases.flatMap(({ name, holder }) =>
-      sites.length > 1 && name.startsWith("mandate:")
-        ? [{ title: `${holder?.site ?? "no site"} holds ticket ${name.slice("mandate:".length)}`, votes: [] }]
-        : [],
-    ),
-    witness: { state: "unknown", title: "", detail: "" },
-    paths: [],
-    maintenance: false,
+    verdict: verdictOf(sources, services),
+    incidents: sources.incidents.map(({ id, title, severity, state }) => ({
+      ...{ id, title },
+      isCritical: severity === "critical",
+      isAcknowledged: state === "acknowledged",
+    })),
+    silences: described.silences ?? [],
+    sites: sources.sites.map((site) => siteRow(sources, site)),
+    ...{ nodes, services },
+    witness: witnessRow(sources),
+    paths: paths(sources, nodes),
+    ballots: ballots(sources),
+    maintenance: sources.leading.some(({ overview }) => overview.maintenance),
     links: [],
     addresses: [],
   }
 }
 
-type Incidents = Described["incidents"]
-
-const isAbout = ({ subject }: Incidents[number], service: string): boolean => subject === `service ${service}`
-
-function siteProblem(site: SiteRow, open: Incidents): readonly string[] {
-  const hasIncident = open.some(
-    ({ kind, subject }) => kind === "site-silent" && subject === `site ${site.name}`,
-  )
-  if (isReporting(site) || hasIncident) return []
-  return [`site ${site.name} ${site.state === "never-heard" ? "has never reported" : "has no recent report"}`]
-}
-
-function sourceOf({ nodes, age_ms: age }: ShownVerdict): string | undefined {
-  return age === undefined ? undefined : `reported by ${nodes.join(" and ")} at most ${agoText(0, age)}`
-}
-
-function siteRemarks({ verdict }: Described["sites"][number]): readonly string[] {
-  if (verdict?.age_ms === undefined) return []
-  return [`${verdict.state}, ${sourceOf(verdict)}`, ...verdict.standby_site]
-}
-
-const conditionOf: Readonly<Record<Verdict["kind"], Verdict["condition"]>> = {
-  ...{ healthy: "healthy", degraded: "degraded", "service-down": "down", "no-rights": "no-quorum" },
-  ...{ hangs: "no-contact", unknown: "unknown", silent: "no-contact" },
-}
-
-type Observed = Pick<Overview, "sites" | "services"> & { readonly open: Incidents }
-
-/** The nodes' verdict. The witness's own observations count where it has none, or a site is not reporting. */
-function verdictOf(described: Described, observed: Observed): Verdict {
-  const { verdict } = described
-  const { open, sites } = observed
-  const own = kindOf(described, observed)
-  const reported = verdict?.state ?? "unknown"
-  const isOwn =
-    own === "silent" || verdict?.corosync === true || (reported === "unknown" && own !== "healthy")
-  const isIncomplete = reported === "healthy" && !sites.every(isReporting)
-  const problems = verdict?.problems ?? []
-  const noticed = [
-    ...open.map(({ title, state }) => (state === "acknowledged" ? `${title} (acknowledged)` : title)),
-    ...sites.flatMap((site) => siteProblem(site, open)),
-  ].filter((text) => !problems.some((each) => each.text === text))
-  const kind = isOwn ? own : isIncomplete ? "degraded" : reported
-  // An incident can outlast its cause, or be about something that no service depends on.
-  const [reasons, incidents] = kind === "healthy" ? [[], noticed] : [noticed, []]
+function siteRow(sources: Sources, site: Source): SiteRow {
+  const { name, contact, heardAt, report } = site
+  const row = { name, heardAt, toWitness: siteLine(sources, site) }
+  if (contact !== "reporting") return { ...row, state: contact === "doubtful" ? "unknown" : contact }
+  // A site that is cut off from the leading one still speaks for itself.
+  const known = overviewsAbout(sources, name)
+    .flatMap(({ sites }) => sites.filter((each) => each.name === name))
+    .filter(({ state }) => state !== "silent" && state !== "unknown" && state !== "never-heard")
+  const isActive = sources.sites.length === 1 || (report?.tickets.length ?? 0) > 0
+  const plain = hasIncident(sources, `site ${name}`, "voice-lost") ? "no-quorum" : isActive ? "active" : "up"
   return {
-    kind,
-    problems: [
-      ...problems.map(({ text, fix }) => ({ text, fix })),
-      ...reasons.map((text) => ({ text, fix: undefined })),
-    ],
-    condition: conditionOf[kind],
-    sentence: "",
-    nextFailure: verdict?.next_failure.outcome ?? "unknown",
-    answers: [],
-    notes: [
-      `Next failure: ${verdict === undefined ? "unknown" : [verdict.next_failure.text, ...verdict.next_failure.details].join("; ")}`,
-      ...[(verdict && sourceOf(verdict)) ?? []].flat(),
-      ...incidents.map((text) => `Open incident, not part of this verdict: ${text}`),
-    ],
+    ...row,
+    state: known.find(({ state }) => state !== "up")?.state ?? plain,
+    ifLost: known.find(({ ifLost }) => ifLost !== undefined)?.ifLost,
   }
 }
 
-/** The absence of incidents is health only while every site is reporting. */
-function kindOf(described: Described, { sites, services, open }: Observed): Verdict["kind"] {
-  const silent = sites.filter(({ state }) => state === "silent").map(({ name }) => name)
-  if (!sites.some(isReporting)) return silent.length > 0 ? "silent" : "unknown"
-  if (described.services.some(({ site }) => site !== undefined && silent.includes(site))) return "silent"
-  const idle = services.filter(({ state }) => state !== "running" && state !== "unknown")
-  const hasNoRights = open.some(({ kind }) => kind === "voice-lost" || kind === "mandate-lost")
-  const isDown =
-    idle.some(({ name, state }) => state === "failed" || open.some((each) => isAbout(each, name))) ||
-    (hasNoRights && idle.length > 0 && idle.length === services.length)
-  if (isDown) return "service-down"
-  return open.length === 0 && sites.every(isReporting) ? "healthy" : "degraded"
+const nodeStates: Readonly<Record<string, NodeRow["state"]>> = { alive: "up", init: "joining", down: "down" }
+
+function nodeRows(sources: Sources, site: Source): readonly NodeRow[] {
+  const { described, nameOf, now } = sources
+  const isCurrent = site.contact === "reporting"
+  const reported = isCurrent ? overviewsAbout(sources, site.name).flatMap(({ nodes }) => nodes) : []
+  const members = described.nodes.filter((each) => each.site === site.name)
+  return members.map((member): NodeRow => {
+    const name = nameOf(member.node)
+    const known = reported.filter((each) => each.name === name)
+    const state = (isCurrent && nodeStates[member.state]) || "unknown"
+    // The other half of a split site is down for this half, but still posts.
+    const { last_heard_at_ms: at = 0 } = member
+    const isApart = state === "down" && now - at < described.configuration.dead_man_ms
+    const apart = isApart ? `not a member; reached the witness ${agoText(at, now)}` : undefined
+    return {
+      ...{ id: member.node, name, site: site.name, state, needsConfirmation: false, isHere: false },
+      // Most nodes post only once an hour.
+      heardAt: undefined,
+      standby: known.some(({ standby }) => standby),
+      remark: hasVote(sources, member.node) ? "has the witness's vote" : apart,
+      toWitness: nodeLine(sources, site, member),
+      ifLost: known.find(({ ifLost }) => ifLost !== undefined)?.ifLost,
+    }
+  })
+}
+
+function serviceRows(sources: Sources): readonly ServiceRow[] {
+  const { described, leading } = sources
+  const observed = described.services.map((service) => serviceRow(sources, service))
+  // Posts do not list clones.
+  const others = leading.flatMap(({ site, overview }) =>
+    overview.services.map((service) => reportedRow(sources, site, service)),
+  )
+  const all = [...observed, ...others].filter(
+    (row, index, rows) => rows.findIndex(({ name }) => name === row.name) === index,
+  )
+  const order = sources.sites.flatMap(
+    ({ report }) => report?.overview?.services.map(({ name }) => name) ?? [],
+  )
+  return all.toSorted((a, b) => order.indexOf(a.name) - order.indexOf(b.name))
+}
+
+type Reported = NonNullable<Source["overview"]>["services"][number]
+
+function reportedRow(sources: Sources, site: Source, service: Reported): ServiceRow {
+  const { name, state, owner, addresses = [], resources = [], successors = [], instances } = service
+  return {
+    ...{ name, state, owner, site: service.site, addresses, resources, successors },
+    ...(instances && { instances }),
+    remarks: (service.remarks ?? []).map((remark) => fromAfar(remark, site, sources)),
+    replicas: service.replicas ?? [],
+    maintenance: service.maintenance ?? false,
+  }
+}
+
+function serviceRow(
+  sources: Sources,
+  { name, state, owner, ...rest }: Described["services"][number],
+): ServiceRow {
+  const { described, sites, leading, nameOf } = sources
+  const siteName = rest.site ?? described.nodes.find(({ node }) => node === owner)?.site
+  const last = sites.find((each) => each.name === siteName)
+  // The site that has taken over knows what became of the service.
+  const site = last?.report?.isSuperseded === true && leading.length > 0 ? undefined : last
+  const row = { name, owner: owner === undefined ? undefined : nameOf(owner), site: siteName }
+  const bare = { ...row, remarks: [], replicas: [], maintenance: false }
+  const named = ({ services }: { readonly services: readonly Reported[] }) =>
+    services.find((each) => each.name === name)
+  if (
+    site === undefined ? !sites.some(({ contact }) => contact === "reporting") : site.contact !== "reporting"
+  ) {
+    const past = site?.report?.overview && named(site.report.overview)
+    return {
+      ...{ ...bare, state: "unknown", heardAt: site?.heardAt, replicas: past?.replicas ?? [] },
+      ...{ addresses: past?.addresses ?? [], resources: past?.resources ?? [] },
+      remarks: state === "running" ? [] : [`last reported as ${state}`],
+    }
+  }
+  const from = site?.overview === undefined ? undefined : { site, overview: site.overview }
+  const source = site === undefined ? leading[0] : from
+  const reported = source && named(source.overview)
+  if (source !== undefined && reported !== undefined) return reportedRow(sources, source.site, reported)
+  if (site !== last) return { ...bare, state: "unknown", heardAt: last?.heardAt }
+  const isBlocked = state !== "running" && hasIncident(sources, `service ${name}`, "service-blocked")
+  const { verdict } = described.sites.find((each) => each.site === siteName) ?? {}
+  const addresses = verdict?.virtual_ips?.find(({ service }) => service === name)?.addresses ?? []
+  return { ...bare, state: isBlocked ? "blocked" : state, addresses }
+}
+
+const pathLabels: Readonly<Record<Line["state"], string>> = {
+  ...{ up: "Connected", deciding: "Connected", impaired: "Impaired", cut: "No contact", unknown: "Unknown" },
+}
+
+function paths(sources: Sources, nodes: readonly NodeRow[]): Overview["paths"] {
+  const { sites, leading } = sources
+  const current = [
+    ...leading.map(({ overview }) => overview),
+    ...sites.flatMap(({ overview }) => overview ?? []),
+  ]
+  const heard = sites.flatMap(({ name, report }) =>
+    (isReporting(sources, name) && report?.hears !== undefined ? sites : [])
+      .filter((other) => other.name !== name)
+      .map((other) => ({
+        between: [name, other.name] as const,
+        state: report?.hears?.includes(other.name) ? ("up" as const) : ("cut" as const),
+      })),
+  )
+  const [first, second] = nodes
+  const isWhole = sites.length === 1 && nodes.length === 2 && nodes.every(({ state }) => state === "up")
+  const pair =
+    isWhole && first && second ? [{ between: [first.name, second.name], state: "up" } as const] : []
+  // The diagram takes the first entry for two ends.
+  return [...current.flatMap((overview) => overview.paths), ...heard, ...pair]
+    .filter(({ state }) => state !== "unknown")
+    .map(({ between, state }) => ({ between, state, label: pathLabels[state] }))
 }

@@ -197,13 +197,28 @@ export function fingerprintOf({ sites, nodes, services, reports, members }: Watc
     ),
     services,
     members,
-    Object.values(reports ?? {}).map(({ at: _, verdict, ...report }) => [report, withoutFigures(verdict)]),
+    Object.values(reports ?? {}).map(({ at: _, verdict, ...report }) => [report, steadyPart(verdict)]),
   ])
 }
 
 /** A fault may contain a measurement that differs in each post. That is not worth a write. */
-function withoutFigures(verdict: SiteReport["verdict"]): unknown {
-  return verdict && { ...verdict, problems: verdict.problems.map(({ text }) => text.replace(/ [\d.]+/g, "")) }
+export function withoutFigures(text: string): string {
+  return text.replace(/ [\d.]+/g, "")
+}
+
+function steadyPart(verdict: SiteReport["verdict"]): unknown {
+  if (verdict === undefined) return undefined
+  const { problems, overview } = verdict
+  const { rehearsal, ...words } = overview?.verdict ?? {}
+  return {
+    ...verdict,
+    problems: problems.map(({ text }) => withoutFigures(text)),
+    overview: overview && {
+      ...overview,
+      verdict: [withoutFigures(JSON.stringify(words)), typeof rehearsal],
+      services: overview.services.map((each) => ({ ...each, remarks: each.remarks?.map(withoutFigures) })),
+    },
+  }
 }
 
 /** A half that needs the witness's vote reports `held` even if it is refused. Only its verdict tells. */

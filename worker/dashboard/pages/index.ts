@@ -2,6 +2,7 @@
 import type { Element } from "../element.ts"
 import type { Overview } from "../overview.ts"
 import { type ChangeList, changes } from "./changes.ts"
+import { type ClusterList, clusters } from "./clusters.ts"
 import { type DeliveryRow, deliveries } from "./deliveries.ts"
 import { heartbeats } from "./heartbeats.ts"
 import { type ExplainedIncident, type IncidentList, incident, incidents } from "./incidents.ts"
@@ -14,6 +15,7 @@ import { unknownConfiguration, type WhatIfAnswer, type WhatIfPart, whatIfPage } 
 export type Page =
   | { readonly kind: "overview" | "heartbeats"; readonly picture: Overview; readonly canOperate: boolean }
   | { readonly kind: "timeline"; readonly data: TimelineData }
+  | { readonly kind: "clusters"; readonly list: ClusterList }
   | ({ readonly kind: "changes" } & ChangeList)
   | ({ readonly kind: "incidents"; readonly canOperate: boolean } & IncidentList)
   | { readonly kind: "incident"; readonly row: ExplainedIncident; readonly canOperate: boolean }
@@ -54,6 +56,8 @@ export function draw(page: Page, now: number, { cursor, whatIf }: Choices = {}):
       return heartbeats(page.picture, page)
     case "timeline":
       return timeline(page.data, cursor)
+    case "clusters":
+      return clusters(page.list, now)
     case "changes":
       return changes(page)
     case "incidents":

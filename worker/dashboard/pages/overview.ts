@@ -5,10 +5,9 @@ import type { DiagramOptions } from "../diagram/scene.ts"
 import { servicesTable } from "../diagram/services.ts"
 import { problemList, verdictBand } from "../diagram/verdict.ts"
 import { type Child, type Element, h } from "../element.ts"
-import { icon } from "../icons.ts"
 import type { Overview } from "../overview.ts"
 import { time } from "../time.ts"
-import { empty } from "./parts.ts"
+import { badge, empty, tag } from "./parts.ts"
 
 export function overview(data: Overview, options: DiagramOptions): Element {
   const { verdict, services } = data
@@ -17,7 +16,7 @@ export function overview(data: Overview, options: DiagramOptions): Element {
     null,
     verdictBand(verdict, options.now),
     problemList(verdict),
-    silences(data),
+    alerts(data),
     diagram(data, options, siteMaintenance(data.maintenance)),
     h(
       "section",
@@ -39,19 +38,34 @@ function noServices({ verdict: { kind } }: Overview): Element {
       )
 }
 
-function silences({ silences: all = [] }: Overview): Child {
-  if (all.length === 0) return undefined
-  const items = all.map(({ text, until }) =>
-    h(
-      "li",
-      null,
-      h("span", { class: "state plain" }, icon("bell"), "Silenced"),
-      h("div", null, `${text}, until `, time(until)),
+/** More would push the diagram off the screen. */
+const incidentsMax = 3
+
+function alerts({ incidents = [], silences = [] }: Overview): Child {
+  if (incidents.length + silences.length === 0) return undefined
+  const item = (mark: Child, ...text: readonly Child[]): Element =>
+    h("li", null, mark, h("div", null, ...text))
+  const more = incidents.length - incidentsMax
+  const items = [
+    ...incidents
+      .slice(0, incidentsMax)
+      .map(({ id, title, isCritical, isAcknowledged }, index) =>
+        item(
+          badge("Incident", isCritical ? "bad" : "warn"),
+          h("a", { href: `incidents?id=${id}` }, title),
+          ...(isAcknowledged ? [" ", tag("acknowledged")] : []),
+          ...(more > 0 && index === incidentsMax - 1
+            ? [", and ", h("a", { href: "incidents" }, `${more} more`)]
+            : []),
+        ),
+      ),
+    ...silences.map(({ text, until }) =>
+      item(badge("Silenced", "plain", "bell"), `${text}, until `, time(until)),
     ),
-  )
+  ]
   return h(
     "section",
-    { key: "silences", class: "panel problems", "aria-label": "Active silences" },
+    { key: "alerts", class: "panel problems", "aria-label": "Open incidents and active silences" },
     h("ul", null, ...items),
   )
 }

@@ -11,8 +11,9 @@ import { reaches, type Scope } from "../../common/scopes.ts"
 import { plainDocument, securityHeaders, viewDocument } from "../../dashboard/document.ts"
 import { type Child, h } from "../../dashboard/element.ts"
 import { answered, html, isOwnPage } from "../../dashboard/responses.ts"
-import { clusterNamePattern, registryOf } from "../clusters.ts"
+import { clusterNamePattern } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
+import { clustersView } from "./clusters.ts"
 import { commandFor, outcomeOf } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, isSignedOut, sessionOf, signOut } from "./session.ts"
 import { destinationOf, readSignIn, signInPage } from "./sign-in.ts"
@@ -47,19 +48,21 @@ export function createDashboard(authorize: Authorize) {
   const app = new Hono<Variables>({ strict: false }).basePath("/dashboard")
 
   app.get("/", async (context) => {
-    const access = await accessUserOf(context.env, context.req.header("cf-access-jwt-assertion"))
-    const session = await sessionOf(context.env, context.req.header("cookie"))
-    if (access === undefined && (session === undefined || (await isSignedOut(context.env, session.id))))
-      return page(200, "Sign in", ...signInPage({}))
-    const seesAll =
-      access !== undefined ||
-      (session !== undefined && (await authorize(context.env, "", session.credential)) !== undefined)
-    const clusters = seesAll
-      ? await registryOf(context.env).registeredClusters()
-      : [session?.cluster ?? ""].filter((name) => name !== "")
-    const links = clusters.map((name) => h("li", null, h("a", { href: `/dashboard/${name}/` }, name)))
-    const list = links.length === 0 ? h("p", null, "There are no clusters yet.") : h("ul", null, ...links)
-    return page(200, "Clusters", list)
+    const { env, req } = context
+    if (!new URL(req.url).pathname.endsWith("/")) return context.redirect("/dashboard/")
+    const access = await accessUserOf(env, req.header("cf-access-jwt-assertion"))
+    const session = access === undefined ? await sessionOf(env, req.header("cookie")) : undefined
+    const opens = async (cluster: string): Promise<boolean> =>
+      session !== undefined && (await authorize(env, cluster, session.credential)) !== undefined
+    const only = access !== undefined || (await opens("")) ? undefined : (session?.cluster ?? "")
+    const isAllowed = only === undefined || (await opens(only))
+    const view = isAllowed ? await clustersView(env, session?.id, only) : undefined
+    if (req.query("data") !== undefined)
+      return view ? Response.json(view, { headers: securityHeaders }) : answered(401, "not signed in")
+    if (view === undefined) return page(200, "Sign in", ...signInPage({}))
+    const title = only === undefined ? "All clusters" : "Your cluster"
+    const frame = { title, cluster: title, seenBy: "the witness", signOut: session && "/dashboard/sign-out" }
+    return html(200, viewDocument({ ...frame, navigation: [], assets, view }))
   })
 
   app.post("/sign-in", async (context) => {

@@ -1,7 +1,8 @@
 /** The witness's timeline, from its events. Pure. */
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { eventSentence, incidentLanes, subjectLane } from "../../../protocol/events/display.ts"
-import { type Described, overviewOf } from "../../cluster/dashboard/overview.ts"
+import type { Described } from "../../cluster/dashboard/described.ts"
+import { overviewOf } from "../../cluster/dashboard/overview.ts"
 import { lanesOf } from "../../dashboard/lanes.ts"
 import type { TimelineEntry } from "../../dashboard/overview.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
@@ -11,7 +12,7 @@ const spans: Readonly<Record<string, number>> = { "1h": 3_600_000, "24h": 86_400
 /** A removed service keeps its events, but has no lanes, because no event would ever end them. */
 export function timelineOf(described: Described, since: string, until: number): Page & { kind: "timeline" } {
   const from = until - (spans[since] ?? 86_400_000)
-  const { services } = overviewOf(described)
+  const { services } = overviewOf(described, until)
   const past = described.events
     .filter(({ at_ms }) => at_ms >= from)
     .flatMap((event): readonly TimelineEntry[] => {

@@ -2,13 +2,15 @@
 
 import { silencesMax } from "../../alert-service/incidents-store.ts"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
-import { type Described, heardAt, overviewOf } from "../../cluster/dashboard/overview.ts"
+import type { Described } from "../../cluster/dashboard/described.ts"
+import { overviewOf } from "../../cluster/dashboard/overview.ts"
 import type { SessionId } from "../../cluster/dashboard/sessions.ts"
 import type { Detail } from "../../cluster/overview.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
+import { conditionLooks } from "../../dashboard/diagram/looks.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
-import type { View } from "../../dashboard/view.ts"
+import type { Live, View } from "../../dashboard/view.ts"
 import { whatIfOf } from "../../dashboard/what-if.ts"
 import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
@@ -35,8 +37,12 @@ const pollEvery = 15_000
 /** For a page that is left open, for example on a wall. */
 const idleEvery = 60_000
 /** Four unanswered polls. */
-const staleAfter = 60_000
+export const staleAfter = 60_000
 const shownMax = 100
+
+export function polled(path: string): Live {
+  return { kind: "poll", path, every: pollEvery, idleEvery }
+}
 
 export interface Viewer {
   readonly environment: Environment<ClusterWitness>
@@ -54,16 +60,17 @@ export async function viewOf(
 ): Promise<View | undefined> {
   const now = readClock()
   const search = new URLSearchParams({ ...query, page: name })
-  const live = { kind: "poll", path: `data?${search}`, every: pollEvery, idleEvery } as const
+  const live = polled(`data?${search}`)
   if (name === "overview") {
     const described = await describe(viewer, "live")
     if (described === undefined) return undefined
-    // The witness's data is only as fresh as the cluster's last post.
-    const heard = heardAt(described)
+    // The page dates old reports itself.
+    const picture = overviewOf(described, now)
     return {
-      page: { kind: "overview", picture: overviewOf(described), canOperate: false },
-      ...{ now, age: heard === undefined ? 0 : now - heard, live },
-      staleAfter: staleAfter + described.configuration.dead_man_ms,
+      page: { kind: "overview", picture, canOperate: false },
+      ...{ now, age: 0, staleAfter, live },
+      state: conditionLooks[picture.verdict.condition].word,
+      openIncidents: picture.incidents?.length,
     }
   }
   const visit: Visit = { ...viewer }
@@ -122,8 +129,7 @@ async function listOf(
     case "what-if": {
       const described = await describe(viewer, "live")
       if (described === undefined) return undefined
-      const { document } = described.configuration
-      const config = document === undefined ? undefined : await readRegistered(document)
+      const config = await readRegistered(described.configuration)
       return config === undefined ? { kind: "unknown-configuration" } : whatIfOf(config)
     }
     case "timeline": {

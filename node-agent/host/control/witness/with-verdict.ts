@@ -1,12 +1,14 @@
 /** Adds this node's verdict to a post that is made anyway. Pure. */
+import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { WallTime } from "../../../../protocol/units.ts"
 import { ringKey } from "../../../../protocol/units.ts"
 import type { VerdictSummary } from "../../../../protocol/verdict.ts"
 import {
   lineCharactersMax,
   linesMax,
-  type ReportedVerdict,
-} from "../../../../protocol/witness/reported-verdict.ts"
+  type ReportedOverview,
+} from "../../../../protocol/witness/reported-overview.ts"
+import type { ReportedVerdict } from "../../../../protocol/witness/reported-verdict.ts"
 import { encodeSummary, postBytesMax, type Summary } from "../../../../protocol/witness/summaries.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 
@@ -25,14 +27,30 @@ export type Judge = (answer: StatusAnswer) => VerdictSummary &
 /** A larger document gets no verdict, so that it stays far below the limit of a post. */
 const documentBytesMax = postBytesMax / 2
 
-export function withVerdict(summary: Summary, answer: StatusAnswer, judge: Judge, now: WallTime): Summary {
+/** Makes the overview of the dashboard for the witness. It is passed in like the judge. */
+export type Depict = (
+  answer: StatusAnswer,
+  config: ClusterConfig,
+  now: number,
+) => ReportedOverview | undefined
+
+export function withVerdict(
+  summary: Summary,
+  answer: StatusAnswer,
+  judge: Judge,
+  now: WallTime,
+  overviewOf?: () => ReportedOverview | undefined,
+): Summary {
   if (!describesSameState(answer, summary, now)) return summary
   const virtual_ips = answer.virtual_ips?.map(({ service, addresses }) => ({
     service,
     addresses: [...addresses],
   }))
-  const whole = { ...summary, verdict: { ...shortened(judge(answer)), ...(virtual_ips && { virtual_ips }) } }
-  return Buffer.byteLength(encodeSummary(whole)) <= documentBytesMax ? whole : summary
+  const verdict = { ...shortened(judge(answer)), ...(virtual_ips && { virtual_ips }) }
+  const overview = overviewOf?.()
+  const choices = [...(overview === undefined ? [] : [{ ...verdict, overview }]), verdict]
+  const fits = (each: Summary): boolean => Buffer.byteLength(encodeSummary(each)) <= documentBytesMax
+  return choices.map((each) => ({ ...summary, verdict: each })).find(fits) ?? summary
 }
 
 /** A change is posted at once, so the latest status may still say "survived" about the time before it. */
@@ -51,8 +69,7 @@ function shortened(verdict: ReturnType<Judge>): ReportedVerdict {
   const { state, not_running, faults, threats, site_loss, next_failure: next, standby_site } = verdict
   const problems = [...not_running, ...faults, ...threats, ...site_loss].map(({ text, fix }) => ({
     text: cut(text),
-    // Half of a command is worse than none.
-    fix: fix === undefined || fix.length > lineCharactersMax ? undefined : fix,
+    fix: wholeOrNone(fix),
   }))
   return {
     state,
@@ -66,11 +83,16 @@ function shortened(verdict: ReturnType<Judge>): ReportedVerdict {
   }
 }
 
-function cut(text: string): string {
+/** Half of a command is worse than none. */
+export function wholeOrNone(fix: string | undefined): string | undefined {
+  return fix === undefined || fix.length > lineCharactersMax ? undefined : fix
+}
+
+export function cut(text: string): string {
   return text.length <= lineCharactersMax ? text : `${text.slice(0, lineCharactersMax - 3)}...`
 }
 
-function firstOf<Line>(lines: readonly Line[], lineOf: (text: string) => Line): Line[] {
+export function firstOf<Line>(lines: readonly Line[], lineOf: (text: string) => Line): Line[] {
   if (lines.length <= linesMax) return [...lines]
   const shown = lines.slice(0, linesMax - 1)
   return [...shown, lineOf(`${lines.length - shown.length} more in quorumbeat status`)]

@@ -1,14 +1,17 @@
 import { createServer, type RequestListener } from "node:http"
 import type { AddressInfo } from "node:net"
+import { json } from "node:stream/consumers"
 import { expect, test } from "vitest"
 import { placeNote, registerCluster } from "../../../../node-agent/host/witness/registration.ts"
+import { readRegistered } from "../../../../worker/http/dashboard/configuration.ts"
+import { accepted, oneSite, parse, service } from "../../../support/config-builder.ts"
 import { configOf } from "../../../support/layouts.ts"
 
-async function registeredAt(answer: RequestListener) {
+async function registeredAt(answer: RequestListener, config = configOf("1x2")) {
   const server = createServer(answer)
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const outcome = await registerCluster({ url, credential: "worthless" }, configOf("1x2"))
+  const outcome = await registerCluster({ url, credential: "worthless" }, config)
   server.close()
   return outcome
 }
@@ -19,6 +22,22 @@ test("a witness that moved to another URL is followed", async () => {
     else response.writeHead(307, { location: `/new${request.url}` }).end()
   })
   expect(answer).toEqual({ kind: "ok", value: "registered" })
+})
+
+test("a registration lets the witness simulate the cluster, without its commands", async () => {
+  const secret = ["/usr/bin/start", "--password=hush"]
+  const resource = [{ kind: "command", name: "d", start: secret, stop: secret, monitor: secret }]
+  const config = accepted(
+    parse({ ...oneSite(3), service: [service("pump", { proof: "operator", resource })] }),
+  )
+  let sent: unknown
+  await registeredAt(async (request, response) => {
+    sent = await json(request)
+    response.end()
+  }, config)
+  const read = await readRegistered(sent as never)
+  expect(read).toMatchObject({ checksum: config.checksum, services: [{ name: "pump" }] })
+  expect(JSON.stringify([sent, read])).not.toContain("hush")
 })
 
 test("a refusal is reported with the witness's message", async () => {

@@ -48,13 +48,16 @@ it("carries the current virtual IPs to the witness's dashboard", () => {
   const virtual_ips = [{ service: "web", addresses: ["10.1.0.50"] }]
   const read = parseSummary(encodeSummary(withVerdict(summary, { ...answer, virtual_ips }, judging([]), now)))
   const reported = read.kind === "ok" ? read.value.verdict : undefined
-  const { services } = overviewOf({
-    ...{ cluster: "shop", leases: [], nodes: [], incidents: [], events: [] },
-    configuration: { dead_man_ms: 90_000, nodes: [] },
-    sites: [{ site: "a", state: "heard", ...(reported && { verdict: { ...reported, nodes: ["a1"] } }) }],
-    services: [{ name: "web", state: "running", site: "a" }],
-  })
-  expect(services[0]?.remarks).toEqual(["at site a", "address 10.1.0.50"])
+  const { services } = overviewOf(
+    {
+      ...{ cluster: "shop", leases: [], nodes: [], incidents: [], events: [] },
+      configuration: { dead_man_ms: 90_000, nodes: [] },
+      sites: [{ site: "a", state: "heard", ...(reported && { verdict: { ...reported, nodes: ["a1"] } }) }],
+      services: [{ name: "web", state: "running", site: "a" }],
+    },
+    now,
+  )
+  expect(services[0]?.addresses).toEqual(["10.1.0.50"])
 })
 
 const event = { id: "1", kind: "node-down", subject: "a2", severity: "critical", detail: "" } as const
