@@ -174,11 +174,12 @@ function nodeRows(source: Source): readonly NodeRow[] {
     toWitness: nodeLeg(status, undefined),
     ifLost: ifLost(source, "node", node.name),
   }
+  const active = activeSites(source.verdict)
   const others = peers.map((peer): NodeRow => {
     const { id, name, site, state, standby, heard_ms } = peer
     const isSilent = sites.some((each) => each.name === site && each.state === "silent")
     const broken = state === "alive" ? peer.links.filter((link) => link.state === "down") : []
-    const runsOthers = activeSites(source.verdict).includes(site)
+    const runsOthers = active.includes(site)
     return {
       ...{ id, name, site, standby, isHere: site === node.site },
       state: isSilent ? "unknown" : nodeStates[state],

@@ -34,7 +34,7 @@ export function siteLossProblems({ services }: NodeStatus): readonly Problem[] {
 }
 
 /** The outcome, and what it costs now. */
-export function siteLossWords(loss: SiteLoss): readonly string[] {
+function siteLossWords(loss: SiteLoss): readonly string[] {
   return [outcomeOf(loss), ...(loss.commits_cross_sites ? [roundTrip] : [])]
 }
 

@@ -63,7 +63,8 @@ export function serviceRows(
 
 /** Addresses have their own column. */
 function kindsOf(resources: readonly ResourceConfig[]): readonly string[] {
-  return [...new Set(resources.map(({ kind }) => kind))].filter((kind) => kind !== "ip")
+  const others = resources.filter((each) => virtualIpsOf({ resources: [each] }, kinds).length === 0)
+  return [...new Set(others.map(({ kind }) => kind))]
 }
 
 function isStoppedByHand({ reason_code: code, maintenance, owner, expected }: Service): boolean {
