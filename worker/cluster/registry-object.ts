@@ -77,7 +77,7 @@ export class RegistryObject<Bindings extends Omit<Environment, "CLUSTER">> exten
     this.#registry.noteDigest(cluster, digest, { at: readClock(), next })
   }
 
-  /** As JSON; `undefined` if the session has ended. With `only`, nothing about other clusters or the account. */
+  /** As JSON; `undefined` if the session has ended. `only` hides the other clusters and the account. */
   async listClusters(session: SessionId | undefined, only: string | undefined): Promise<string | undefined> {
     if (session !== undefined && this.tables.exist() && this.sessions.isEnded(session)) return undefined
     const { quota, shares } = this.#account.shown(readClock()) ?? {}

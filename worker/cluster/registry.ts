@@ -126,7 +126,7 @@ export class Registry {
       .map((name) => ({ name, place: this.placeOf(name) ?? { object: name } }))
   }
 
-  /** Records when the cron trigger must next call each of these clusters, and whose state it has confirmed. */
+  /** Records when the cron trigger must next call each cluster, and whose state it has confirmed. */
   noteCalled(next: Readonly<Record<string, WallTime>>, listed: readonly string[], at: WallTime): void {
     const before = this.#nextCalls()
     const names = this.names()

@@ -2,11 +2,16 @@
 
 /** `4 s ago`, in the largest unit that gives a value of at least 2. */
 export function agoText(at: number, now: number): string {
+  return `${sinceText(at, now)} ago`
+}
+
+/** `4 s`, rounded like `agoText`. */
+export function sinceText(at: number, now: number): string {
   const seconds = Math.max(Math.round((now - at) / 1_000), 0)
-  if (seconds < 120) return `${seconds} s ago`
-  if (seconds < 7_200) return `${Math.round(seconds / 60)} min ago`
-  if (seconds < 172_800) return `${Math.round(seconds / 3_600)} h ago`
-  return `${Math.round(seconds / 86_400)} days ago`
+  if (seconds < 120) return `${seconds} s`
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`
+  if (seconds < 172_800) return `${Math.round(seconds / 3_600)} h`
+  return `${Math.round(seconds / 86_400)} days`
 }
 
 const units = [

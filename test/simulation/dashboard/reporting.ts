@@ -5,7 +5,7 @@ import { reportedOverview } from "../../../node-agent/cli/dashboard/reported.ts"
 import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
-import { withVerdict } from "../../../node-agent/host/control/witness/with-verdict.ts"
+import { withOverview, withVerdict } from "../../../node-agent/host/control/witness/with-verdict.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { type WallTime, wallTime } from "../../../protocol/units.ts"
@@ -65,7 +65,7 @@ class Reporting {
     const answer = this.answerOf(posted.node)
     const overview = () => reportedOverview(overviewOf(answer, world.config, now))
     const read = parseSummary(
-      encodeSummary(withVerdict({ ...posted, events: [] }, answer, judge, now, overview)),
+      encodeSummary(withOverview(withVerdict({ ...posted, events: [] }, answer, judge, now), overview)),
     )
     if (read.kind === "error") throw new Error(JSON.stringify(read.error))
     const { watch } = noteSummary(this.#watch, this.#configuration, read.value, now)

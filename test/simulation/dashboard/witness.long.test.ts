@@ -16,6 +16,18 @@ test("a WAN cut shows both sites, and who has the vote", () => {
   expect(nodes.map(({ state }) => state)).toEqual(["up", "up", "up", "up"])
 })
 
+test("a split site shows that the half without the vote still posts", () => {
+  const reporting = reported("pair", 0)
+  reporting.world.cut(1, 2)
+  reporting.world.run(100_000)
+  const { nodes, witness } = shown(reporting)
+  expect(witness?.title).toBe("votes for n1")
+  expect(nodes[1]).toMatchObject({
+    state: "down",
+    remark: expect.stringMatching(/reached the witness \d s ago/),
+  })
+})
+
 test("a site whose ticket was taken over is not shown as it last reported", () => {
   const reporting = reported("two sites", 0)
   reporting.world.powerOff(1, 2)

@@ -79,7 +79,7 @@ it("[A5] follows each change, worst first, and sends nothing while a cluster sta
   await platform.run(visits, Date.now() + 4.6 * minute)
   const expected = ["no-contact", "degraded", "never-heard", "healthy"]
   expect(await listed(well, ill, lost, fresh)).toEqual(expected)
-  expect(await page()).toMatch(/Silent for 4 min.*&lt;b&gt;a write/s)
+  expect(await page()).toMatch(/Silent for 5 min.*&lt;b&gt;a write/s)
   const sent = vi.mocked(RegistryObject.prototype.noteDigest).mockClear()
   await platform.run(visits, Date.now() + 7 * minute)
   expect(await listed(well, ill, lost, fresh)).toEqual(expected)
@@ -124,6 +124,23 @@ it("shows the account's estimated quota to the operator only, and none for a wit
   expect((await browse("/dashboard/?data", cookie)).status).toBe(401)
   for (const variables of [env, environment]) Object.assign(variables, { WORKERS_PLAN: "none" })
   expect(await page()).not.toMatch(/quota/i)
+})
+
+it("keeps no words of a cluster that is confined to a jurisdiction", async () => {
+  const registry = environment.CLUSTER.getByName(registryName)
+  await registry.assignPlace("confined", { object: "confined", jurisdiction: "eu" })
+  await registry.registerCluster("confined")
+  const digest = {
+    condition: "at-risk",
+    reason: "node payroll2 is down",
+    vote: "payroll1",
+    sites: [],
+  } as const
+  await registry.noteDigest("confined", digest, wallTime(start))
+  const text = await page()
+  await registry.unregisterCluster("confined")
+  expect(text).toContain('data-cluster="confined" data-condition="at-risk"')
+  expect(text).not.toContain("payroll")
 })
 
 it.each([20, 1_000])(

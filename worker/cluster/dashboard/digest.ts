@@ -2,6 +2,7 @@
  * Keeps the cluster's line in the registry's list up to date, so that opening the list wakes no cluster (SPEC
  * A5). The object sends its digest when that changes, and the cron trigger's calls confirm it in between.
  */
+import type { Condition } from "../../../protocol/losses.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { AlertTables } from "../../alert-service/tables.ts"
 import type { NodeRow } from "../../dashboard/overview.ts"
@@ -45,7 +46,11 @@ function digestOf(described: Described, now: WallTime): ClusterDigest {
   const isCutOff = (ends: readonly (string | undefined)[]): boolean =>
     paths.find(({ between }) => ends.every((end) => between.some((each) => each === end)))?.state === "cut"
   const cause = condition === "no-contact" ? undefined : described.verdict?.problems[0]?.text
-  const reason = condition === "healthy" ? "" : (cause ?? sentence.replace(/\.$/, ""))
+  const fixed: Partial<Record<Condition, string>> = {
+    healthy: "",
+    "never-heard": "Registered; start its agents",
+  }
+  const reason = fixed[condition] ?? cause ?? sentence.replace(/\.$/, "")
   const isCounted = services.length > 0 && services.every(({ state }) => state !== "unknown")
   const silentSince = sites.flatMap(({ state, heardAt }) => (state === "silent" && heardAt) || [])
   return {

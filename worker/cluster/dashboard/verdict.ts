@@ -4,7 +4,7 @@
  */
 import { answers, type Condition } from "../../../protocol/losses.ts"
 import type { Problem, ServiceRow, Verdict } from "../../dashboard/overview.ts"
-import { agoText, durationText } from "../../dashboard/words.ts"
+import { agoText, sinceText } from "../../dashboard/words.ts"
 import { enumerated, hasIncident, type Source, type Sources } from "./sources.ts"
 import { holdersText } from "./votes.ts"
 
@@ -164,7 +164,7 @@ function silentWords(sources: Sources, services: readonly ServiceRow[]): Words {
   const lost = services.filter(({ state, owner }) => state === "unknown" && owner !== undefined)
   const names = enumerated(lost.map(({ name }) => name))
   const times = silent.flatMap(({ heardAt }) => heardAt ?? [])
-  const since = times.length === 0 ? "" : ` for ${durationText(now - Math.max(...times))}`
+  const since = times.length === 0 ? "" : ` for ${sinceText(Math.max(...times), now)}`
   const isAll = !sites.some(({ contact }) => contact === "reporting")
   const where = isAll ? "" : ` of ${enumerated(silent.map(({ name }) => name))}`
   return {

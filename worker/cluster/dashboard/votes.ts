@@ -1,19 +1,19 @@
 /** The witness's own part of the diagram: who has its vote, and whom it hears. Pure. */
 import { restTtl } from "../../../protocol/witness/lease.ts"
 import type { Ballot, Line, Vote, WitnessRow } from "../../dashboard/overview.ts"
-import { agoText, durationText } from "../../dashboard/words.ts"
+import { agoText, sinceText } from "../../dashboard/words.ts"
 import type { Described } from "./described.ts"
 import { enumerated, isReporting, type Source, type Sources } from "./sources.ts"
 
 /** The vote for a ticket, or for the quorum of some nodes of a site. */
-export interface GivenVote {
+interface GivenVote {
   readonly site: string
   readonly ticket?: string
   readonly nodes?: readonly number[]
 }
 
 /** A lease never expires at the witness (SPEC W3), so it counts only while its holder reports. */
-export function givenVotes(sources: Sources): readonly GivenVote[] {
+function givenVotes(sources: Sources): readonly GivenVote[] {
   const { described, sites } = sources
   const isUp = (id: number): boolean =>
     described.nodes.some(({ node, state }) => node === id && state !== "down")
@@ -56,7 +56,7 @@ export function siteLine(sources: Sources, { name, contact, heardAt, report }: S
   const { now } = sources
   if (contact === "never-heard") return { state: "unknown", label: "Never heard" }
   if (contact === "silent")
-    return { state: "cut", label: heardAt === undefined ? "Silent" : `Silent ${durationText(now - heardAt)}` }
+    return { state: "cut", label: heardAt === undefined ? "Silent" : `Silent ${sinceText(heardAt, now)}` }
   if (contact === "doubtful") return { state: "unknown", label: "No recent report" }
   if (givenVotes(sources).some(({ site }) => site === name))
     return { state: "deciding", label: "Deciding vote" }

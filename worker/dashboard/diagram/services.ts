@@ -107,7 +107,8 @@ function takeover({ successors = [] }: ServiceRow): Child {
   )
 }
 
-function replicas({ replicas: all, owner }: ServiceRow): Child {
+function replicas({ replicas: all, owner, state }: ServiceRow): Child {
+  if (state === "unknown") return undefined
   const others = all.filter(({ node }) => node !== owner)
   return list(
     [...Map.groupBy(others, replicaWords)].map(([words, same]) => {

@@ -4,7 +4,7 @@ import { classes, conditionLooks } from "../diagram/looks.ts"
 import { type Child, type Element, h } from "../element.ts"
 import { icon } from "../icons.ts"
 import { time } from "../time.ts"
-import { agoText, durationText } from "../words.ts"
+import { agoText, durationText, sinceText } from "../words.ts"
 import { badge, empty } from "./parts.ts"
 
 /** A cluster in one line. It has no times that advance, so it stays the same while the cluster does. */
@@ -134,7 +134,7 @@ function table(rows: readonly ClusterRow[], now: number): readonly Element[] {
     "Witness's vote",
     "As of",
   ]
-  const header = [...titles, ...(hasShares ? ["Quota, estimated"] : [])].map((title) =>
+  const header = [...titles, ...(hasShares ? ["Quota (estimate)"] : [])].map((title) =>
     h("th", { scope: "col" }, title),
   )
   const key = Object.values(nodeLooks).flatMap(([symbol, look, meaning]) => [icon(symbol, look), meaning])
@@ -190,7 +190,7 @@ function reasonOf({ digest, isOutdated }: ClusterRow, now: number): string {
   if (isOutdated) return `Not confirmed. Last known: ${conditionLooks[digest.condition].word}`
   return digest.heardAt === undefined
     ? digest.reason
-    : `Silent for ${durationText(now - digest.heardAt)}. ${digest.reason}`
+    : `Silent for ${sinceText(digest.heardAt, now)}. ${digest.reason}`
 }
 
 function voteOf(digest: ClusterDigest | undefined): Element {

@@ -34,23 +34,23 @@ export type Depict = (
   now: number,
 ) => ReportedOverview | undefined
 
-export function withVerdict(
-  summary: Summary,
-  answer: StatusAnswer,
-  judge: Judge,
-  now: WallTime,
-  overviewOf?: () => ReportedOverview | undefined,
-): Summary {
+const fits = (summary: Summary): boolean => Buffer.byteLength(encodeSummary(summary)) <= documentBytesMax
+
+export function withVerdict(summary: Summary, answer: StatusAnswer, judge: Judge, now: WallTime): Summary {
   if (!describesSameState(answer, summary, now)) return summary
   const virtual_ips = answer.virtual_ips?.map(({ service, addresses }) => ({
     service,
     addresses: [...addresses],
   }))
-  const verdict = { ...shortened(judge(answer)), ...(virtual_ips && { virtual_ips }) }
-  const overview = overviewOf?.()
-  const choices = [...(overview === undefined ? [] : [{ ...verdict, overview }]), verdict]
-  const fits = (each: Summary): boolean => Buffer.byteLength(encodeSummary(each)) <= documentBytesMax
-  return choices.map((each) => ({ ...summary, verdict: each })).find(fits) ?? summary
+  const whole = { ...summary, verdict: { ...shortened(judge(answer)), ...(virtual_ips && { virtual_ips }) } }
+  return fits(whole) ? whole : summary
+}
+
+/** Adds the overview to the verdict, if there is one and both fit. */
+export function withOverview(summary: Summary, overviewOf: () => ReportedOverview | undefined): Summary {
+  if (summary.verdict === undefined) return summary
+  const whole = { ...summary, verdict: { ...summary.verdict, overview: overviewOf() } }
+  return fits(whole) ? whole : summary
 }
 
 /** A change is posted at once, so the latest status may still say "survived" about the time before it. */
