@@ -4,6 +4,7 @@ import { existsSync } from "node:fs"
 import { hostname, networkInterfaces } from "node:os"
 import type { CorosyncConfiguration } from "../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, readEnrolments } from "../../qnetd/host/enrolment.ts"
+import { flagsIn, valuesIn } from "../../qnetd/host/running-corosync.ts"
 import { defaultPaths } from "../paths.ts"
 
 /** Proxmox copies its file to every node, and from there to Corosync's own path. */
@@ -23,14 +24,13 @@ export function corosyncFileOf(option: string | undefined): CorosyncFile {
 /** The values in the database of the running Corosync, by key. Empty unless it runs for this cluster. */
 export function runningValues(cluster: string): ReadonlyMap<string, string> {
   const prefixes = ["config.", "totem.", "quorum.", "runtime.members.", "runtime.votequorum."]
-  const lines = [...outputOf("corosync-cmapctl", ...prefixes).matchAll(/^(\S+) \(\w+\) = (.*)$/gm)]
-  const values = new Map(lines.map(([, key = "", value = ""]) => [key, value]))
+  const values = valuesIn(outputOf("corosync-cmapctl", ...prefixes))
   return values.get("totem.cluster_name") === cluster ? values : new Map()
 }
 
 /** The flags of the running Corosync, for example `Quorate` and `Qdevice`. */
 export function quorumFlags(status = quorumStatus()): readonly string[] {
-  return /^Flags:(.*)/m.exec(status)?.[1]?.match(/\w+/g) ?? []
+  return flagsIn(status) ?? []
 }
 
 /** Also true after a removal, until Corosync is reloaded without corosync-qdevice. */

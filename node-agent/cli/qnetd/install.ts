@@ -15,6 +15,7 @@ import { corosyncFileOf, ownNodeId, runningValues } from "./corosync-file.ts"
 import { failure, needed } from "./failure.ts"
 import { hopsTo, partsOf, routeWarnings } from "./route.ts"
 import { deviceService, hasSystemd, ownService, systemctl } from "./services.ts"
+import { askServiceToPost } from "./status.ts"
 import { registerAgain } from "./verdict.ts"
 
 interface InstallValues {
@@ -102,6 +103,7 @@ export async function postOnce(enrolment: Enrolment, node: number): Promise<Tria
   for (const name of Object.keys(process.env)) if (/^(https?|no)_proxy$/i.test(name)) delete process.env[name]
   const posted = await trialPost(enrolment, node, authorityFile(undefined))
   if (posted.kind === "ok") return posted.value
+  await askServiceToPost()
   const advice =
     adviceByFault[posted.error] ??
     Object.entries(pathAdvice).find(([fault]) => fault === posted.error)?.[1].advice ??

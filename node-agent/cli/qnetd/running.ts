@@ -1,9 +1,10 @@
-/** What the Corosync on this machine runs with. The service sees only the file and corosync-qdevice. */
+/** What the Corosync on this machine runs with. */
 import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { corosyncFile, quorumFlags, quorumStatus, runningValues } from "./corosync-file.ts"
 
 /** The field names are those of the JSON output. */
 export interface RunningCorosync {
+  readonly quorate: boolean
   readonly two_node: boolean
   /** `disabled`: an operator has set its votes to 0 to force quorum. */
   readonly device: "loaded" | "disabled" | "not-loaded" | "none"
@@ -32,6 +33,7 @@ export function runningCorosync(cluster?: string): RunningCorosync | "no-answer"
   const isStillCounted =
     hasReloadFailed && expected > file.numbers.nodeVotes.reduce((sum, each) => sum + each)
   return {
+    quorate: quorumFlags(status).includes("Quorate"),
     two_node: quorumFlags(status).includes("2Node"),
     device: values.has("quorum.device.model") || isStillCounted ? loaded : missing,
     peers_without_vote: members.flatMap(([, id]) => (id === own ? [] : Number(id))),

@@ -63,7 +63,10 @@ export async function serve(values: ServeValues): Promise<number> {
       log("warn", "tool-socket-unusable", { reason: reasonOf(cause) }),
     )
   const tools = [
-    await open(values["status-socket"], () => JSON.stringify({ clusters: server.reports })),
+    await open(values["status-socket"], (query) => {
+      if (query.trim() === "post") server.postNow()
+      return JSON.stringify({ clusters: server.reports })
+    }),
     await open(values["tool-socket"], (query) => server.answerTool(query)),
   ]
   await Promise.race([once(process, "SIGTERM"), once(process, "SIGINT")])

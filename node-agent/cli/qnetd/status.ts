@@ -87,10 +87,15 @@ export async function askService(path: string): Promise<readonly VoteReport[]> {
   return reports.map((report) => ({ ...report, corosync: runningCorosync(report.cluster) }))
 }
 
-async function serviceReports(path: string): Promise<readonly ClusterReport[]> {
+/** Without this, a running service would notice only at its next keepalive that the witness refuses posts. */
+export async function askServiceToPost(): Promise<void> {
+  await serviceReports(defaultPaths.qnetdStatusSocket, "post").catch(() => undefined)
+}
+
+async function serviceReports(path: string, query = "status"): Promise<readonly ClusterReport[]> {
   const socket = connect(path)
   socket.setTimeout(timeout, () => socket.destroy(new Error("timeout")))
-  socket.write("status\n")
+  socket.write(`${query}\n`)
   try {
     return JSON.parse(await text(socket)).clusters
   } catch (cause) {

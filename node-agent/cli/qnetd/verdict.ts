@@ -1,5 +1,11 @@
 /** Judges the reports of `quorumbeat qnetd` for `status`, `check` and `doctor`. Pure. */
-import { type ClusterReport, type NodeReport, voteTexts, witnessTrouble } from "../../qnetd/host/report.ts"
+import {
+  type ClusterReport,
+  type NodeReport,
+  type Problem,
+  voteTexts,
+  witnessTrouble,
+} from "../../qnetd/host/report.ts"
 import { witnessAdvice } from "../explain/advice.ts"
 import type { RunningCorosync } from "./running.ts"
 
@@ -43,7 +49,11 @@ const headlines: Readonly<Record<VoteVerdict["state"], string>> = {
 export function judgeVote(clusters: readonly VoteReport[]): VoteVerdict {
   const faults = clusters.flatMap((report) => {
     const prefix = clusters.length > 1 ? `${report.cluster}: ` : ""
-    return [...faultsOf(report), ...report.nodes.flatMap(ringFaults), ...peerFaults(report)].map((fault) => ({
+    return [
+      ...faultsOf(report),
+      ...report.nodes.flatMap((node) => ringFaults(node, report)),
+      ...peerFaults(report),
+    ].map((fault) => ({
       ...fault,
       text: `${prefix}${fault.text}`,
     }))
@@ -52,11 +62,20 @@ export function judgeVote(clusters: readonly VoteReport[]): VoteVerdict {
   return { state, text: headlines[state], faults }
 }
 
-function stateOf(clusters: readonly ClusterReport[]): VoteVerdict["state"] | undefined {
-  if (clusters.some(isDisconnected)) return "unknown"
-  return clusters.some(({ nodes }) => nodes.some(({ quorate }) => quorate === false))
-    ? "no-rights"
-    : undefined
+function stateOf(clusters: readonly VoteReport[]): VoteVerdict["state"] | undefined {
+  if (clusters.some((report) => isDisconnected(report) && !hasForcedQuorum(report))) return "unknown"
+  const isInquorate = (report: VoteReport): boolean =>
+    !hasForcedQuorum(report) && report.nodes.some(({ quorate }) => quorate === false)
+  return clusters.some(isInquorate) ? "no-rights" : undefined
+}
+
+/** corosync-qdevice exits when its votes are set to 0. */
+function hasForcedQuorum({ corosync }: VoteReport): boolean {
+  return typeof corosync === "object" && corosync.device === "disabled" && corosync.quorate
+}
+
+function hasProblem({ problems }: ClusterReport, ...kinds: readonly Problem["kind"][]): boolean {
+  return problems.some(({ kind }) => kinds.includes(kind))
 }
 
 function isDisconnected({ nodes }: ClusterReport): boolean {
@@ -68,13 +87,14 @@ export function faultsOf(report: VoteReport): readonly VoteFault[] {
   const { corosync } = report
   const local = typeof corosync === "object" ? corosyncFaults(corosync) : []
   // Without a usable device in Corosync, corosync-qdevice cannot be started.
-  const isStopped = isDisconnected(report) && local.length === 0
+  const isRefused = hasProblem(report, "state-not-stored")
+  const isStopped = isDisconnected(report) && local.length === 0 && !isRefused
   const fix = `See \`systemctl status corosync corosync-qdevice\`, and start them. If a setup was interrupted, run \`quorumbeat qnetd setup\` again.`
   return [
     ...local,
     ...(isStopped ? [{ text: voteTexts["not-connected"], fix, severe: true }] : []),
     ...report.nodes.flatMap((node) => {
-      const text = witnessTrouble(node)
+      const text = isRefused ? undefined : witnessTrouble(node)
       return text === undefined ? [] : [{ text, fix: adviceFor(node, report.url), severe: true }]
     }),
     ...report.problems.map(({ text, severe }) => ({ text, fix: undefined, severe })),
@@ -119,11 +139,15 @@ function peerFaults({ corosync, nodes }: VoteReport): readonly VoteFault[] {
   }))
 }
 
-function ringFaults({ vote, quorate, members = [], configured = [] }: NodeReport): readonly VoteFault[] {
+function ringFaults(node: NodeReport, report: ClusterReport): readonly VoteFault[] {
+  const { vote, quorate, members = [], configured = [] } = node
   if (vote === "not-connected") return []
   const absent = configured.filter((node) => !members.includes(node))
   const restore = "Start the absent nodes, or repair Corosync's links to them."
-  const fix = `${restore} If another node had the vote and has failed, this node gets it within a minute.`
+  const isFutile = hasProblem(report, "waiting-for-all", "vote-kept", "no-takeover", "timeout-unusable")
+  const wait = hasProblem(report, "timeout-long") ? "when its lease has expired" : "within a minute"
+  const takeover = `If another node had the vote and has failed, this node gets it ${wait}.`
+  const fix = isFutile || vote === "ack" ? restore : `${restore} ${takeover}`
   return [
     ...(quorate === false ? [{ text: "this node has no quorum", fix, severe: true }] : []),
     ...(quorate === undefined

@@ -40,6 +40,7 @@ export interface ConfiguredDevice {
   readonly host: string | undefined
   readonly port: number
   readonly algorithm: string
+  readonly tieBreaker?: string | undefined
   readonly witness: string | undefined
 }
 
@@ -58,6 +59,16 @@ export function readCorosyncConf(text: string): Result<CorosyncConfiguration, st
     else if (path === "nodelist.node") nodes.at(-1)?.set(key, value)
     else values.set(`${path}.${key}`, value)
   }
+  return configurationOf(values, nodes)
+}
+
+type Values = ReadonlyMap<string, string>
+
+/** `values` has the full path of each key, and `nodes` the keys of each `node` section. */
+export function configurationOf(
+  values: Values,
+  nodes: readonly Values[],
+): Result<CorosyncConfiguration, string> {
   const cluster = values.get("totem.cluster_name")
   if (cluster === undefined) return err("totem has no cluster_name, which corosync-qdevice needs")
   if (nodes.length === 0) return err("found no node in nodelist, expected at least one")
@@ -86,13 +97,14 @@ export function readCorosyncConf(text: string): Result<CorosyncConfiguration, st
   })
 }
 
-function configuredDevice(values: ReadonlyMap<string, string>): ConfiguredDevice | undefined {
+function configuredDevice(values: Values): ConfiguredDevice | undefined {
   if (!values.has("quorum.device.model")) return undefined
   const net = (key: string): string | undefined => values.get(`quorum.device.net.${key}`)
   return {
     host: net("host"),
     port: Number(net("port") ?? stockPort),
     algorithm: net("algorithm") ?? "ffsplit",
+    tieBreaker: net("tie_breaker"),
     witness: net(witnessKey),
   }
 }

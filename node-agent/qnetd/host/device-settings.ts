@@ -1,5 +1,5 @@
 /** What the votes and timeouts in corosync.conf mean for this service (SPEC QD16, QD17). Pure. */
-import { heartbeatShare, isLeaseUsable, unheardOf } from "../vote/timing.ts"
+import { heartbeatOf, isLeaseUsable, unheardOf } from "../vote/timing.ts"
 import type { CorosyncConfiguration } from "./corosync-conf.ts"
 
 type Settings = Pick<CorosyncConfiguration, "nodes" | "device" | "waitsForAll" | "numbers">
@@ -22,7 +22,7 @@ export function isWholeQuorate({ nodes, device, waitsForAll, numbers }: Settings
 
 export type TimeoutProblem = "timeout-unusable" | "timeout-long" | "sync-timeout-short"
 
-/** `heartbeat` is that of the running corosync-qdevice, which reads its timeouts only when it starts. */
+/** `heartbeat` is that of the longest `timeout` in use. */
 export function* timeoutProblems(
   { configured, algorithm }: { readonly configured: readonly number[]; readonly algorithm: string },
   heartbeat: number,
@@ -30,11 +30,12 @@ export function* timeoutProblems(
 ): Generator<TimeoutProblem> {
   const largest = algorithm === "ffsplit" ? Math.floor(configured.length / 2) : configured.length - 1
   if (!isLeaseUsable(largest, unheardOf(heartbeat))) yield "timeout-unusable"
-  else if (heartbeat > heartbeatShare * timeoutMax) yield "timeout-long"
+  else if (heartbeat > heartbeatOf(timeoutMax)) yield "timeout-long"
   if (syncTimeout !== undefined && syncTimeout < syncTimeoutMin) yield "sync-timeout-short"
 }
 
-const restore = "remove that line from corosync.conf, and restart corosync-qdevice on one node at a time"
+const restore =
+  "remove that line from corosync.conf, reload it, and restart corosync-qdevice on one node at a time"
 
 export const timeoutTexts: Readonly<Record<TimeoutProblem, string>> = {
   "timeout-unusable": `no vote after a failure: quorum.device.timeout is too long for the witness's lease; ${restore}`,
@@ -46,13 +47,23 @@ export const timeoutTexts: Readonly<Record<TimeoutProblem, string>> = {
     `arrives; ${restore}`,
 }
 
-/** That of `quorum.device.timeout`, in milliseconds. */
-const timeoutDefault = 10_000
-
 /** What the service will report about the device's timeouts. A new device has the defaults. */
 export function timeoutFindings({ nodes, device, numbers }: CorosyncConfiguration): readonly string[] {
   if (device === undefined) return []
   const partition = { configured: nodes.map(({ id }) => id), algorithm: device.algorithm }
-  const heartbeat = heartbeatShare * (numbers.timeout ?? timeoutDefault)
+  const heartbeat = heartbeatOf(numbers.timeout)
   return [...timeoutProblems(partition, heartbeat, numbers.syncTimeout)].map((kind) => timeoutTexts[kind])
+}
+
+export const removeWaitForAll =
+  "remove it from corosync.conf, and restart Corosync and corosync-qdevice on one node at a time"
+
+/** Settings that are safe, but with which the device helps less than an operator expects. */
+export function* drawbacksOf(nodes: number, algorithm: string, waitsForAll: boolean): Generator<string> {
+  if (waitsForAll)
+    yield "with wait_for_all, a node that has restarted or lost quorum waits for all nodes, even if it has " +
+      `the vote; ${removeWaitForAll}`
+  if (algorithm === "ffsplit" && nodes % 2 === 1 && nodes > 1)
+    yield `with ffsplit, ${(nodes + 1) / 2} of ${nodes} nodes have quorum only with the device's vote, which ` +
+      "they would not need without a device; run `quorumbeat qnetd device remove`, unless another node follows"
 }

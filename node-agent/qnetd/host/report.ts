@@ -5,11 +5,13 @@
 import { elapsed, type Instant } from "../../../protocol/units.ts"
 import { isWithdrawn } from "../vote/decision.ts"
 import { ageOf, checksumOf, nodelistIn, nodelistOf } from "../vote/nodelist.ts"
-import { keepsVote } from "../vote/partition.ts"
+import { isWhole, keepsVote } from "../vote/partition.ts"
 import { hasQuorum } from "../vote/posts.ts"
 import type { Decision, VoteState } from "../vote/state.ts"
+import { keptTtl } from "../vote/timing.ts"
 import { type CorosyncConfiguration, stockPort } from "./corosync-conf.ts"
-import { timeoutProblems, timeoutTexts } from "./device-settings.ts"
+import { removeWaitForAll, timeoutProblems, timeoutTexts } from "./device-settings.ts"
+import { differencesOf, hasWaitForAll, type Sources } from "./effective-settings.ts"
 import type { Enrolment } from "./enrolment.ts"
 
 export interface LocalNodeView {
@@ -18,6 +20,10 @@ export interface LocalNodeView {
   /** Where its corosync-qdevice is connected; undefined if it is not. */
   readonly port: number | undefined
   readonly state: VoteState | undefined
+  /** Undefined while corosync-qdevice is not connected. */
+  readonly sources?: Sources | undefined
+  /** The directory, and why it cannot be written. */
+  readonly storeFailure?: string | undefined
 }
 
 export interface ClusterView {
@@ -48,6 +54,8 @@ export interface NodeReport {
   readonly quorate: boolean | undefined
   readonly configured: readonly number[] | undefined
   readonly algorithm: string | undefined
+  /** In corosync.conf or in the running Corosync. */
+  readonly wait_for_all?: boolean | undefined
   readonly members: readonly number[] | undefined
   readonly nodelist: string | undefined
   readonly witness_nodelist: string | undefined
@@ -79,7 +87,24 @@ const problems = {
     "found no corosync.conf of this cluster, so the witness is not checked; give the service --corosync-conf",
   "no-takeover":
     "with 2nodelms, or lms and wait_for_all, a node keeps the vote without this service, so no other node " +
-    "takes it over from a holder that has failed; use ffsplit, or lms without wait_for_all",
+    "takes it over from a holder that has failed; use ffsplit, or lms without wait_for_all, and restart " +
+    "Corosync and corosync-qdevice on one node at a time",
+  "no-shared-vote":
+    "no vote for a partition of several nodes: corosync-qdevice may still run with 2nodelms or " +
+    "wait_for_all, which corosync.conf does not have",
+  "vote-kept":
+    "no vote: its holder runs with 2nodelms, or lms and wait_for_all, and keeps it even if it fails; start " +
+    "that node, or force quorum if it is powered off",
+  "waiting-for-all":
+    "Corosync runs with wait_for_all, so the vote gives no quorum until all nodes are back; to continue " +
+    `without them, run \`corosync-cmapctl -s quorum.cancel_wait_for_all u8 1\` here; later, ${removeWaitForAll}`,
+  "corosync-unknown":
+    "corosync-cmapctl or corosync-quorumtool gives this service no answer, so the running Corosync may " +
+    "have other timeouts than corosync.conf",
+  "corosync-not-reloaded": "corosync.conf has changed; run `corosync-cfgtool -R` to load",
+  "corosync-not-restarted": "restart Corosync and corosync-qdevice on one node at a time to apply",
+  "device-settings-stale": "run `systemctl restart corosync-qdevice` on one node at a time to apply",
+  "state-not-stored": "no vote: the service cannot store its state; free some disk space, or repair",
   "nodelist-older":
     "no vote: the witness has a newer nodelist; copy the cluster's corosync.conf to this node, or run " +
     "`quorumbeat qnetd register --url URL --credential-file FILE` if this one is right",
@@ -94,6 +119,10 @@ const mild: ReadonlySet<Problem["kind"]> = new Set([
   "sync-timeout-short",
   "device-not-restarted",
   "corosync-conf-unknown",
+  "corosync-unknown",
+  "corosync-not-reloaded",
+  "corosync-not-restarted",
+  "device-settings-stale",
   "no-takeover",
   "nodelist-not-registered",
 ] as const)
@@ -104,13 +133,17 @@ export function reportOf(view: ClusterView, now: Instant): ClusterReport {
     ...setupProblems(view),
     ...view.localNodes.flatMap((localNode) => [...localNodeProblems(localNode, view)]),
   ])
+  const texts = new Map([
+    ...[...kinds].map((kind) => [kind, problems[kind]] as const),
+    ...view.localNodes.flatMap((localNode) => [...detailedProblems(localNode)]),
+  ])
   const nodes = view.localNodes.map((localNode) => nodeReportOf(localNode, now))
   return {
     cluster,
     url,
     witness,
     nodes,
-    problems: [...kinds].map((kind) => ({ kind, text: problems[kind], severe: !mild.has(kind) })),
+    problems: [...texts].map(([kind, text]) => ({ kind, text, severe: !mild.has(kind) })),
   }
 }
 
@@ -129,16 +162,43 @@ function* setupProblems(view: ClusterView): Generator<Problem["kind"]> {
   else if (device.witness !== enrolment.witness) yield "other-witness"
 }
 
-function* localNodeProblems({ state }: LocalNodeView, { corosync }: ClusterView): Generator<Problem["kind"]> {
+/** The texts of these problems end with the settings or the directory concerned. */
+function* detailedProblems(view: LocalNodeView): Generator<readonly [Problem["kind"], string]> {
+  const { state, sources, storeFailure } = view
+  if (storeFailure !== undefined)
+    yield ["state-not-stored", `${problems["state-not-stored"]} ${storeFailure}`]
+  if (state === undefined || sources === undefined) return
+  const differences = differencesOf(sources, state.options.unheard)
+  for (const kind of ["corosync-not-reloaded", "corosync-not-restarted", "device-settings-stale"] as const)
+    if (differences[kind].length > 0)
+      yield [kind, `${problems[kind]} the change of ${differences[kind].join(", ")}`]
+}
+
+function* localNodeProblems(
+  { state, sources }: LocalNodeView,
+  { corosync }: ClusterView,
+): Generator<Problem["kind"]> {
   if (state?.isUnregistered) yield "node-not-registered"
   if (state?.partition === undefined) return
   if (keepsVote(state.partition)) yield "no-takeover"
-  yield* timeoutProblems(state.partition, state.options.unheard / 2, corosync?.numbers.syncTimeout)
+  if (state.partition.isKeepingUnlisted && state.partition.configured.length > 2) yield "no-shared-vote"
+  if (corosync !== undefined && sources !== undefined && sources.loaded === undefined)
+    yield "corosync-unknown"
+  if (isKeptByOther(state)) yield "vote-kept"
+  const isBlocked = state.decision !== "undecided" && !state.quorate && !isWhole(state.partition)
+  if (isBlocked && sources?.loaded?.startedWaitingForAll) yield "waiting-for-all"
+  const syncTimeouts = [corosync, sources?.loaded].flatMap((each) => each?.numbers.syncTimeout ?? [])
+  yield* timeoutProblems(state.partition, state.options.unheard / 2, Math.min(...syncTimeouts))
   const age = ageOf(state, state.partition)
   if (age !== "same") yield age === "older" ? "nodelist-older" : "nodelist-not-registered"
 }
 
-function nodeReportOf({ node, port, state }: LocalNodeView, now: Instant): NodeReport {
+function isKeptByOther({ seen, decision, partition }: VoteState): boolean {
+  if (seen?.holder?.kind !== "view" || seen.ttl < keptTtl || decision !== "nack") return false
+  return !seen.holder.members.some((node) => partition?.members.includes(node))
+}
+
+function nodeReportOf({ node, port, state, sources }: LocalNodeView, now: Instant): NodeReport {
   const { partition, configuration, answeredAt, trouble, decision = "undecided" } = state ?? {}
   return {
     node,
@@ -146,7 +206,8 @@ function nodeReportOf({ node, port, state }: LocalNodeView, now: Instant): NodeR
     withdrawn: state !== undefined && isWithdrawn(state),
     quorate: state === undefined || decision === "undecided" ? undefined : hasQuorum(state),
     configured: partition?.configured,
-    algorithm: partition?.algorithm,
+    algorithm: partition && (sources?.device ?? partition).algorithm,
+    wait_for_all: sources && hasWaitForAll(sources),
     members: partition?.members,
     nodelist: partition && checksumOf(nodelistOf(partition.configured, partition.version)),
     witness_nodelist: configuration && nodelistIn(configuration.checksum) && configuration.checksum,

@@ -4,7 +4,6 @@
  */
 import { once } from "node:events"
 import { createServer, type Server, type Socket } from "node:net"
-import { reasonOf } from "../../../protocol/result.ts"
 import type { Log } from "../../host/control/log-writer.ts"
 import type { RightsClock } from "../../host/kernel/clock.ts"
 import { messageBytesMax } from "../protocol/answers.ts"
@@ -16,6 +15,7 @@ import { CorosyncFiles } from "./corosync-files.ts"
 import type { Enrolment } from "./enrolment.ts"
 import { LocalNode } from "./local-node.ts"
 import { type ClusterReport, reportOf } from "./report.ts"
+import { RunningCorosync } from "./running-corosync.ts"
 
 export interface ServerOptions {
   readonly enrolments: readonly Enrolment[]
@@ -35,7 +35,7 @@ export interface ServerOptions {
 
 /** A node has one corosync-qdevice. The rest allows for several clusters in containers. */
 const connectionsMax = 64
-/** Interval for rereading corosync.conf, in milliseconds. */
+/** Interval for rereading corosync.conf and the running Corosync, in milliseconds. */
 const readingPeriod = 2_000
 
 export class QuorumServer {
@@ -44,6 +44,8 @@ export class QuorumServer {
   readonly #stockServer: Server
   #isStockPortTaken = false
   readonly #files: CorosyncFiles
+  readonly #running = new RunningCorosync()
+  #isClosed = false
   #timer: NodeJS.Timeout | undefined
   /** The problems that were logged and are not resolved, by cluster and kind. */
   #logged: ReadonlySet<string> = new Set()
@@ -72,6 +74,10 @@ export class QuorumServer {
         clock.now(),
       )
     })
+  }
+
+  postNow(): void {
+    for (const localNode of this.#localNodes.values()) localNode.postNow()
   }
 
   answerTool(query: string): string {
@@ -103,6 +109,7 @@ export class QuorumServer {
   }
 
   close(): void {
+    this.#isClosed = true
     clearInterval(this.#timer)
     this.#server.close()
     this.#stockServer.close()
@@ -111,19 +118,28 @@ export class QuorumServer {
   }
 
   #createServer(): Server {
-    const server = createServer((socket) => this.#accept(socket))
+    const server = createServer((socket) => void this.#accept(socket))
     server.maxConnections = connectionsMax
     return server.on("error", (cause) => {
       if (server.listening) this.#options.log("warn", "accept-failed", { reason: cause.message })
     })
   }
 
-  /** Polls corosync.conf, whose device section can change without a message from corosync-qdevice. */
+  /** Polls the settings, which can change without a message from corosync-qdevice. */
   async #follow(): Promise<void> {
-    this.#files.read()
-    for (const localNode of this.#localNodes.values()) localNode.reconsider()
+    this.#reconsider()
+    if (this.#connections.size > 0) {
+      await this.#running.read({ mayHaveRestarted: false })
+      if (this.#isClosed) return
+      this.#reconsider()
+    }
     if (this.#options.servesStockPort) await this.#followStockPort()
     this.#changed()
+  }
+
+  #reconsider(): void {
+    this.#files.read()
+    for (const localNode of this.#localNodes.values()) localNode.reconsider()
   }
 
   /** No corosync-qnetd can listen on its port while this service does. */
@@ -160,8 +176,11 @@ export class QuorumServer {
     this.#options.changed()
   }
 
-  #accept(socket: Socket): void {
+  async #accept(socket: Socket): Promise<void> {
     const { enrolments, certificate } = this.#options
+    socket.on("error", () => undefined)
+    await this.#running.read({ mayHaveRestarted: true })
+    if (this.#isClosed || socket.destroyed) return void socket.destroy()
     this.#files.read()
     let localNode: LocalNode | undefined
     const connection: Connection = new Connection(socket, {
@@ -172,12 +191,7 @@ export class QuorumServer {
       introduced: (device) => {
         localNode = this.#localNodeOf(device)
         this.#refusal = undefined
-        try {
-          localNode?.connected(connection, device)
-        } catch (cause) {
-          this.#options.log("error", "state-not-stored", { reason: reasonOf(cause) })
-          connection.close("state-not-stored")
-        }
+        localNode?.connected(connection, device)
       },
       reported: (device) => {
         this.#files.read()
@@ -199,10 +213,11 @@ export class QuorumServer {
     const enrolment = enrolments.find((each) => each.corosync_cluster === cluster)
     if (enrolment === undefined) return undefined
     const corosync = () => this.#files.of(cluster)
+    const loaded = () => this.#running.of(cluster)
     const changed = (): void => this.#changed()
     const localNode =
       this.#localNodes.get(key) ??
-      new LocalNode({ enrolment, node, stateDirectory, authorityFile, clock, log, corosync, changed })
+      new LocalNode({ enrolment, node, stateDirectory, authorityFile, clock, log, corosync, loaded, changed })
     this.#localNodes.set(key, localNode)
     return localNode
   }

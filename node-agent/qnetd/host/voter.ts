@@ -3,7 +3,7 @@
  * announces the vote. `vote/` decides, and this class only executes its effects.
  */
 import { reasonOf } from "../../../protocol/result.ts"
-import { elapsed, incarnation, nodeId } from "../../../protocol/units.ts"
+import { elapsed, incarnation, type Millis, nodeId } from "../../../protocol/units.ts"
 import type { Log } from "../../host/control/log-writer.ts"
 import type { ControlEvent } from "../../host/control/messages.ts"
 import { WitnessClient } from "../../host/control/witness/witness-client.ts"
@@ -11,11 +11,10 @@ import type { RightsClock } from "../../host/kernel/clock.ts"
 import type { CorosyncRing } from "../protocol/options.ts"
 import type { Device } from "../session/session.ts"
 import type { Post } from "../vote/posts.ts"
-import { unheardOf } from "../vote/timing.ts"
 import { nextDeadline, startVote, step, type VoteEvent, type VoteState } from "../vote/vote.ts"
 import { readAgreement, storeAgreement } from "./agreement.ts"
 import type { CorosyncConfiguration } from "./corosync-conf.ts"
-import { isWholeQuorate } from "./device-settings.ts"
+import { effectiveSettings, effectiveUnheard, type Sources } from "./effective-settings.ts"
 import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 import { raiseIncarnation } from "./incarnation.ts"
 import { registrationFor, rho, site } from "./registration.ts"
@@ -23,8 +22,8 @@ import { registrationFor, rho, site } from "./registration.ts"
 export interface VoterOptions {
   readonly enrolment: Enrolment
   readonly node: number
-  /** Interval between the echo requests of corosync-qdevice, in milliseconds. */
-  readonly heartbeat: number
+  /** How long Corosync may count a vote after this service or corosync-qdevice has stopped. */
+  readonly unheard: Millis
   readonly stateDirectory: string
   readonly authorityFile: string | undefined
   readonly clock: RightsClock
@@ -48,7 +47,6 @@ const timerMax = 1_000
 const leaps = [3_600, 86_400, 2_700_000, 32_000_000, 1_000_000_000, 300_000_000_000]
 
 export class Voter {
-  readonly heartbeat: number
   readonly #options: VoterOptions
   readonly #client: WitnessClient
   #state: VoteState
@@ -60,8 +58,7 @@ export class Voter {
 
   /** Throws if the new incarnation cannot be stored. */
   constructor(options: VoterOptions) {
-    const { enrolment, node, heartbeat, stateDirectory, authorityFile, clock, log } = options
-    this.heartbeat = heartbeat
+    const { enrolment, node, unheard, stateDirectory, authorityFile, clock, log } = options
     this.#options = options
     this.#client = new WitnessClient({
       config: {
@@ -85,7 +82,7 @@ export class Voter {
         witness: enrolment.witness,
         ...readAgreement(options),
         rho,
-        unheard: unheardOf(heartbeat),
+        unheard,
       },
       clock.now(),
     )
@@ -97,21 +94,23 @@ export class Voter {
     return this.#state
   }
 
-  /** Also called when corosync.conf has changed. */
-  reported(device: Device): void {
+  /** Also called when the settings may have changed. */
+  reported(device: Device, sources: Sources): void {
     const { members } = device
     if (members === undefined) return
-    const corosync = this.#options.corosync()
-    const { witness } = this.#options.enrolment
-    const isOtherWitness = (corosync?.device?.witness ?? witness) !== witness
-    // Without the file, `wait_for_all` cannot be ruled out.
-    const waitsForAll = corosync?.waitsForAll ?? true
-    const file = { isOtherWitness, waitsForAll, isWholeQuorate: corosync && isWholeQuorate(corosync) }
-    this.#handle({ kind: "partition-reported", partition: { ...device, members, ...file } })
+    const unheard = effectiveUnheard(sources)
+    if (unheard !== this.#state.options.unheard) this.#handle({ kind: "timeout-read", unheard })
+    const settings = effectiveSettings(sources, this.#options.enrolment.witness)
+    this.#handle({ kind: "partition-reported", partition: { ...device, members, ...settings } })
   }
 
   quorate(quorate: boolean): void {
     this.#handle({ kind: "quorum-reported", quorate })
+  }
+
+  /** A command has found that the witness does not answer. */
+  postNow(): void {
+    this.#handle({ kind: "path-changed" })
   }
 
   lost(): void {

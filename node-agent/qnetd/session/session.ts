@@ -37,6 +37,8 @@ export interface Device {
   readonly tieBreaker: TieBreaker
   /** Interval between its echo requests, in milliseconds. */
   readonly heartbeat: number
+  /** The process has not been connected before, so it has probably just read its settings. */
+  readonly isFirstConnection: boolean
   readonly keepsActivePartition: boolean
   readonly ring: CorosyncRing
   readonly configured: readonly number[]
@@ -158,6 +160,8 @@ function introduced(session: Session, request: Extract<Request, { kind: "init" }
     ...{ cluster: session.cluster, node, algorithm, heartbeat, tieBreaker, ring },
     ...{ keepsActivePartition: false, configured: [], version: undefined, members: undefined },
     ...{ heuristics: "undefined", quorate: false, answered: undefined },
+    // A process numbers its messages from 1, across connections: PREINIT, perhaps STARTTLS, and INIT.
+    isFirstConnection: request.sequence === (session.isSecure ? 3 : 2),
   }
   return {
     session: { phase: "ready", isSecure: session.isSecure, device, pushes: 0 },

@@ -60,9 +60,10 @@ function hasAgreed({ agreed, configuration }: VoteState): boolean {
 export function standingIn(state: VoteState, partition: Partition): Standing {
   if (partition.isOtherWitness) return "minority"
   const standing = standingOf(partition)
-  return standing !== "majority" || isWhole(partition) || isJointMajority(state, partition)
-    ? standing
-    : "rival"
+  if (standing === "minority") return standing
+  if (standing === "majority" && (isWhole(partition) || isJointMajority(state, partition))) return standing
+  // Another member's claim would shorten the lease that marks this vote as kept (SPEC QD14).
+  return partition.isKeepingUnlisted && partition.members.length > 1 ? "minority" : "rival"
 }
 
 /** Whether the partition is a majority by its own list, and by the list that the witness uses. */

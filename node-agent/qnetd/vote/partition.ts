@@ -18,8 +18,10 @@ export interface Partition {
   readonly version?: bigint | undefined
   /** corosync.conf names a different witness from the one that this node uses (SPEC QD13). */
   readonly isOtherWitness?: boolean
-  /** corosync.conf has `wait_for_all`. */
+  /** corosync.conf, Corosync or corosync-qdevice may have `wait_for_all`. */
   readonly waitsForAll?: boolean
+  /** corosync-qdevice may keep the vote, but other nodes cannot tell from corosync.conf (SPEC QD14). */
+  readonly isKeepingUnlisted?: boolean
   /** By corosync.conf, a ring of all nodes loses nothing if it does not have the vote (SPEC QD17). */
   readonly isWholeQuorate?: boolean | undefined
   readonly algorithm: "ffsplit" | "lms" | "2nodelms"
@@ -57,7 +59,7 @@ export function isWhole({ members, configured }: Partition): boolean {
 }
 
 /** Whether corosync-qdevice keeps casting the vote when it has lost its server (SPEC QD14). */
-export function keepsVote({ algorithm, waitsForAll }: Pick<Partition, "algorithm" | "waitsForAll">): boolean {
+export function keepsVote({ algorithm, waitsForAll }: { algorithm: string; waitsForAll?: boolean }): boolean {
   return algorithm === "2nodelms" || (algorithm === "lms" && waitsForAll === true)
 }
 

@@ -34,7 +34,7 @@ import {
   sameCorosyncRing,
   type VoteState,
 } from "./state.ts"
-import { isLeaseUsable, sharedTtl, ttlOf } from "./timing.ts"
+import { isLeaseUsable, keptTtl, sharedTtl, ttlOf } from "./timing.ts"
 
 /** An answer is used for this long, even if the post has been repeated meanwhile. */
 const postTimeout = millis(10_000)
@@ -76,6 +76,7 @@ export function post(state: VoteState, now: Instant): { readonly state: VoteStat
   sent.set(number, {
     at: now,
     claimed,
+    ttl: ttlOf(state.partition?.members.length ?? 1, state.options.unheard),
     isRelease: claim?.kind === "release",
     isProposal: proposal !== undefined,
   })
@@ -187,7 +188,9 @@ function noteAnswer(state: VoteState, document: SentDocument, answer: LeaseAnswe
   const claim = state.sent.get(counter)
   const isOwn = node === options.node && incarnation === options.incarnation
   if (!isOwn || claim?.claimed === undefined || !sameCorosyncRing(claim.claimed, ring)) return state
-  const until = after(claim.at, millis(answer.ttl - options.unheard))
+  // The duration that marks a kept vote gives no more time, because the next claim may be a shorter one.
+  const ttl = answer.ttl < keptTtl ? answer.ttl : claim.ttl
+  const until = after(claim.at, millis(ttl - options.unheard))
   return { ...state, leaseUntil: latest(state.leaseUntil, until), isRefused: false }
 }
 
@@ -224,9 +227,9 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
     members: partition.members.map(nodeId),
     votes: partition.members.length,
     ownsService: false,
-    ttl: ttlOf(partition.members.length, options.unheard),
+    ttl: keepsVote(partition) ? keptTtl : ttlOf(partition.members.length, options.unheard),
     seen: seen && { epoch: seen.epoch, seq: seen.seq },
-    waited: seen && { epoch: seen.epoch, seq: seen.seq, waited: waitedFor(partition, seen.since, now) },
+    waited: seen && { epoch: seen.epoch, seq: seen.seq, waited: waitedFor(partition, seen, now) },
     memo: undefined,
     partition: {
       heuristics: partition.heuristics,
@@ -237,8 +240,12 @@ function claimOf(state: VoteState, now: Instant): LeaseClaim | undefined {
 }
 
 /** If a holder keeps the vote without this service, no wait proves that it has expired (SPEC QD14). */
-function waitedFor(partition: Partition, since: Instant, now: Instant): Millis {
-  return keepsVote(partition) ? millis(0) : elapsed(since, now)
+function waitedFor(
+  partition: Partition,
+  { since, ttl }: NonNullable<VoteState["seen"]>,
+  now: Instant,
+): Millis {
+  return keepsVote(partition) || ttl >= keptTtl ? millis(0) : elapsed(since, now)
 }
 
 /**

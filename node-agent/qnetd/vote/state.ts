@@ -26,7 +26,7 @@ export interface VoteOptions {
   readonly rho: number
   /**
    * How long corosync may count a vote after this service, or corosync-qdevice, has stopped: twice the
-   * heartbeat interval, and at least `quorum.device.timeout`.
+   * heartbeat interval, and at least `quorum.device.timeout`. It never falls.
    */
   readonly unheard: Millis
 }
@@ -51,6 +51,8 @@ export interface SentDocument {
   readonly at: Instant
   /** The ring that the document claims the vote for. */
   readonly claimed: Partition["ring"] | undefined
+  /** The duration of that claim, unless the vote is marked as kept (SPEC QD14). */
+  readonly ttl: Millis
   readonly isRelease: boolean
   readonly isProposal: boolean
 }

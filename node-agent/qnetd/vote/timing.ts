@@ -12,9 +12,15 @@ const singleTermMin = millis(14_000)
 const termMin = millis(5_000)
 /** corosync-qdevice clamps its heartbeat to this, which then says nothing about its `timeout`. */
 const heartbeatMax = 120_000
+const heartbeatMin = 1_000
+/** The longest lease that the witness grants. It marks a vote that outlives its lease (SPEC QD14). */
+export const keptTtl = millis(3_600_000)
 
-/** corosync-qdevice sends a heartbeat after this share of `quorum.device.timeout`. */
-export const heartbeatShare = 0.8
+/** The heartbeat of a corosync-qdevice that starts with this `quorum.device.timeout`, in milliseconds. */
+export function heartbeatOf(timeout: number | undefined): number {
+  const valid = timeout === undefined || Number.isNaN(timeout) ? 10_000 : timeout
+  return Math.min(Math.max(Math.floor(0.8 * valid), heartbeatMin), heartbeatMax)
+}
 
 /**
  * How long corosync may count a vote after this service has died: corosync-qdevice notices a silent server

@@ -12,12 +12,12 @@
  *   ack       -- all nodes are members, the witness is away -> nack, until it answers
  */
 import { assert, never } from "../../../protocol/assert.ts"
-import type { Incarnation, Instant } from "../../../protocol/units.ts"
-import { earliest } from "../../../protocol/units.ts"
+import type { Incarnation, Instant, Millis } from "../../../protocol/units.ts"
+import { after, earliest, millis } from "../../../protocol/units.ts"
 import type { Reply } from "../../../protocol/witness/summaries.ts"
 import { decide, decisionFrom, isWithdrawn } from "./decision.ts"
 import { checksumOf, needsLease, nodelistOf } from "./nodelist.ts"
-import type { Partition } from "./partition.ts"
+import { keepsVote, type Partition } from "./partition.ts"
 import { hasQuorum, noteFailure, noteReply, type Post, post, postAt } from "./posts.ts"
 import { initialVote, postingNow, sameCorosyncRing, type VoteOptions, type VoteState } from "./state.ts"
 
@@ -39,6 +39,8 @@ export type VoteEvent =
   | { readonly kind: "path-changed" }
   /** The host has stored a higher incarnation (SPEC QD15). */
   | { readonly kind: "incarnation-raised"; readonly incarnation: Incarnation }
+  /** `quorum.device.timeout` may have changed. A lower value is ignored (SPEC QD19). */
+  | { readonly kind: "timeout-read"; readonly unheard: Millis }
   | { readonly kind: "deadline-reached" }
 
 export type VoteEffect =
@@ -92,11 +94,21 @@ function noted(state: VoteState, event: VoteEvent, now: Instant): VoteState {
       const options = { ...state.options, incarnation: event.incarnation }
       return postingNow({ ...state, options, failures: 0 }, now)
     }
+    case "timeout-read":
+      return noteTimeout(state, event.unheard, now)
     case "deadline-reached":
       return state
     default:
       return never(event)
   }
+}
+
+/** The current lease was sized for the old timeout, so it ends earlier, and a longer one is claimed. */
+function noteTimeout(state: VoteState, unheard: Millis, now: Instant): VoteState {
+  const { options, leaseUntil: until } = state
+  if (unheard <= options.unheard) return state
+  const leaseUntil = until === undefined ? undefined : after(until, millis(options.unheard - unheard))
+  return postingNow({ ...state, options: { ...options, unheard }, leaseUntil }, now)
 }
 
 function noteQuorum(state: VoteState, quorate: boolean, now: Instant): VoteState {
@@ -125,7 +137,11 @@ function notePartition(state: VoteState, partition: Partition, now: Instant): Vo
 
 function isSameSetup(a: Partition, b: Partition): boolean {
   const listOf = ({ configured, version }: Partition): string => checksumOf(nodelistOf(configured, version))
-  return listOf(a) === listOf(b) && a.isOtherWitness === b.isOtherWitness
+  const isSameMode =
+    a.algorithm === b.algorithm &&
+    keepsVote(a) === keepsVote(b) &&
+    a.isKeepingUnlisted === b.isKeepingUnlisted
+  return listOf(a) === listOf(b) && a.isOtherWitness === b.isOtherWitness && isSameMode
 }
 
 function isNews(before: VoteState, { partition, decision }: VoteState): boolean {

@@ -30,13 +30,13 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
   },
   {
     rule: "[QD4] the vote ends with the lease",
-    patches: [patch(posts, "millis(answer.ttl - options.unheard)", "millis(1e9)")],
+    patches: [patch(posts, "millis(ttl - options.unheard)", "millis(1e9)")],
     cluster: pair,
     from: 3,
   },
   {
     rule: "[QD4] corosync may count the vote of a frozen service",
-    patches: [patch(posts, "millis(answer.ttl - options.unheard)", "answer.ttl")],
+    patches: [patch(posts, "millis(ttl - options.unheard)", "ttl")],
     cluster: pair,
     from: 165,
     run: "runFrozenHolder",

@@ -1,4 +1,5 @@
 /** Checks of a Corosync node that gets its third vote from `quorumbeat qnetd`. */
+import { drawbacksOf } from "../../../qnetd/host/device-settings.ts"
 import { Forbidden } from "../../agent-client.ts"
 import { CommandFailure } from "../../command.ts"
 import { NoDevice } from "../../qnetd/status.ts"
@@ -22,7 +23,12 @@ export const corosyncChecks: readonly Check[] = [
       const findings = faults.map(({ text, fix = "quorumbeat status", severe }) =>
         (severe ? fail : warn)(text, fix),
       )
-      return faultsOr(findings, text)
+      const drawbacks = corosync
+        .flatMap(({ nodes }) => nodes)
+        .flatMap(({ configured = [], algorithm = "", wait_for_all: waitsForAll = false }) => [
+          ...drawbacksOf(configured.length, algorithm, waitsForAll),
+        ])
+      return faultsOr([...findings, ...drawbacks.map((each) => warn(each, "see docs/corosync.md"))], text)
     },
   },
   {

@@ -55,7 +55,8 @@ export async function setup(word: string | undefined, values: SetupValues): Prom
   const enrolment = checked.some(({ witness }) => witness !== undefined)
     ? enrolmentInUse(checked, invitation)
     : await registered({ path, corosync, checked, invitation, name: values.name })
-  const warnings = await postFromEach(checked, enrolment, authorityText(values["witness-ca"]))
+  const routeWarningCount = await postFromEach(checked, enrolment, authorityText(values["witness-ca"]))
+  const warnings = routeWarningCount + checked.flatMap((each) => each.warnings).length
 
   const { witness } = enrolment
   noteFields({ cluster: enrolment.cluster, witness, warnings })
@@ -99,7 +100,8 @@ async function checkNodes(
     if (checked.some((other) => !isSameFile(other, answer)))
       throw failure(`${node.name}: corosync.conf has other nodes or another config_version than on this node`)
     for (const warning of answer.warnings) warn(`${node.name}: ${warning}`)
-    print(`${node.name}: online; options, votes and packages are fine`)
+    const fine = answer.warnings.length === 0 ? "options, votes and packages" : "packages"
+    print(`${node.name}: online; ${fine} are fine`)
     checked.push({ ...answer, node })
   }
   return checked

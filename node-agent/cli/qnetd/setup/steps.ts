@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path"
 import { text as textFrom } from "node:stream/consumers"
 import * as v from "valibot"
 import { hasTwoNode, withTwoNode } from "../../../qnetd/host/corosync-conf.ts"
-import { timeoutFindings } from "../../../qnetd/host/device-settings.ts"
+import { drawbacksOf, timeoutFindings } from "../../../qnetd/host/device-settings.ts"
 import { type Enrolment, enrolmentSchema, readEnrolments } from "../../../qnetd/host/enrolment.ts"
 import type { ClusterReport } from "../../../qnetd/host/report.ts"
 import { CommandFailure, exitStatus, printJson, usageFailure } from "../../command.ts"
@@ -169,6 +169,9 @@ function check(wanted: v.InferOutput<typeof algorithm>): StepAnswer<"check"> {
     throw failure("systemd is not running; use the actions `register`, `install` and `device add`")
   // A damaged file is replaced later.
   const enrolments = readEnrolments(defaultPaths.qnetd)
+  // The flag that `two_node` sets goes with it.
+  const flags = quorumFlags()
+  const waitsForAll = corosync.waitsForAll || (flags.includes("WaitForAll") && !flags.includes("2Node"))
   const ids = nodes.map(({ id }) => id).sort((a, b) => a - b)
   return {
     nodelist: ids.join(),
@@ -180,7 +183,7 @@ function check(wanted: v.InferOutput<typeof algorithm>): StepAnswer<"check"> {
       enrolments.kind === "ok"
         ? enrolments.value.find((each) => each.corosync_cluster === cluster)
         : undefined,
-    warnings: device ? [] : [...checkSbd()],
+    warnings: [...(device ? [] : checkSbd()), ...drawbacksOf(nodes.length, wanted, waitsForAll)],
   }
 }
 
@@ -202,7 +205,9 @@ async function start(cluster: string): Promise<object> {
   if (!isConnected(report)) systemctl("restart", deviceService)
   const hasVote = async (): Promise<boolean> => {
     report = await reportOf(cluster)
-    return report !== undefined && isHealthy(report) && quorumFlags().includes("Qdevice")
+    // `check` has warned of wait_for_all, and the vote works without that restart.
+    const problems = report?.problems.filter(({ kind }) => kind !== "corosync-not-restarted") ?? []
+    return report !== undefined && isHealthy({ ...report, problems }) && quorumFlags().includes("Qdevice")
   }
   if (await becomesTrue(hasVote)) return {}
   const status = report ? linesOf(report).map((line) => line.trim()) : [`${ownService} does not answer`]

@@ -295,3 +295,29 @@ test.each([
     expect(cluster.ring([2], two).off(1).pass(long).holders).toEqual(holders)
   },
 )
+
+describe("[QD14] a holder that keeps the vote, although corosync.conf no longer says so", () => {
+  const file = { configured: [1, 2, 3], algorithm: "lms" } as const
+  const stale = { ...file, waitsForAll: true, isKeepingUnlisted: true }
+
+  test("loses it to no rival that has restarted with the file", () => {
+    const cluster = new Cluster(file).ring([1], stale)
+    expect(cluster.holders).toEqual([1])
+    expect(cluster.off(1).ring([2], file).pass(4_000_000).holders).toEqual([])
+  })
+
+  test("has it no longer than usual without the witness", () => {
+    const cluster = new Cluster(file).ring([1], stale)
+    cluster.offline.add(1)
+    expect(cluster.pass(14_000).holders).toEqual([])
+  })
+
+  test("can be replaced again after a restart of its corosync-qdevice", () => {
+    const cluster = new Cluster(file).ring([1], stale).reload([1], { ...stale, waitsForAll: false })
+    expect(cluster.off(1).ring([2], file).pass(long).holders).toEqual([2])
+  })
+
+  test("gets no vote beside a member whose claims would shorten the lease", () => {
+    expect(new Cluster(file).ring([1, 2], file).reload([1], stale).holders).toEqual([2])
+  })
+})

@@ -300,3 +300,17 @@ test("a refused node does not report the quorum of its previous ring", () => {
   node.tell({ kind: "quorum-reported", quorate: true })
   expect(node.posts.at(-1)?.summary.state.voice).toBe("held")
 })
+
+test("[QD19] a timeout that rises while the vote is held ends it, until a longer lease is granted", () => {
+  const node = new OneNode()
+    .report(partition([1], 2))
+    .grant()
+    .pass(3_000)
+  const claimed = () => node.posts.at(-1)?.summary.claims[0]
+  expect([node.votes, claimed()]).toMatchObject([["ack"], { ttl: 30_000 }])
+  node.tell({ kind: "timeout-read", unheard: millis(96_000) })
+  expect([node.votes, claimed()]).toMatchObject([["ack", "nack"], { ttl: 110_000 }])
+  expect(node.grant().votes).toEqual(["ack", "nack"])
+  node.tell({ kind: "timeout-read", unheard: millis(16_000) }).pass(10_000)
+  expect(claimed()).toMatchObject({ ttl: 110_000 })
+})
