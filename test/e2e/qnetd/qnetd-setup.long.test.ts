@@ -59,7 +59,7 @@ it("[QD1] the device is updated without a loss of quorum, and corosync-qnetd the
   const logged = machines.nodes.map((node) => machines.logOf(node).length)
   qnetd("n1", "device", "update", "--corosync-conf", fileOf("n1"))
   distribute()
-  await shows("n1", "ack", ["device-not-restarted", "no-takeover"])
+  await shows("n1", "ack", ["device-not-restarted", "no-takeover", "device-settings-stale"])
   for (const node of machines.nodes) {
     await machines.of(node).child("qdevice").kill()
     machines.startDevice(node)
