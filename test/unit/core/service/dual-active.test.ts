@@ -55,6 +55,12 @@ const kinds = (node: TestNode) => node.recent.map(({ kind }) => kind)
 describe("[S22] within a membership", () => {
   const runs = reported("running", "0.0.7.5")
 
+  test("a copy that was started by hand behind the gate is no split brain", () => {
+    const resource = [{ kind: "ip", name: "address", address: "10.9.0.50/24" }]
+    const config = configOf("1x3", { service: [service("ledger", { proof: "gate", resource })] })
+    expect(kinds(saying(config, { 1: runs, 2: reported("stopping", undefined, "found-active") }))).toEqual([])
+  })
+
   test.each<[string, ReportedPhase]>([
     ["runs as well", reported("running", "0.0.7.3")],
     ["starts it", reported("starting", "0.0.7.3")],
