@@ -1,7 +1,7 @@
 /** An operator accepts that acknowledged writes are lost, because no in-sync node comes back (SPEC RS17). */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { keepsInSyncSets } from "../../../../protocol/version.ts"
+import { keepsInSyncSets, scopesSets } from "../../../../protocol/version.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { type Refusal, refused } from "../../step/effects.ts"
 import type { OperatorCommand } from "../../step/events.ts"
@@ -43,7 +43,8 @@ export function lossNow(step: ServiceStep, { ifComplete, ...command }: AcceptLos
     if (data === "lost") return refused("unable", `the data on ${name} lacks writes that it had before`)
     if (data === "unknown") return refused("busy", `${name} has not reported the state of its data`)
   }
-  return { ...command, set: newestSet(node, service)?.number ?? noSet }
+  const isFinal = ifComplete === true && ringVersion(node) >= scopesSets
+  return { ...command, ...(isFinal && { ifComplete }), set: newestSet(node, service)?.number ?? noSet }
 }
 
 /** Why the service does not run at this site. */

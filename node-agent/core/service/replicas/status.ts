@@ -11,6 +11,7 @@ import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import { unheardSites } from "../../ticket/words.ts"
 import type { ServiceState } from "../state.ts"
 import { notesOn } from "./notes.ts"
+import { isOfOtherData } from "./set-scope.ts"
 import { missingReplicas, primaryHere, reportedBy } from "./sets.ts"
 import { type SiteLoss, siteLossOf } from "./site-loss.ts"
 import { type Stall, stallOf } from "./site-watch.ts"
@@ -65,7 +66,8 @@ export function replicationStatus(
   record: ServiceRecord,
   now: Instant,
 ): ReplicationStatus {
-  const set = newestSet(node, service)
+  const newest = newestSet(node, service)
+  const set = isOfOtherData(node, service, newest) ? undefined : newest
   const missing = set === undefined ? 0 : missingReplicas(service, set)
   const isWaiting = missing > 0 && primaryHere(node, service, record)?.isOpen === true
   const awaited = isWithoutTicket(node, service) ? [] : unheardSites(node, service)

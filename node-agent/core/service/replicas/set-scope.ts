@@ -1,0 +1,49 @@
+/**
+ * Whether an in-sync set still describes the data that its service has (SPEC RS35). Pure.
+ *
+ * A set is never deleted, because a node that was down would bring an older one back. It says itself which
+ * data it is about, so every node that has it comes to the same conclusion.
+ */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
+import type { InSyncSet, Position } from "../../step/replica.ts"
+import type { ServiceState } from "../state.ts"
+
+type Described = Pick<ServiceState, "kinds">
+
+/** A digest (FNV-1a), because sets must fit into datagrams and memos. Omitted without a data directory. */
+export function scopeOf({ kinds }: Described, { resources }: ServiceConfig): Pick<InSyncSet, "data"> {
+  const paths = resources.flatMap((each) => kindNamedBy(each, kinds)?.dataDirectories(each) ?? [])
+  if (paths.length === 0) return {}
+  const text = paths.map((path) => path.split("/").filter(Boolean).join("/")).join("\n")
+  let digest = 0x811c9dc5
+  for (let at = 0; at < text.length; at += 1) digest = Math.imul(digest ^ text.charCodeAt(at), 0x01000193)
+  return { data: (digest >>> 0).toString(36) }
+}
+
+export function isOfOtherData(node: Described, service: ServiceConfig, set: InSyncSet | undefined): boolean {
+  return set?.data !== undefined && set.data !== scopeOf(node, service).data
+}
+
+/** The data may have been replaced since the set was ordered. */
+export function hasLapsed(node: Described, service: ServiceConfig, set: InSyncSet | undefined): boolean {
+  return set?.isFinal === true || isOfOtherData(node, service, set)
+}
+
+export function isEmpty({ epoch, offset }: Position): boolean {
+  return epoch === "0" && offset === 0
+}
+
+/** The floor does not prevent the promotion of a node without data, which would create a database. */
+export function allowsCreation(set: InSyncSet): boolean {
+  return set.data !== undefined && isEmpty(set.floor)
+}
+
+/** Whether the choice of a primary may need the positions of all nodes, at all sites. */
+export function needsAllPositions(
+  node: Described,
+  service: ServiceConfig,
+  set: InSyncSet | undefined,
+): boolean {
+  return set === undefined || hasLapsed(node, service, set) || allowsCreation(set)
+}
