@@ -30,8 +30,16 @@ export function complain(status: number, message: string): number {
   return status
 }
 
+const warnings: string[] = []
+
+/** The warnings that were printed since the last call. */
+export function takeWarnings(): readonly string[] {
+  return warnings.splice(0)
+}
+
 /** Prints a warning about input that is accepted but should be corrected. */
 export function warn(message: string): void {
+  warnings.push(`warning: ${message}`)
   process.stderr.write(`quorumbeat: warning: ${printable(message)}\n`)
 }
 
@@ -65,8 +73,11 @@ export async function withTextOnStderr<T>(work: () => T | Promise<T>): Promise<T
 let heldLines: string[] | undefined
 
 export function print(text: string): void {
-  if (heldLines === undefined) textOutput().write(`${printable(text)}\n`)
-  else heldLines.push(text)
+  if (heldLines !== undefined) heldLines.push(text)
+  else {
+    if (text.startsWith("warning: ")) warnings.push(text)
+    textOutput().write(`${printable(text)}\n`)
+  }
 }
 
 /** Prints the lines of `work` when it ends, after the headlines for its result. It must ask no questions. */

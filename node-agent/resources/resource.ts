@@ -87,9 +87,16 @@ export interface MachineCheck {
   readonly enabled?: { readonly unit: string; readonly problem: string }
   /** One of `warnings`: a stop may take `time` ms, which is longer than `stop_timeout_ms`. */
   readonly slowStop?: { readonly time: number; readonly warning: string }
+  /** Omitted if the kind has no data directory, or if it could not be read. */
+  readonly copy?: DataCopy
   /** Data that the cluster has not adopted yet. `conflict` is the problem if another node's `id` differs. */
   readonly data?: { readonly id: string; readonly conflict: string }
 }
+
+/** What a machine has in the data directory of a resource. Copies of one database have the same `id`. */
+export type DataCopy =
+  | { readonly role: "none" }
+  | { readonly role: "standby" | "writable"; readonly id: string; readonly isRunning: boolean }
 
 /** The reason why a verb failed, or `undefined` if it succeeded. */
 export function failureOf(verb: Promise<unknown>): Promise<string | undefined> {

@@ -2,10 +2,11 @@
  * What a command has changed, for `--json`. The code that makes a change notes it here, however deep below
  * the command it runs. A command that notes nothing counts as a change, so "unchanged" is never a guess.
  */
-import { printJson, withTextOnStderr } from "../command.ts"
+import { printJson, takeWarnings, withTextOnStderr } from "../command.ts"
 
 let changed: boolean | undefined
 let fields: object = {}
+let hasWarnings = false
 
 /** Notes whether one part of the command has changed anything. */
 export function noteChange(hasChanged = true): void {
@@ -15,6 +16,11 @@ export function noteChange(hasChanged = true): void {
 /** Adds fields to the command's JSON document. */
 export function noteFields(more: object): void {
   fields = { ...fields, ...more }
+}
+
+/** The document gets the field `warnings`, with every warning that the command prints. */
+export function noteWarnings(): void {
+  hasWarnings = true
 }
 
 /** Whether any part has noted a change. */
@@ -31,6 +37,8 @@ export async function withOutcome(
 ): Promise<number> {
   changed = undefined
   fields = {}
+  hasWarnings = false
+  takeWarnings()
   let hasResult = false
   const show = (data: unknown): void => {
     noteFields(Object(data))
@@ -41,6 +49,10 @@ export async function withOutcome(
     hasResult = true
     return status
   } finally {
-    if (hasResult) printJson({ ...fields, changed: changed ?? true }, 2)
+    if (hasResult)
+      printJson(
+        { ...fields, ...(hasWarnings ? { warnings: takeWarnings() } : {}), changed: changed ?? true },
+        2,
+      )
   }
 }

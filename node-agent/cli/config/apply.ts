@@ -11,7 +11,7 @@ import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/
 import { kinds } from "../../resources/kinds.ts"
 import { fetchConfiguration, fetchConfigurationText, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
-import { noteChange, noteFields } from "../command-line/outcome.ts"
+import { noteChange, noteFields, noteWarnings } from "../command-line/outcome.ts"
 import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
@@ -51,7 +51,7 @@ export interface Consent {
   /** See `StepContext`. */
   readonly areReplicasUp?: boolean
   readonly replacesWitness?: boolean
-  /** With `--ensure`: also apply a file with a service that no node can run. */
+  /** With `--ensure`: also apply a file with a service that no node can run, or with an address in use. */
   readonly force?: boolean
 }
 
@@ -112,6 +112,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const steps = left ?? plan(read.value, text)
   const noted = readNote(runtimeDirectory, read.value.checksum)?.stopped ?? []
   noteChange(false)
+  noteWarnings()
   noteConfiguration(active)
   noteFields({ differs: steps.length > 0 || noted.length > 0 })
   if (steps.length === 0) {
@@ -126,8 +127,6 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   const findings = change.findings ?? (await preflight({ active, next, text }, runtimeDirectory))
   const outlook = outlookOf(active, next, findings, isPossible ? downNodes(status) : [])
   const dead = unrunnable(next, findings)
-  const warnings = [...outlook.losses, ...findingLines(findings)].filter((line) => line.startsWith("warning"))
-  noteFields({ warnings })
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {
@@ -153,7 +152,12 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   await refuseToStart(steps, runtimeDirectory, { destroyed, noted })
   const stopping = here.flatMap((step) => stoppable(step, destroyed))
   await refuseAbsentOwners(runtimeDirectory, stopping)
-  await refuseUsedAddresses(active, read.value, runtimeDirectory)
+  const duplicates = await refuseUsedAddresses(active, read.value, runtimeDirectory)
+  if (duplicates.length > 0 && change.mayBeSame && !consent.force)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `nothing was changed, because ${duplicates.join(", and ")}. Choose an unused address, or add --force`,
+    )
   if (read.value.profile === "energy" && active.profile !== "energy") await checkRealTime(runtimeDirectory)
   if (!consent.yes) {
     if (steps.length > 0) print("not applied yet; repeat the command with --yes to make the change")

@@ -34,7 +34,10 @@ abandons the change, and restarts the services. You can repeat the command at an
             "for automation: merge FILE into the active configuration, and succeed if nothing differs. FILE needs no " +
             "version. Its top-level keys replace the active ones; all others stay, as do all nodes, sites and public keys",
         },
-        force: { about: "with --ensure: apply FILE although no node can run one of its services" },
+        force: {
+          about:
+            "with --ensure: apply FILE although no node can run one of its services, or another machine has a new address",
+        },
         destroyed: {
           value: "SITE",
           multiple: true,

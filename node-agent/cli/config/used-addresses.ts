@@ -17,17 +17,21 @@ import { probeNewAddresses } from "./duplicate-addresses.ts"
 /** This many addresses of maximum length, with their devices, fit in one query. */
 const addressesPerQuestion = 10
 
-/** A machine outside the cluster only causes a warning, because it may be about to give the address up. */
+/**
+ * A machine outside the cluster only causes a warning, because it may be about to give the address up.
+ * Returns a sentence for each such address.
+ */
 export async function refuseUsedAddresses(
   active: ClusterConfig,
   next: ClusterConfig,
   runtimeDirectory: string,
-): Promise<void> {
+): Promise<readonly string[]> {
   await refuseNodeAddresses(active, next, runtimeDirectory)
   const { node } = (await fetchStatus(runtimeDirectory)).status
   const { duplicates, unchecked } = await probeNewAddresses(active, next, node.name)
   for (const text of duplicates) print(`warning: ${text}, so its service cannot start until it is free`)
   for (const text of unchecked) print(`warning: ${text}`)
+  return duplicates
 }
 
 /** A node that does not answer only causes a warning, because it may be down for a long time. */

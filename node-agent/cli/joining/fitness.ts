@@ -9,12 +9,15 @@ import { print, succeeded } from "../command.ts"
 import { outlookOf } from "../config/preview/next-failure.ts"
 import { findingLines } from "../config/preview/preflight.ts"
 import { confirmed, hasTerminal } from "../operator/action.ts"
+import { type EnabledUnit, enabledUnits, mayDisable } from "../operator/enabled-units.ts"
 import { accept, type Risk, watchdogRisk } from "../operator/watchdog-risk.ts"
 
 export interface Fitness {
   /** These lines come before all other output. */
   readonly losses: readonly string[]
   readonly lines: readonly string[]
+  /** Units of the cluster's services that systemd starts at boot. */
+  readonly enabled: readonly EnabledUnit[]
   /** The machine cannot do a part of its work, or a service loses its automatic failover. */
   readonly isDoubtful: boolean
   /** Set if the node gets a watchdog. */
@@ -38,7 +41,7 @@ export async function fitnessFor(plan: JoinPlan, name: string): Promise<Fitness 
   const findings = [{ node, checklist, answer: ok(found) }]
   const down = plan.down.filter((each) => each !== name)
   const { losses, changes } = outlookOf(active, next, findings, down)
-  const hasProblem = found.some(({ level }) => level === "problem")
+  const hasProblem = found.some(({ level, enabledUnit }) => level === "problem" && enabledUnit === undefined)
   const parts = [
     ...checklist.services,
     ...checklist.fences.map((device) => `fence device ${device}`),
@@ -49,6 +52,7 @@ export async function fitnessFor(plan: JoinPlan, name: string): Promise<Fitness 
   const isNew = !active.nodes.some(({ id }) => id === node.id)
   return {
     losses,
+    enabled: enabledUnits(findings),
     lines: [...passed, ...findingLines(findings), ...changes],
     isDoubtful: hasProblem || losses.length > 0,
     risk: isNew && guarded !== undefined ? watchdogRisk(next, guarded) : undefined,
@@ -60,9 +64,16 @@ function fencesUsedBy({ fences = [] }: ClusterConfig, { id }: NodeConfig): reado
   return fences.filter(({ nodes }) => nodes.some(({ node }) => node !== id)).map(({ name }) => name)
 }
 
-/** Rejects if the operator does not agree. A script only gets warnings, because it may install more later. */
-export async function agreeTo({ lines, isDoubtful, risk }: Fitness, yes: boolean): Promise<void> {
+/**
+ * Rejects if the operator does not agree. A script only gets warnings, because it may install more later.
+ * Returns the units to disable.
+ */
+export async function agreeTo(
+  { lines, isDoubtful, risk, enabled }: Fitness,
+  yes: boolean,
+): Promise<readonly EnabledUnit[]> {
   for (const line of lines) print(line)
   if (isDoubtful && !yes && hasTerminal()) await confirmed("this machine would join despite the warnings")
   if (risk !== undefined) await accept(risk, yes)
+  return (yes || hasTerminal()) && (await mayDisable(enabled, yes)) ? enabled : []
 }

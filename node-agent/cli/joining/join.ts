@@ -25,6 +25,7 @@ import { command } from "../command-line/parse.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
 import { findSelf, nodeOfHost, readConfiguration } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
+import { disableHere } from "../operator/enabled-units.ts"
 import { defaultPaths } from "../paths.ts"
 import { authorityFile, storeAuthority, trustAuthority, trustCertificates } from "../witness/authority.ts"
 import { nodeFile, saveWitness } from "../witness/saved.ts"
@@ -118,7 +119,7 @@ starts the agent.`,
       () => checkAll(caller, welcome, { name, isRepeated }, values),
       (checked) => checked.fitness?.losses ?? [],
     )
-    if (fitness !== undefined) await agreeTo(fitness, values.yes)
+    const enabled = fitness === undefined ? [] : await agreeTo(fitness, values.yes)
     const { site } = node
     const publicKey = prepareNodeKey(values.key)
     const admission = valueFrom(
@@ -155,6 +156,7 @@ starts the agent.`,
     const naming = isNamedLikeHost
       ? ""
       : `write QUORUMBEAT_OPTIONS="--node ${name}" to /etc/default/quorumbeat, then `
+    await disableHere(enabled)
     print("")
     if (!(await startAgent(config, name, values)))
       print(

@@ -9,9 +9,11 @@ import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { applyText, noteConfiguration } from "../config/apply.ts"
+import { copiesOf } from "../config/preview/copies.ts"
 import { findingLines, type NodeFindings, preflight, unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
+import { TomlEditor } from "../config/text/toml-editor.ts"
 import { refuseDuplicates, refuseUsedAddresses } from "../config/used-addresses.ts"
 import { onTerminal } from "../interruption.ts"
 import { defaultPaths } from "../paths.ts"
@@ -42,7 +44,11 @@ const options = {
       "remote database. Asked on a terminal",
   },
   postgresql: { value: "DIR", about: "data directory of PostgreSQL, which gets a replica on each node" },
-  force: { about: "add the service although a node cannot run it, or another machine has its address" },
+  create: { about: "with --postgresql: create an empty database if no node has one in DIR" },
+  force: {
+    about:
+      "add the service although a node cannot run it, another machine has its address, or its unit is a database",
+  },
   ...confirmation,
   ...agentOption,
 } as const satisfies Options
@@ -86,8 +92,7 @@ async function add(name: string, asked: Asked): Promise<number> {
   refuseUnfinished(active)
   const existing = active.services.find((each) => each.name === name)
   const rest = existing === undefined ? current : withoutService(current, name, active.version)
-  const planOf = (parts: NewService): Plan =>
-    readPlan(withService(rest, parts, active.version + 1), name, active)
+  const planOf = (parts: NewService): Plan => readPlan(withService(rest, parts, active.version + 1), name)
   const check = async (plan: Plan): Promise<readonly NodeFindings[]> => {
     const found = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
     if (existing !== undefined || asked.force || unableNodes(found, [name]).length === 0) return found
@@ -100,6 +105,8 @@ async function add(name: string, asked: Asked): Promise<number> {
   refuseUsedParts(active, plan.service)
   if (existing === undefined && !asked.force)
     await refuseDuplicates(name, active, plan.next, runtimeDirectory)
+  if (existing === undefined && !asked.force && asked["shared-data"] === "no")
+    refuseDatabases(name, asked.unit)
   if (asked.unit.length > 0) {
     // A mistyped unit is found before the question.
     const timed = withStopTimeouts(parts, existing ? stopTimeoutsOf(existing) : slowStops(await check(plan)))
@@ -110,10 +117,12 @@ async function add(name: string, asked: Asked): Promise<number> {
       `service ${name} already exists with other settings: change it with quorumbeat config apply FILE, or remove it first`,
     )
   const findings = await check(plan)
+  const isNewDatabase = existing === undefined && asked.postgresql !== undefined
+  const creation = isNewDatabase ? await creationRisk(plan, findings, asked) : undefined
   const enabled = enabledUnits(findings)
   let disables = false
   const confirm = async (): Promise<void> => {
-    const risk = existing === undefined ? riskOf(plan) : undefined
+    const risk = existing === undefined ? (creation ?? riskOf(plan)) : undefined
     if (risk !== undefined) await accept(risk, asked.yes)
     disables = await mayDisable(enabled, asked.yes)
   }
@@ -147,9 +156,9 @@ interface Plan {
   readonly service: ServiceConfig
 }
 
-function readPlan(text: string, name: string, active: ClusterConfig): Plan {
+function readPlan(text: string, name: string): Plan {
   const read = readEditedText(text)
-  if (read.kind === "error") throw usageFailure(withOptionNames(read.error, name, active))
+  if (read.kind === "error") throw usageFailure(withOptionNames(read.error, name, text))
   const service = read.value.services.find((each) => each.name === name)
   if (service === undefined) throw usageFailure(`${name} cannot be the name of a service`)
   return { text, next: read.value, service }
@@ -162,14 +171,14 @@ const optionOfKey: Readonly<Record<string, string>> = {
   data: "--postgresql",
 }
 
-/** The operator has typed options, and has not seen the file. The new service is its last one. */
-function withOptionNames(errors: string, name: string, active: ClusterConfig): string {
-  const others = active.services.filter((each) => each.name !== name)
+/** The operator has typed options, and has not seen the file. */
+function withOptionNames(errors: string, name: string, text: string): string {
+  const file = new TomlEditor(text)
   return errors.replaceAll(
     /service\[(\d+)\]\.resource\[\d+\]\.(\w+)/g,
     (path, index: string, key: string) => {
-      const other = others[Number(index)]
-      return other === undefined ? (optionOfKey[key] ?? path) : `service ${other.name}`
+      const owner = file.get(["service", Number(index), "name"])
+      return owner === name ? (optionOfKey[key] ?? path) : `service ${owner}`
     },
   )
 }
@@ -182,6 +191,7 @@ function partsOf(
 ): NewService {
   if (unit.length === 0 && asked["shared-data"] !== undefined)
     throw usageFailure("--shared-data needs --unit")
+  if (postgresql === undefined && asked.create) throw usageFailure("--create needs --postgresql")
   if (ip.length === 0 && device !== undefined) throw usageFailure("--device needs --ip")
   if (ip.length === 0 && postgresql !== undefined)
     throw usageFailure("--postgresql needs --ip, the address at which clients reach the primary")
@@ -190,7 +200,10 @@ function partsOf(
     name: unit.length === 1 ? "unit" : `unit-${index + 1}`,
     unit: unitTypes.test(each) ? each : `${each}.service`,
   }))
-  const database = postgresql === undefined ? [] : [{ kind: "postgresql", name: "data", data: postgresql }]
+  const database =
+    postgresql === undefined
+      ? []
+      : [{ kind: "postgresql", name: "data", data: postgresql.replace(/(?<=.)\/+$/, "") }]
   return {
     name,
     keys: postgresql === undefined ? {} : { replicas: true },
@@ -257,13 +270,51 @@ async function writesSharedData(asked: Asked, existing: ServiceConfig | undefine
   })
 }
 
+const databaseUnit =
+  /^(postgres(ql)?|patroni|mysqld?|mariadb|mongod(b)?|(redis|valkey)(-server)?|mssql-server)(-?[\d.]+|@.*)?(\.service)?$/
+
+/** Each node would have a database of its own, and a failover would switch clients between them. */
+function refuseDatabases(name: string, units: readonly string[]): void {
+  const unit = units.find((each) => databaseUnit.test(each))
+  if (unit === undefined) return
+  throw new CommandFailure(
+    exitStatus.failed,
+    `${name} was not added, because ${unit} is a database, and nothing would replicate it: after a failover, clients would see other data.\n` +
+      `For PostgreSQL, use quorumbeat service add ${name} --ip ADDRESS --postgresql DIR. For other databases, see docs/services.md.\n` +
+      "If it replicates by itself, or its data does not matter, add --force.",
+  )
+}
+
+/** Undefined if a node has data. A mistyped directory has none, so a script must ask for a new database. */
+async function creationRisk(
+  plan: Plan,
+  findings: readonly NodeFindings[],
+  asked: Asked,
+): Promise<Risk | undefined> {
+  const { name } = plan.service
+  const copies = await copiesOf(name, plan, asked["runtime-dir"])
+  if (copies.some(({ copy }) => copy !== undefined && copy.role !== "none")) return undefined
+  const unchecked = copies.filter(({ copy }) => copy === undefined).map(({ node }) => node)
+  const doubt = unchecked.length === 0 ? "" : ` (${unchecked.join(", ")} could not be checked)`
+  const fact = `no node has a database in ${asked.postgresql}${doubt}`
+  if (asked.create || (!asked.yes && hasTerminal()))
+    return [`note: ${fact}`, "the cluster creates a new, EMPTY database unless a node has one"]
+  const advice = "Correct the directory, or add --create for a new, empty database."
+  const lines = [`${name} was not added, because ${fact}`, ...findingLines(findings), advice]
+  throw new CommandFailure(exitStatus.failed, lines.join("\n"))
+}
+
 /** The gate fences addresses only, so a program without one needs more, whatever it writes. */
 async function fenced(
   planned: (keys: NewService["keys"]) => Plan,
   asked: Asked,
   existing: ServiceConfig | undefined,
 ): Promise<Plan> {
-  if (asked.ip.length > 0 && !(await writesSharedData(asked, existing))) return planned({ proof: "gate" })
+  if (asked.ip.length > 0 && !(await writesSharedData(asked, existing))) {
+    const plan = planned({ proof: "gate" })
+    if (existing === undefined && !asked.force) refuseDatabases(plan.service.name, asked.unit)
+    return plan
+  }
   const byDevice = planned({ proof: "operator" })
   return gradeOf(byDevice.next, byDevice.service).word === "fence-device"
     ? byDevice
@@ -295,7 +346,7 @@ function riskOf({ next, service }: Plan): Risk | undefined {
   if (service.proof.kind === "watchdog") return watchdogRisk(next, service)
   if (service.replicas !== true) return undefined
   return [
-    "The cluster takes over the server that has data, and copies it to the other nodes. If no node has data, it creates a database.",
+    "The cluster takes over the server that has data, and copies it to the other nodes.",
     "PostgreSQL may be restarted",
   ]
 }

@@ -1,4 +1,4 @@
-/** Disables the units of a new service at boot, because only the cluster may start them. */
+/** Disables the units of a new service or a new node at boot, because only the cluster may start them. */
 import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../protocol/result.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
@@ -11,7 +11,7 @@ import { onTerminal } from "../interruption.ts"
 import { askNode } from "../questions.ts"
 import { hasTerminal } from "./action.ts"
 
-interface EnabledUnit {
+export interface EnabledUnit {
   readonly node: string
   readonly unit: string
 }
@@ -68,6 +68,18 @@ export async function disableAtBoot(
     )
   noteChange()
   print(`disabled at boot: ${listed(enabled)}`)
+}
+
+/** For a machine that has joined, so a failure is only a warning. */
+export async function disableHere(enabled: readonly EnabledUnit[]): Promise<void> {
+  for (const each of enabled)
+    await waitingFor(`systemd to disable ${each.unit}`, () => disableUnit(each.unit)).then(
+      () => print(`disabled at boot: ${listed([each])}`),
+      (cause) =>
+        print(
+          `warning: ${each.unit} is still enabled (${reasonOf(cause)}): run systemctl disable ${each.unit}`,
+        ),
+    )
 }
 
 /** Returns the reason of a failure. */

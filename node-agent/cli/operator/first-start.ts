@@ -37,6 +37,11 @@ export async function awaitStart(name: string, runtimeDirectory: string): Promis
       await sleep(200)
       continue
     }
+    const failed = (service?.failures ?? []).map(({ node }) => node).filter((node) => node !== service?.owner)
+    if (failed.length > 0)
+      print(
+        `warning: ${name} failed on ${failed.join(", ")}, so the next failure may NOT be survived; see quorumbeat explain ${name}`,
+      )
     return exitStatus.done
   }
 }

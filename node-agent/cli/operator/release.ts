@@ -9,49 +9,88 @@ import { type NodeId, serviceName } from "../../../protocol/units.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { askCore, commandAgent, fetchConfiguration, fetchStatus, Refusal } from "../agent-client.ts"
 import { CommandFailure, print } from "../command.ts"
+import type { NodeCopy } from "../config/preview/copies.ts"
 import { failure, type Instances, type Service } from "./instances.ts"
 
 /** Times in ms. */
 const stopTimeout = 300_000
 const orderTimeout = 30_000
+const settleTimeout = 10_000
 const poll = 200
 
 const byHand = 'To use the data on one node, follow "Leave the cluster" in the manual.'
+
+/** The last primary, after it was made writable. */
+interface Released {
+  readonly primary: string
+  readonly advice: string
+  /** It has shown that it has all writes of these nodes. Undefined if it has not. */
+  readonly covers: readonly string[] | undefined
+}
 
 /** Runs `remove`, and prints the state in which each node is left. Each step may be repeated. */
 export async function removeWithReplicas(
   instances: Instances,
   remove: () => Promise<number>,
+  look: () => Promise<readonly NodeCopy[]>,
 ): Promise<number> {
   const { name } = instances
   const service = await instances.service()
-  const nodes = (service.replicas ?? []).map(({ node }) => node)
   const last = service.last_primary
   const answer = last === undefined ? undefined : await instances.ask(last)
-  if (answer?.kind !== "ok" || !answer.value.has_operations) {
+  const isEmpty = (await look()).some(({ node, copy }) => node === last && copy?.role === "none")
+  if (answer?.kind !== "ok" || !answer.value.has_operations || isEmpty) {
     const status = await remove()
-    const state =
-      last === undefined
-        ? "none has been the primary, and their data is kept"
-        : "stopped, and left as replicas with their data"
-    print(`${nodes.join(", ")}: ${state}`)
-    if (answer?.kind === "error")
-      print(`warning: the last primary was not made writable: ${answer.error}. ${byHand}`)
+    for (const line of stateLines(await settled(look), undefined)) print(line)
+    if (answer?.kind === "error" || isEmpty) {
+      const reason = answer?.kind === "error" ? answer.error : `${last} has no data`
+      print(`warning: the last primary was not made writable: ${reason}. ${byHand}`)
+    }
     return status
   }
   await refuseEarly(instances, service)
   try {
-    const { primary, advice } = await release(instances)
+    const released = await release(instances, service)
     const status = await remove()
-    print(`${primary}: stopped, and now an ordinary writable server with all writes. ${advice}`)
-    for (const node of nodes.filter((each) => each !== primary))
-      print(`${node}: stopped, and still a read-only standby. Delete its data when you no longer need it.`)
+    for (const line of stateLines(await settled(look), released)) print(line)
     return status
   } catch (cause) {
     if (!(cause instanceof CommandFailure)) throw cause
     const next = `${name} may be stopped now. Repeat the command, or keep the service: quorumbeat service start ${name}`
     throw new CommandFailure(cause.status, `${cause.message}\n${next}`)
   }
+}
+
+/** The agents stop their replicas a moment after the removal. */
+async function settled(look: () => Promise<readonly NodeCopy[]>): Promise<readonly NodeCopy[]> {
+  const deadline = performance.now() + settleTimeout
+  for (; ; await sleep(poll)) {
+    const copies = await look()
+    const isStopping = copies.some(({ copy }) => copy?.role === "standby" && copy.isRunning)
+    if (!isStopping || performance.now() > deadline) return copies
+  }
+}
+
+/** One line for each node. Only a stopped standby whose writes the last primary has is called dispensable. */
+export function stateLines(copies: readonly NodeCopy[], released: Released | undefined): readonly string[] {
+  const own = copies.find(({ node }) => node === released?.primary)?.copy
+  const kept = own?.role === "writable" ? own.id : undefined
+  const stateOf = ({ node, copy }: NodeCopy): string => {
+    if (node === released?.primary) {
+      const writes = released.covers === undefined ? ", but it may lack writes" : " with all writes"
+      return `stopped, and now an ordinary writable server${writes}. ${released.advice}`
+    }
+    if (copy === undefined) return "its data is kept, and was not checked"
+    if (copy.role === "none") return "has no usable data"
+    const state = copy.isRunning ? "running" : "stopped"
+    const role = copy.role === "standby" ? "still a read-only standby" : "a writable server"
+    if (kept !== undefined && copy.id !== kept)
+      return `${state}, and ${role} with a DIFFERENT database than ${released?.primary}. Keep its data.`
+    const isSpare =
+      copy.role === "standby" && !copy.isRunning && copy.id === kept && released?.covers?.includes(node)
+    return `${state}, and ${role}. ${isSpare ? "Delete its data when you no longer need it." : "Its data is kept."}`
+  }
+  return copies.map((each) => `${each.node}: ${stateOf(each)}`)
 }
 
 /** The database is not stopped for a removal that cannot succeed. */
@@ -64,7 +103,7 @@ async function refuseEarly({ name, runtimeDirectory }: Instances, service: Servi
     throw failure(`the witness does not answer, so ${name} cannot be removed now: see quorumbeat status`)
 }
 
-async function release(instances: Instances): Promise<{ readonly primary: string; readonly advice: string }> {
+async function release(instances: Instances, before: Service): Promise<Released> {
   const { runtimeDirectory } = instances
   const service = serviceName(instances.name)
   print(`stopping ${service}`)
@@ -77,24 +116,43 @@ async function release(instances: Instances): Promise<{ readonly primary: string
   if (primary === undefined) throw failure(`${service} has not stopped: see quorumbeat status`)
   const isAlone = ({ replicas = [] }: Service): boolean =>
     replicas.every(({ node, in_sync }) => in_sync === (node === primary.name))
-  if (stopped === undefined || !isAlone(stopped))
-    await waitingFor(`${primary.name} to show that it has all writes`, () => reduceSet(instances, primary.id))
+  const inSync = (stopped?.replicas ?? []).filter((each) => each.in_sync).map(({ node }) => node)
+  const report = await instances.ask(primary.name)
+  // A released instance reports no position.
+  const job = report.kind === "ok" ? report.value.job : undefined
+  const isRepeated =
+    isStopped(before) && job?.kind === "release" && job.state !== "failed" && inSync.length === 1
+  const isComplete =
+    isRepeated ||
+    (await waitingFor(`${primary.name} to show that it has all writes`, () =>
+      reduceSet(instances, primary.id, inSync.length === 1),
+    ))
   // The primary's agent decides by its own status, which is at most a second old.
   if (
     (await instances.until("the replicas to leave the in-sync set", isAlone, orderTimeout, 1_500)) ===
     undefined
   )
     throw failure(`the replicas of ${service} have not left the in-sync set: see quorumbeat status`)
-  return { primary: primary.name, advice: (await instances.run(primary.name, "release")) ?? "" }
+  const advice = (await instances.run(primary.name, "release")) ?? ""
+  return { primary: primary.name, advice, covers: isComplete ? inSync : undefined }
 }
 
-/** The last primary starts again as a replica, and must show that it still has all writes. */
-async function reduceSet({ name, runtimeDirectory }: Instances, node: NodeId): Promise<void> {
+/**
+ * The last primary starts again as a replica, and must show that it still has all writes. If it is alone in
+ * the set, no other node can take its place, and the result says whether it has shown that.
+ */
+async function reduceSet(
+  { name, runtimeDirectory }: Instances,
+  node: NodeId,
+  isAlone: boolean,
+): Promise<boolean> {
   const command = { kind: "service-accept-loss", service: serviceName(name), node, ifComplete: true } as const
   const deadline = performance.now() + orderTimeout
   for (; ; await sleep(poll)) {
     const result = await askCore(runtimeDirectory, command)
-    if (result.kind !== "refused") return
-    if (result.reason !== "busy" || performance.now() > deadline) throw new Refusal(result)
+    if (result.kind !== "refused") return true
+    if (result.reason === "busy" && performance.now() < deadline) continue
+    if (isAlone && (result.reason === "busy" || result.reason === "unable")) return false
+    throw new Refusal(result)
   }
 }

@@ -76,8 +76,8 @@ async function remove(name: string, asked: Asked): Promise<number> {
   const members = active.nodes.filter((each) => isMember(status, each)).map(({ id }) => id)
   const { before, after, next } = removalPlan(file, node, findSelf(active, status.node.name), members)
   const isRunning = members.includes(node.id)
-  if (isRunning) refuseStranding(active, node, status)
   refuseLastCopy(node, status)
+  if (isRunning) refuseStranding(active, node, status)
   const { losses, changes } = outlookOf(active, next, [], downNodes(status))
   for (const line of [...losses, ...changeLines(active, next, configChange(active, next, kinds)), ...changes])
     print(line)
@@ -129,11 +129,11 @@ function refuseNow(config: ClusterConfig, node: NodeConfig, status: NodeStatus):
 }
 
 /** Standby would stop such a service, or leave it where it is. */
-function refuseStranding(config: ClusterConfig, node: NodeConfig, status: NodeStatus): void {
+export function refuseStranding(config: ClusterConfig, node: NodeConfig, status: NodeStatus): void {
   const online = [status.node, ...status.peers].filter(
     (each) => each.id !== node.id && !each.standby && isMember(status, each),
   )
-  for (const { name, mode, maintenance, owner, unable } of status.services) {
+  for (const { name, mode, maintenance, owner, unable, replicas } of status.services) {
     if (owner !== node.name) continue
     if (maintenance) throw failure(`${name} runs on ${node.name} and is in maintenance: end that first`)
     if (mode === "manual")
@@ -141,7 +141,16 @@ function refuseStranding(config: ClusterConfig, node: NodeConfig, status: NodeSt
         `${name} runs on ${node.name} in manual mode: first run quorumbeat service move ${name} NODE`,
       )
     const allowed: readonly number[] = config.services.find((each) => each.name === name)?.nodes ?? []
-    if (!online.some((each) => allowed.includes(each.id) && !unable.some((u) => u.node === each.name)))
+    const able = online.filter(
+      (each) => allowed.includes(each.id) && !unable.some((u) => u.node === each.name),
+    )
+    const isInSync = (other: { readonly name: string }) =>
+      replicas?.some((each) => each.node === other.name && each.in_sync) ?? true
+    if (able.length > 0 && !able.some(isInSync))
+      throw failure(
+        `${name} runs on ${node.name}, and no node that could take it is in sync: repeat the command when quorumbeat status shows one`,
+      )
+    if (able.length === 0)
       throw failure(
         `${name} runs on ${node.name}, and no other node of the site can take it: see quorumbeat explain ${name}, or stop it`,
       )
@@ -186,8 +195,9 @@ async function retire(node: NodeConfig, runtimeDirectory: string): Promise<boole
   const [stuck] = waiting(moved)
   if (stuck !== undefined) {
     await commandAgent(runtimeDirectory, { kind: "node-online", node: node.id })
+    const outage = stuck.state === "running" ? "" : " and is not running now"
     throw failure(
-      `${stuck.name} did not move (${stuck.reason ?? stuck.state}), so ${node.name} stays in the cluster and is online again: see quorumbeat explain ${stuck.name}`,
+      `${stuck.name} did not move${outage} (${stuck.reason ?? stuck.state}), so ${node.name} stays in the cluster and is online again: see quorumbeat explain ${stuck.name}`,
     )
   }
   for (const { name, owner } of moved.services) if (moving.includes(name)) print(`${name} runs on ${owner}`)

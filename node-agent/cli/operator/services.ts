@@ -6,6 +6,7 @@ import { readConfigText, readEditedText, sha256Hex } from "../../host/files/toml
 import { fetchConfiguration, fetchConfigurationText } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { applyText, type Consent } from "../config/apply.ts"
+import { copiesOf } from "../config/preview/copies.ts"
 import { unableNodes } from "../config/preview/preflight.ts"
 import { withoutService } from "../config/text/cluster-text.ts"
 import { type NewService, withService } from "../config/text/service-text.ts"
@@ -99,15 +100,21 @@ export async function removeService(
   if (!hasService(active, name)) throw usageFailure(`there is no service ${name}`)
   refuseReferenced(active, name)
   const remove = () => applyFile(withoutService(text, name, active.version + 1), runtimeDirectory)
+  const look = () => copiesOf(name, { next: active, text }, runtimeDirectory)
   const hasReplicas = active.services.some((each) => each.name === name && each.replicas === true)
   const status = await (hasReplicas
-    ? removeWithReplicas(new Instances(name, runtimeDirectory), remove)
+    ? removeWithReplicas(new Instances(name, runtimeDirectory), remove, look)
     : remove())
   const { resources = [] } = active.services.find((each) => each.name === name) ?? {}
   const units = resources.flatMap((resource) => ("unit" in resource ? [resource.unit] : [])).join(" ")
   if (status === exitStatus.done && units !== "")
     print(
       `units that were disabled at boot stay disabled. To run them without the cluster, on one node: systemctl enable --now ${units}`,
+    )
+  const guarded = active.services.filter(({ proof }) => proof.kind === "watchdog").map((each) => each.name)
+  if (status === exitStatus.done && guarded.join() === name)
+    print(
+      "the nodes keep their `watchdog` key, which no service needs now. To remove it: quorumbeat config apply FILE",
     )
   return status
 }

@@ -6,7 +6,7 @@ import type { CloneConfig, ClusterConfig } from "../../../protocol/configuration
 import { addressesOf } from "../../../protocol/configuration/node-addresses.ts"
 import { appliesTo } from "../../../protocol/configuration/scope.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
-import type { MachineCheck } from "../resource.ts"
+import type { DataCopy, MachineCheck } from "../resource.ts"
 import { needsOf } from "./adoption/listening.ts"
 import { type Survey, survey } from "./adoption/survey.ts"
 import { layoutWarnings } from "./data/layout.ts"
@@ -28,10 +28,19 @@ export async function checkPostgresql(
   const found = await survey(instance).finally(() => instance.close())
   const obstacles = found.obstacles.filter((text) => !installed.problems.includes(text))
   const warnings = [...installed.warnings, ...found.warnings]
+  const copy = copyIn(instance)
   // The agent keeps running a server that it has adopted.
-  if (instance.isManaged) return { problems: installed.problems, warnings: [...obstacles, ...warnings] }
+  if (instance.isManaged)
+    return { problems: installed.problems, warnings: [...obstacles, ...warnings], ...copy }
   const changes = instance.hasData ? describeChanges(found, instance.isRunning) : []
-  return { problems: [...installed.problems, ...obstacles], warnings, changes, ...dataOf(config) }
+  return { problems: [...installed.problems, ...obstacles], warnings, changes, ...dataOf(config), ...copy }
+}
+
+function copyIn({ data, hasData, isRunning }: Instance): { readonly copy?: DataCopy } {
+  if (!hasData) return { copy: { role: "none" } }
+  if (!existsSync(join(data, "global/pg_control"))) return {}
+  const role = existsSync(join(data, "standby.signal")) ? "standby" : "writable"
+  return { copy: { role, id: readControlFile(data).system, isRunning } }
 }
 
 /** Debian's package creates a database on each machine, so two fresh installations always conflict. */

@@ -101,6 +101,11 @@ describe("nothing changes", () => {
     ])
   })
 
+  it("for a database as a unit without shared data", async () => {
+    const command = `${add} pg --ip 10.0.0.53/24 --unit postgresql --shared-data no --yes`
+    expect(await refused(command, 1)).toMatch(/postgresql is a database.*--postgresql DIR/s)
+  })
+
   it.each(["[y/n] ", "[Y/n] "])("after Ctrl-C at the question that ends with %s", async (question) => {
     const before = await configuration()
     const terminal = a1.atTerminal(web)
@@ -167,6 +172,33 @@ it("an address that another machine has is refused, and with --force the service
   await a1.must("quorumbeat service remove taken --yes")
 })
 
+it("an address in use is refused with the name of its service, whatever the order in the file", async () => {
+  expect(await refused(`${add} other --ip 10.0.0.51/24`, 2)).toContain("already used by service job")
+  expect(await refused(`${add} other --ip 10.0.0.50/24`, 2)).toContain("already used by service web")
+})
+
+it("`config apply --ensure` refuses another machine's address, and the JSON has the warning", async () => {
+  await a1.must("sed s/10.0.0.50/10.0.0.9/ /etc/quorumbeat/cluster.toml >taken.toml")
+  const apply = "quorumbeat config apply taken.toml --ensure"
+  expect(await refused(`${apply} --yes`, 1)).toContain("nothing was changed, because another machine has")
+  expect(JSON.parse(await refused(`${apply} --force --json 2>/dev/null`, 0)).warnings).toContainEqual(
+    expect.stringContaining("another machine has 10.0.0.9"),
+  )
+})
+
+it("a start that failed on the first node is named", async () => {
+  a1.write(
+    "/etc/systemd/system/half.service",
+    "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/false\n",
+  )
+  a2.write("/etc/systemd/system/half.service", sleeper)
+  await a1.must("quorumbeat service move web a2 && quorumbeat service move job a2")
+  expect(await a1.must(`${add} half --ip 10.0.0.54/24 --unit half --shared-data no --yes`)).toContain(
+    "warning: half failed on a1, so the next failure may NOT be survived",
+  )
+  await a1.must("quorumbeat service remove half --yes")
+})
+
 it("a node that is down is named, and repeating the command later disables its unit", async () => {
   await installEnabled("late")
   await a2.cutPower()
@@ -193,10 +225,27 @@ describe("PostgreSQL on two fresh installations", () => {
     ])
   })
 
-  it("is added after that, and keeps its rows through a power cut", { timeout: 300_000 }, async () => {
+  it("creates a database in a mistyped directory only with --create", { timeout: 300_000 }, async () => {
+    const mistyped = `${command.replace("main", "mian")} --yes`
+    const remove = "quorumbeat service remove accounts --yes"
     await a1.must(psql("CREATE TABLE kept AS SELECT 42"))
-    for (const node of [a1, a2]) await node.must("echo manual >/etc/postgresql/15/main/start.conf")
-    await a2.must("pg_ctlcluster 15 main stop; mv /var/lib/postgresql/15/main /var/lib/postgresql/15/old")
+    for (const node of [a1, a2])
+      await node.must("echo manual >/etc/postgresql/15/main/start.conf; pg_ctlcluster 15 main stop")
+    await a2.must("mv /var/lib/postgresql/15/main /var/lib/postgresql/15/old")
+    expect(await refused(mistyped, 1)).toMatch(/no node has a database in \S+mian.*--create/s)
+    await a1.must(`${mistyped} --create`)
+    await a1.until("quorumbeat status")
+    await a1.must("quorumbeat service move accounts a2")
+    await a1.until("quorumbeat status")
+    const removed = await a1.must(remove)
+    expect(removed).toContain("a2: stopped, and now an ordinary writable server with all writes")
+    expect(removed).toContain("a1: stopped, and still a read-only standby. Delete its data")
+    await a1.must("pg_ctlcluster 15 main start")
+  })
+
+  it("[RS35] adopts the real data under the same name after that, and keeps its rows through a power cut", {
+    timeout: 300_000,
+  }, async () => {
     expect(await refused(command, 2)).toContain("PostgreSQL may be restarted")
     const added = await a1.must(`${command} --yes`)
     expect(added).toContain("accounts runs on a1")

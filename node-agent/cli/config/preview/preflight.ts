@@ -25,6 +25,8 @@ export interface Proposal {
   readonly text: string
   /** Services to check although they do not change. */
   readonly also?: readonly string[]
+  /** See `Checklist`. */
+  readonly copies?: true
 }
 
 /** Leaves out nodes for which nothing changes, and new ones, which have no agent yet. */
@@ -103,7 +105,7 @@ export function filterFindings(
   }))
 }
 
-function checklistOf({ active, next, also = [] }: Proposal, { id, watchdog }: NodeConfig): Checklist {
+function checklistOf({ active, next, also = [], copies }: Proposal, { id, watchdog }: NodeConfig): Checklist {
   const before = workOf(active, id)
   const changed = [...workOf(next, id)].filter(
     ([name, work]) => also.includes(name) || !isSameData(work, before.get(name) ?? {}),
@@ -116,6 +118,7 @@ function checklistOf({ active, next, also = [] }: Proposal, { id, watchdog }: No
     services: changed.map(([name]) => name),
     fences: fences.map(({ name }) => name),
     watchdog: watchdog !== undefined && watchdog.device !== device,
+    ...(copies && { copies }),
   }
 }
 

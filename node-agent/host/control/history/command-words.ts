@@ -21,6 +21,7 @@ export function commandWords(command: OperatorCommand, { nodes }: ClusterConfig)
     case "service-move":
       return `${command.kind} ${command.service} ${nameOf(command.to)}`
     case "service-accept-loss":
+      if (command.ifComplete === true) return `service-remove ${command.service}`
       return `${command.kind} ${command.service} ${nameOf(command.node)}`
     case "key-leave-out":
     case "fence-confirm":

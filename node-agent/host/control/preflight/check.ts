@@ -4,7 +4,7 @@ import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
-import type { MachineCheck } from "../../../resources/resource.ts"
+import type { DataCopy, MachineCheck } from "../../../resources/resource.ts"
 import { isUnstoppable, watchdogProblem } from "../../kernel/watchdog-device.ts"
 import { fenceProblemsHere } from "../fence/installed.ts"
 
@@ -15,6 +15,8 @@ export interface Checklist {
   readonly fences: readonly string[]
   /** The node's watchdog is new, so the agent does not have it open. */
   readonly watchdog: boolean
+  /** Also report what the data directories hold. */
+  readonly copies?: boolean | undefined
 }
 
 export interface MachineFinding {
@@ -33,6 +35,8 @@ export interface MachineFinding {
   readonly isFencing?: true | undefined
   /** Identifies the node's data. The finding applies only if another node has other data for the subject. */
   readonly dataId?: string | undefined
+  /** The finding is what the data directory holds. It has no text. */
+  readonly copy?: DataCopy | undefined
 }
 
 export async function checkMachine(
@@ -44,7 +48,7 @@ export async function checkMachine(
   const wanted = [...services, ...clones].filter(({ name }) => checklist.services.includes(name))
   const fences = (config.fences ?? []).filter(({ name }) => checklist.fences.includes(name))
   const found = await Promise.all([
-    ...wanted.map((service) => checkService(config, service)),
+    ...wanted.map((service) => checkService(config, service, checklist.copies)),
     ...fences.map(async (device) =>
       (await fenceProblemsHere(device)).map(
         (text): MachineFinding => ({
@@ -71,11 +75,12 @@ export async function checkMachine(
 export async function checkService(
   config: ClusterConfig,
   service: CloneConfig,
+  withCopies = false,
 ): Promise<readonly MachineFinding[]> {
   const findings: MachineFinding[] = []
   for (const resource of withPointers(service)) {
     const subject = `service ${service.name}, resource ${resource.name}`
-    const { problems, warnings, changes, enabled, slowStop, data } = await anyDriverOf(resource)
+    const { problems, warnings, changes, enabled, slowStop, data, copy } = await anyDriverOf(resource)
       .checkMachine(resource, service, config)
       .catch((cause): MachineCheck => ({ problems: [`the check failed: ${reasonOf(cause)}`], warnings: [] }))
     // A service runs without its pointers.
@@ -92,6 +97,7 @@ export async function checkService(
       const more = isSlow ? { slowStop: { resource: resource.name, time: slowStop.time } } : {}
       findings.push({ level: "warning", subject, text, prevents: [], ...more })
     }
+    if (copy && withCopies) findings.push({ level: "note", subject, text: "", prevents: [], copy })
     if (data) findings.push({ level: "problem", subject, text: data.conflict, prevents, dataId: data.id })
   }
   return findings

@@ -29,7 +29,12 @@ export type PreflightAnswer = { readonly findings?: readonly MachineFinding[] } 
 const names = v.array(v.string())
 const requestSchema = v.object({
   file: v.string(),
-  checklist: v.object({ services: names, fences: names, watchdog: v.boolean() }),
+  checklist: v.object({
+    services: names,
+    fences: names,
+    watchdog: v.boolean(),
+    copies: v.optional(v.boolean()),
+  }),
 })
 
 /** To be asked in this order. */

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest"
 import { print, withHeadlines } from "../../../../node-agent/cli/command.ts"
 import { newClusterText, withNode } from "../../../../node-agent/cli/config/text/cluster-text.ts"
 import { withService } from "../../../../node-agent/cli/config/text/service-text.ts"
-import { fitnessFor } from "../../../../node-agent/cli/joining/fitness.ts"
+import { agreeTo, fitnessFor } from "../../../../node-agent/cli/joining/fitness.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { accepted, key } from "../../../support/config-builder.ts"
 
@@ -78,4 +78,11 @@ test("headlines come before the lines of the checks, which are also printed afte
   }
   await expect(withHeadlines(failing, () => ["never"])).rejects.toThrow("no")
   expect(write.mock.calls.join("")).toBe("lost\nok\nbefore\n")
+})
+
+test("units that start at boot are disabled with --yes, and a script without it only gets the warning", async () => {
+  const enabled = [{ node: "n3", unit: "nginx.service" }]
+  const fitness = { losses: [], lines: [], isDoubtful: false, risk: undefined, enabled }
+  expect(await agreeTo(fitness, true)).toEqual(enabled)
+  expect(await agreeTo(fitness, false)).toEqual([])
 })

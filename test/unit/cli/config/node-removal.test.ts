@@ -2,6 +2,8 @@
 import { describe, expect, test } from "vitest"
 import { findSelf } from "../../../../node-agent/cli/config/this-node.ts"
 import { removalPlan } from "../../../../node-agent/cli/operator/removal-plan.ts"
+import { refuseStranding } from "../../../../node-agent/cli/operator/remove-node.ts"
+import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { documentOf } from "../../../../node-agent/host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
@@ -89,4 +91,18 @@ describe("[LC23] with an unfinished change", () => {
     const file = unfinished(fileOf([1, 1, 1, 1]), fileOf([1, 1, 1], "", 2))
     expect(plan(file, "a4", [1, 2, 3]).after.map(votesIn)).toEqual(["111"])
   })
+})
+
+test("a primary's node is removed only if a node that could take over is in sync", () => {
+  const { active } = fileOf([1, 1, 1], web('["a1", "a2", "a3"]'))
+  const [node, ...peers] = active.nodes.map(({ id, name }) => ({ id, name, standby: name === "a2" }))
+  const removal = (...inSync: readonly string[]) => {
+    const replicas = active.nodes.map(({ name }) => ({ node: name, in_sync: inSync.includes(name) }))
+    const services = [{ name: "web", state: "running", owner: "a3", unable: [], replicas }]
+    const status = { node, peers, ring: { members: ["a1", "a2", "a3"] }, services }
+    return () => refuseStranding(active, findSelf(active, "a3"), status as unknown as NodeStatus)
+  }
+  expect(removal("a3")).toThrow("no node that could take it is in sync")
+  expect(removal("a3", "a2")).toThrow("no node that could take it is in sync")
+  expect(removal("a3", "a1")).not.toThrow()
 })
