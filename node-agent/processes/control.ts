@@ -4,13 +4,18 @@ import { complain, exitStatus } from "../cli/command.ts"
 import { overviewOf } from "../cli/dashboard/overview.ts"
 import { reportedOverview } from "../cli/dashboard/reported.ts"
 import { judge } from "../cli/status/verdict.ts"
+import { whereaboutsIn } from "../cli/status/whereabouts.ts"
 import { runControl } from "../host/control/control.ts"
 import { controlDescriptor } from "../host/control/start.ts"
 
 export async function control(): Promise<number> {
   if (!isSocket(controlDescriptor))
     return complain(exitStatus.usage, "this command is started by `quorumbeat agent`, not by hand")
-  runControl(controlDescriptor, judge, (...inputs) => reportedOverview(overviewOf(...inputs)))
+  runControl(controlDescriptor, {
+    judge,
+    depict: (...inputs) => reportedOverview(overviewOf(...inputs)),
+    whereabouts: whereaboutsIn,
+  })
   return new Promise(() => undefined)
 }
 

@@ -1,6 +1,6 @@
 /**
  * All kinds of events. Agents and the witness report only these, and alerts, `quorumbeat explain`, the
- * history, the timeline and the table in docs/alerts.md follow from them. Operators' rules match on kinds,
+ * history and the table in docs/alerts.md follow from them. Operators' rules match on kinds,
  * nouns and severities, so those never change.
  */
 import { millis } from "../units.ts"
@@ -17,11 +17,10 @@ export const catalogue = catalogueOf({
   // Nodes, sites and links.
   "node-down": opens("critical", "node", "is down", {
     advice: "Check the machine and its agent (`systemctl status quorumbeat`).",
-    lane: ["Node", "down", "bad"],
     // Long enough for a server to reboot.
     plannedMs: millis(600_000),
   }),
-  "node-up": ends(["node-down"], "node", "is up", { lane: ["Node", "up", "good"] }),
+  "node-up": ends(["node-down"], "node", "is up"),
   "node-flapping": happens("warning", "node", "is flapping: it keeps breaking the ring", {
     advice: "Check its cable, interface and switch port. `quorumbeat ping NODE` measures the loss.",
     manual: "operating.md#a-node-is-flapping",
@@ -33,12 +32,9 @@ export const catalogue = catalogueOf({
   "node-copy-gone": ends(["node-copied"], "node", "no longer has a duplicate"),
   "site-silent": opens("critical", "site", "is silent: none of its nodes reaches the witness", {
     advice: "Check the site's power and network.",
-    lane: ["Site", "silent", "bad"],
     despiteSilentSite: true,
   }),
-  "site-back": ends(["site-silent"], "site", "reaches the witness again", {
-    lane: ["Site", "heard", "good"],
-  }),
+  "site-back": ends(["site-silent"], "site", "reaches the witness again"),
   "site-unreachable": opens("warning", "site", "is unreachable", {
     advice: "Check the network between the sites.",
     forMs: millis(30_000),
@@ -59,22 +55,19 @@ export const catalogue = catalogueOf({
       "Look for a bad cable, a saturated link or an overloaded node. `quorumbeat ping` measures the link.",
     forMs: millis(10_000),
     explainedBy: ["node-down", "link-down"],
-    lane: ["Link", "unreliable", "between"],
   }),
   "link-down": opens("warning", "link", "is down", {
     advice: "Check the link's cable, interface and switch.",
     forMs: millis(5_000),
     explainedBy: ["node-down"],
-    lane: ["Link", "down", "bad"],
   }),
-  "link-up": ends(["link-suspect", "link-down"], "link", "is up again", { lane: ["Link", "up", "good"] }),
+  "link-up": ends(["link-suspect", "link-down"], "link", "is up again"),
 
   // Quorum and tickets.
   "voice-lost": opens("critical", "site", "has lost quorum and may not run services", {
     advice: "Bring the site's other nodes back, or restore its connection to the witness.",
-    lane: ["Quorum of", "lost", "bad"],
   }),
-  "voice-gained": ends(["voice-lost"], "site", "has quorum again", { lane: ["Quorum of", "held", "good"] }),
+  "voice-gained": ends(["voice-lost"], "site", "has quorum again"),
   "voice-granted": noted("lease", "was granted"),
   "voice-released": noted("lease", "was released"),
   // The subject is `TICKET/SITE`.
@@ -104,7 +97,7 @@ export const catalogue = catalogueOf({
   takeover: happens("info", "service", "moved to another node", {
     advice: "Run `quorumbeat explain SERVICE` to see the cause of the failover or switchover.",
     explainedBy: ["node-down"],
-    lane: ["Service", "running", "good"],
+    sentence: (service, fromTo) => `service ${service} moved ${fromTo}`,
   }),
   "service-assigned": noted("service", "was assigned to a node", {
     sentence: (service, node) => `service ${service} was assigned to ${node}`,
@@ -121,11 +114,9 @@ export const catalogue = catalogueOf({
     ],
     "service",
     "is running",
-    { lane: ["Service", "running", "good"] },
   ),
   "service-failed": opens("critical", "service", "has failed", {
     advice: "Read the service's log, fix the cause, then run `quorumbeat service cleanup SERVICE`.",
-    lane: ["Service", "failed", "bad"],
   }),
   "service-stop-failed": opens("critical", "service", "failed to stop", {
     advice: "Stop the service on that node manually, or power the node off.",
@@ -135,7 +126,6 @@ export const catalogue = catalogueOf({
     advice: seeStatus,
     // A service that moves between nodes is placed again within a moment.
     forMs: millis(5_000),
-    lane: ["Service", "down", "bad"],
   }),
   "service-unable": happens("warning", "service", "cannot run on one of its nodes", {
     advice: seeStatus,
@@ -149,7 +139,6 @@ export const catalogue = catalogueOf({
   }),
   "service-blocked": opens("critical", "service", "is blocked: it may still run on another node", {
     advice: "Make sure that the lost node is powered off, then run `quorumbeat fence confirm NODE --yes`.",
-    lane: ["Service", "blocked", "bad"],
   }),
   "service-unblocked": ends(["service-blocked"], "service", "is no longer blocked"),
   "pointer-wrong": opens("critical", "service", "is running, but a pointer does not lead clients to it", {

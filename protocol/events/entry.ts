@@ -24,11 +24,7 @@ export type Noun =
   | "credential"
   | "cluster"
 
-export type Tone = "good" | "bad" | "between"
-
 interface Display {
-  /** Sets the state of the lane `LABEL SUBJECT` in the witness's timeline. */
-  readonly lane?: readonly [label: string, state: string, tone: Tone]
   /** Replaces `NOUN SUBJECT TITLE (DETAIL)` in the history and the timeline. */
   readonly sentence?: (subject: string, detail: string) => string
   /**

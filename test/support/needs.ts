@@ -56,6 +56,7 @@ const withNamespaces = [
   "postgresql-backups",
   "copies",
   "disk-faults",
+  "timeline",
   "address-routes",
   "advice",
   "dns-name-server",

@@ -2,11 +2,10 @@
  * The cluster data that the pages show. An agent builds it from its status, and the Worker from the witness's
  * state. All times are wall-clock times in ms. What is left out is not known, and is never drawn as good.
  */
-import type { LaneChange } from "../../protocol/events/display.ts"
 import type { Answer, Condition, Loss } from "../../protocol/losses.ts"
 import type { Outcome, VerdictState } from "../../protocol/verdict.ts"
 
-export type { Tone } from "../../protocol/events/entry.ts"
+export type Tone = "good" | "bad" | "between"
 
 export interface Overview extends Topology {
   readonly cluster: string
@@ -212,13 +211,4 @@ export interface LinkRow {
   readonly jitterMs: number | undefined
   readonly lossPercent: number | undefined
   readonly reason: string | undefined
-}
-
-/** An entry of the timeline. */
-export interface TimelineEntry {
-  readonly at: number
-  readonly text: string
-  readonly severity: "info" | "warning" | "critical"
-  /** Set if the entry changes a lane. */
-  readonly lane?: LaneChange | undefined
 }

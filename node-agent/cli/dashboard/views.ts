@@ -1,8 +1,9 @@
 /** Builds the data of each page from the local agent's answers. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { WallTime } from "../../../protocol/units.ts"
+import { type WallTime, wallTime } from "../../../protocol/units.ts"
 import { conditionLooks } from "../../../worker/dashboard/diagram/looks.ts"
 import type { Page } from "../../../worker/dashboard/pages/index.ts"
+import { wantedBy } from "../../../worker/dashboard/timeline/data.ts"
 import type { View } from "../../../worker/dashboard/view.ts"
 import { whatIfOf } from "../../../worker/dashboard/what-if.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
@@ -38,7 +39,7 @@ export class Views {
       case "heartbeats":
         return this.live(name)
       case "timeline":
-        return this.#still(await this.#timeline(query.get("since") ?? "24h"))
+        return this.#still(await this.#timeline(query))
       case "changes":
         return this.#still(await this.#changes())
       case "what-if":
@@ -69,13 +70,11 @@ export class Views {
     return config
   }
 
-  async #timeline(since: string): Promise<Page> {
-    await this.#configuration()
-    const until = this.#now()
-    const from = readPastTime("since", since)
-    const { sources, gaps } = await gatherHistory(this.#runtimeDirectory, from, undefined)
-    const timeline = timelineOf(sources[0]?.name ?? "", sources)
-    return { kind: "timeline", data: { from, until, happenings: timeline, gaps } }
+  async #timeline(query: URLSearchParams): Promise<Page> {
+    const config = await this.#configuration()
+    const wanted = wantedBy(Object.fromEntries(query), this.#now())
+    const gathered = await gatherHistory(this.#runtimeDirectory, wallTime(wanted.from), undefined, true)
+    return { kind: "timeline", data: timelineOf(gathered, config, { ...wanted, until: this.#now() }) }
   }
 
   /** Commands that this node's agent received, newest first. */

@@ -2,33 +2,43 @@
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
-import type { HistoryAnswer } from "../../host/control/history/answers.ts"
-import type { HistoryEntry } from "../../host/control/history/history.ts"
+import type { HistoryAnswer, Question } from "../../host/control/history/answers.ts"
+import { type HistoryEntry, withStatesAt } from "../../host/control/history/history.ts"
+import { wallNow } from "../../host/kernel/clock.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { fetchHistory, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { askNode } from "../questions.ts"
+import { alignClocks } from "./clocks.ts"
 
 export interface Source {
   /** Name of the node, or `witness`. */
   readonly name: string
   readonly entries: readonly HistoryEntry[]
+  /** By how many ms its clock was at least ahead of this machine's when it answered. */
+  readonly ahead?: number | undefined
 }
 
 export interface Gathered {
   readonly sources: readonly Source[]
   /** Messages about sources that were unreachable or sent only part of their history. */
   readonly gaps: readonly string[]
+  /** Messages about clocks that differ. */
+  readonly clocks: readonly string[]
 }
 
-/** Nodes of other sites answer too, if they are reachable. Without an agent, the witness must answer. */
+/**
+ * Nodes of other sites answer too, if they are reachable. Without an agent, the witness must answer. All
+ * times are by the clock of the first source. `withStates` adds the last changes before `since`.
+ */
 export async function gatherHistory(
   runtimeDirectory: string | undefined,
   since: WallTime,
   witness: WitnessApi | undefined,
+  withStates = false,
 ): Promise<Gathered> {
   const [nodes, atWitness] = await Promise.all([
-    runtimeDirectory === undefined ? [] : askNodes(runtimeDirectory, since),
+    runtimeDirectory === undefined ? [] : askNodes(runtimeDirectory, since, withStates),
     witness && askWitness(witness, since),
   ])
   if (nodes.length === 0 && atWitness?.hasFailed)
@@ -37,7 +47,7 @@ export async function gatherHistory(
   const elsewhere =
     nodes.length === 0 ? ["only the witness was asked; run the command on a node for more"] : []
   return {
-    sources: found.map(({ name, entries }) => ({ name, entries })),
+    ...alignClocks(found),
     gaps: [...found.flatMap(({ gap }) => gap ?? []), ...elsewhere],
   }
 }
@@ -48,22 +58,30 @@ interface Found extends Source {
   readonly hasFailed?: true
 }
 
-async function askNodes(runtimeDirectory: string, since: WallTime): Promise<readonly Found[]> {
+async function askNodes(
+  runtimeDirectory: string,
+  since: WallTime,
+  withStates: boolean,
+): Promise<readonly Found[]> {
   const { status } = await fetchStatus(runtimeDirectory)
-  const own = { name: status.node.name, entries: await fetchHistory(runtimeDirectory, since), gap: undefined }
-  return [own, ...(await Promise.all(status.peers.map((peer) => askPeer(runtimeDirectory, peer, since))))]
+  const entries = withStatesAt(await fetchHistory(runtimeDirectory, withStates ? wallTime(0) : since), since)
+  const question = { kind: "history", since_ms: since, with_states: withStates } as const
+  const others = await Promise.all(status.peers.map((peer) => askPeer(runtimeDirectory, peer, question)))
+  return [{ name: status.node.name, entries, gap: undefined }, ...others]
 }
 
 async function askPeer(
   runtimeDirectory: string,
   peer: NodeStatus["peers"][number],
-  since: WallTime,
+  question: Question,
 ): Promise<Found> {
   const { name } = peer
-  const answer = await askNode<HistoryAnswer>(runtimeDirectory, peer, { kind: "history", since_ms: since })
+  const askedAt = wallNow()
+  const answer = await askNode<HistoryAnswer>(runtimeDirectory, peer, question)
   if (answer.kind === "error") return { name, entries: [], gap: answer.error }
-  const { entries, is_cut } = answer.value
-  return { name, entries, gap: is_cut ? `${name} sent only its latest entries` : undefined }
+  const { entries, is_cut, now_ms: now } = answer.value
+  const ahead = now === undefined ? undefined : now - Math.min(Math.max(now, askedAt), wallNow())
+  return { name, entries, ahead, gap: is_cut ? `${name} sent only its latest entries` : undefined }
 }
 
 /** In ms. The history is often read while the witness is unreachable. */

@@ -11,7 +11,7 @@ import { findSources, sourceOptions } from "./sources.ts"
 export const history = command("history", {
   summary: "show what happened in the cluster",
   about: `Shows what happened in the cluster, in chronological order. Queries the agents of all nodes through the ring. Each agent
-  keeps its history for weeks. The names in brackets show who recorded an entry.
+  keeps its history for weeks. The names in brackets show who recorded an entry. The times of a node whose clock differs are corrected.
 
 Also queries the witness if its credential is saved or given. On a computer that is no node, queries only the witness.`,
   options: {
@@ -31,7 +31,7 @@ Also queries the witness if its credential is saved or given. On a computer that
     const since = readPastTime("--since", values.since)
     const { runtimeDirectory, hasWitness, findWitness } = await findSources(values)
     const witness = hasWitness ? await findWitness() : undefined
-    const { sources, gaps } = await gatherHistory(runtimeDirectory, since, witness)
+    const { sources, gaps, clocks } = await gatherHistory(runtimeDirectory, since, witness)
     const { service } = values
     const all = mergeHistories(sources, service)
     const lines = all.some(({ subject }) => service === undefined || subject === service) ? all : []
@@ -40,6 +40,7 @@ Also queries the witness if its credential is saved or given. On a computer that
     for (const each of lines)
       show(each, () => `${timeText(each.at_ms)}  ${oneLine(each.text)}  [${each.by.join(" ")}]`)
     for (const gap of gaps) process.stderr.write(`incomplete: ${oneLine(gap)}\n`)
+    for (const note of clocks) process.stderr.write(`note: ${oneLine(note)}\n`)
     return exitStatus.done
   },
 })

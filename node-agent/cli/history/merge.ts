@@ -6,6 +6,8 @@
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
+import { causesFirst, type Roles, rolesOf } from "./causes.ts"
+import { isFromNode } from "./clocks.ts"
 import type { Source } from "./gather.ts"
 import { sentenceOf } from "./sentences.ts"
 
@@ -22,30 +24,75 @@ export interface HistoryLine {
 /** Nodes record the same change up to a second apart, and clock offsets add to that. */
 const sameWithinMs = 10_000
 
+interface Candidate extends HistoryLine, Roles {
+  /** The id of an event. */
+  readonly id: string | undefined
+  /** Who noticed it: the node of an event, or else the source. */
+  readonly origins: readonly string[]
+}
+
 /**
- * Entries of one node keep their order. Others are ordered by the nodes' clocks. With `service`, only its
- * entries and new memberships are kept.
+ * Ordered by time, and an effect never precedes its cause. With `service`, only its entries and new
+ * memberships are kept.
  */
 export function mergeHistories(sources: readonly Source[], service?: string): readonly HistoryLine[] {
   const repeated = new Set(sources.flatMap(({ entries }) => repeatedAfterStart(entries)))
-  const all = sources
+  const candidates = sources
     .flatMap(({ name, entries }) => entries.flatMap((entry) => linesOf(name, entry, service)))
-    .filter(({ key }) => !repeated.has(key))
-    .toSorted((a, b) => a.at_ms - b.at_ms)
-  const latest = new Map<string, { line: HistoryLine; index: number }>()
-  const merged: HistoryLine[] = []
-  for (const { key, ...line } of all) {
-    const known = latest.get(key)
-    if (known !== undefined && line.at_ms - known.line.at_ms <= sameWithinMs) {
-      const by = [...new Set([...known.line.by, ...line.by])].toSorted()
-      known.line = { ...known.line, by }
-      merged[known.index] = known.line
-      continue
-    }
-    latest.set(key, { line, index: merged.length })
-    merged.push(line)
+    .filter(({ id }) => id === undefined || !repeated.has(id))
+  // A command is written when it ends, so it follows the effects that have its time.
+  const isCommand = (line: Candidate): number => Number(line.subject === "")
+  const all = withoutCopies(candidates).toSorted((a, b) => a.at_ms - b.at_ms || isCommand(b) - isCommand(a))
+  const latest = new Map<string, number>()
+  const merged: Candidate[] = []
+  for (const line of all) {
+    const index = latest.get(line.text) ?? -1
+    const known = merged[index]
+    // If one node has noticed it twice, it happened twice.
+    const isAgain = known?.origins.some((origin) => line.origins.includes(origin))
+    if (known === undefined || isAgain || line.at_ms - known.at_ms > sameWithinMs)
+      latest.set(line.text, merged.push(line) - 1)
+    else merged[index] = { ...withSourcesOf(known, line), origins: [...known.origins, ...line.origins] }
   }
-  return merged
+  return causesFirst(merged).map(({ at_ms, text, subject, severity, by }) => ({
+    ...{ at_ms, text, subject, severity },
+    by: by.toSorted(),
+  }))
+}
+
+function withSourcesOf(line: Candidate, copy: Candidate): Candidate {
+  return { ...line, by: [...new Set([...line.by, ...copy.by])] }
+}
+
+/** What the witness heard from a node, or concluded from its report, only adds a source to that entry. */
+function withoutCopies(all: readonly Candidate[]): readonly Candidate[] {
+  const kept: Candidate[] = []
+  const byId = new Map<string | undefined, number>()
+  const isConcluded = ({ origins }: Candidate): boolean => origins.includes("witness")
+  // The witness's events come last, and `takeover` says more than `service-started`.
+  const rank = (line: Candidate): number =>
+    isConcluded(line) ? (line.id?.startsWith("takeover") ? 1 : 2) : 0
+  for (const line of all.toSorted((a, b) => rank(a) - rank(b))) {
+    const index =
+      (line.id === undefined ? undefined : byId.get(line.id)) ??
+      (isConcluded(line) ? sameFact(line, kept) : -1)
+    const original = kept[index]
+    if (original === undefined) byId.set(line.id, kept.push(line) - 1)
+    else kept[index] = withSourcesOf(original, line)
+  }
+  return kept
+}
+
+/** The index of the nearest line that says the same in other words, or -1. */
+function sameFact(line: Candidate, others: readonly Candidate[]): number {
+  const fact = line.is.findLast((name) => /^(run|node-down|node-up) /.test(name))
+  if (fact === undefined) return -1
+  const distance = ({ at_ms }: Candidate): number => Math.abs(at_ms - line.at_ms)
+  const [nearest] = others
+    .filter((each) => each.is.includes(fact) && distance(each) <= sameWithinMs)
+    .filter((each) => !each.origins.includes("witness") || distance(each) === 0)
+    .toSorted((a, b) => distance(a) - distance(b))
+  return nearest === undefined ? -1 : others.indexOf(nearest)
 }
 
 /** A minute after its start, a healthy node sends at least this many reports together (SPEC A15). */
@@ -68,11 +115,7 @@ function repeatedAfterStart(entries: readonly HistoryEntry[]): readonly string[]
   return [...together.values()].filter((ids) => ids.length >= reportsOfStartMin).flat()
 }
 
-function linesOf(
-  name: string,
-  entry: HistoryEntry,
-  service?: string,
-): readonly (HistoryLine & { readonly key: string })[] {
+function linesOf(name: string, entry: HistoryEntry, service?: string): readonly Candidate[] {
   const sentence = sentenceOf(entry)
   if (sentence === undefined) return []
   const subject =
@@ -80,6 +123,9 @@ function linesOf(
   const isMembership = entry.kind === "change" && entry.change.what === "view" && entry.change.to !== "none"
   if (service !== undefined && subject !== service && !isMembership) return []
   const severity = entry.kind === "event" ? entry.event.severity : "info"
-  const key = entry.kind === "event" ? entry.event.id : sentence
-  return [{ key, at_ms: entry.at_ms, text: sentence, subject, severity, by: [name] }]
+  const id = entry.kind === "event" ? entry.event.id : undefined
+  const origins = [id !== undefined && isFromNode(entry) ? `node ${id.split("-")[0]}` : name]
+  return [
+    { id, origins, at_ms: entry.at_ms, text: sentence, subject, severity, by: [name], ...rolesOf(entry) },
+  ]
 }

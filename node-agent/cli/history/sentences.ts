@@ -3,7 +3,8 @@
 import { knownEntry } from "../../../protocol/events/catalogue.ts"
 import { eventSentence } from "../../../protocol/events/display.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
-import type { Transition } from "../../host/control/transitions.ts"
+
+export type Change = (HistoryEntry & { readonly kind: "change" })["change"]
 
 /** Undefined if another entry covers it better, and for the initial states that a starting agent finds. */
 export function sentenceOf(entry: HistoryEntry): string | undefined {
@@ -15,17 +16,14 @@ export function sentenceOf(entry: HistoryEntry): string | undefined {
   return knownEntry(entry.event.kind)?.history === "omit" ? undefined : eventSentence(entry.event)
 }
 
-function changeSentence({ what, subject, from, to, more }: Transition): string | undefined {
+function changeSentence({ what, subject, from, to, more }: Change): string | undefined {
   switch (what) {
     case "view":
       if (to === "none") return from === "" ? undefined : `a node of site ${subject} left its membership`
       return `the members of site ${subject} are ${more.MEMBERS} (ring ${to})`
     case "service":
       return serviceSentence(subject, from, to, more.OWNER ?? "", more.EPOCH ?? "")
-    case "voice":
-    case "mandate":
-    case "peer":
-    case "link":
+    default:
       return undefined
   }
 }

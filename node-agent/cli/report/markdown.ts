@@ -1,12 +1,15 @@
 /** Writes the report of an incident as Markdown. Text from users and nodes is escaped. */
 
 import { oneLine } from "../../../protocol/printable.ts"
-import type { HistoryLine } from "../history/merge.ts"
+import { absenceText, causeText } from "../../../worker/dashboard/timeline/words.ts"
 import { secondText } from "../time.ts"
+import type { Related } from "./related.ts"
 
 /** An incident as the witness's API returns it. */
 export interface ReportedIncident {
   readonly id: string
+  readonly kind: string
+  readonly subject: string
   readonly state: string
   readonly severity: string
   readonly title: string
@@ -27,27 +30,30 @@ export interface ReportedIncident {
   }[]
 }
 
-export interface Report {
+export interface Report extends Related {
   readonly cluster: string
   readonly incident: ReportedIncident
-  /** The events around the incident, in order. */
-  readonly timeline: readonly HistoryLine[]
   /** Messages about sources that are missing or incomplete. */
   readonly gaps: readonly string[]
 }
 
-/** A fault up to this long before an incident is listed as a possible cause. */
-const leadMs = 60_000
-
-export function reportText({ cluster, incident, timeline, gaps }: Report): string {
+export function reportText(report: Report): string {
+  const { cluster, incident, timeline, gaps } = report
   const { title, state, severity, detail, since_ms, now, history, deliveries } = incident
-  const causes = timeline.filter(
-    ({ at_ms, severity: weight }) => weight !== "info" && at_ms <= since_ms && at_ms >= since_ms - leadMs,
-  )
-  const said = ({ receiver, text: words }: { readonly receiver?: string; readonly text: string }): string =>
-    receiver === undefined ? text(words) : `${text(receiver)}: ${text(words)}`
+  const said = ({ receiver, text: words }: Remark): string =>
+    receiver ? `${text(receiver)}: ${text(words)}` : text(words)
+  // The notes also record what was sent, and when the incident opened and ended.
+  const isOther = ({ receiver }: Remark): boolean =>
+    receiver ? deliveries.every((each) => each.receiver !== receiver) : deliveries.length === 0
+  const unsent = [
+    ...history.filter(isOther).map((each) => `${time(each.at_ms)}: ${said(each)}`),
+    ...now.filter(isOther).map((each) => `now: ${said(each)}`),
+  ]
   return [
     `# ${text(title)}`,
+    ...chapter("Impact", impactLines(report).map(text)),
+    "",
+    "## Incident",
     "",
     `Cluster ${text(cluster)}, ${severity}, ${state}. Incident ${incident.id}.`,
     ...(detail === "" ? [] : ["", text(detail)]),
@@ -59,30 +65,37 @@ export function reportText({ cluster, incident, timeline, gaps }: Report): strin
         : [`acknowledged: ${time(incident.acknowledged_at_ms)} by ${text(incident.acknowledged_by ?? "")}`]),
       ...(incident.resolved_at_ms === undefined ? [] : [`ended: ${time(incident.resolved_at_ms)}`]),
     ]),
-    ...chapter("Causes", [
-      ...causes.map((each) => `${time(each.at_ms)}: ${text(each.text)}`),
-      ...(causes.length === 0 ? ["Nothing else went wrong in the minute before."] : []),
+    ...chapter("Timeline", [
+      ...timeline.map((each) => `${time(each.at_ms)}: ${text(each.text)} (${each.by.map(text).join(", ")})`),
+      ...(timeline.length === 0 ? ["No entry is about this incident."] : []),
     ]),
-    ...chapter(
-      "Timeline",
-      timeline.map((each) => `${time(each.at_ms)}: ${text(each.text)} (${each.by.map(text).join(", ")})`),
-    ),
     ...chapter("Alerts sent", [
       ...deliveries.map(
         (each) =>
           `${time(each.posted_at_ms)}: ${each.action} to ${text(each.receiver)}: ${each.state}` +
-          ` after ${each.attempts} attempts${each.reason === "" ? "" : ` (${text(each.reason)})`}`,
+          ` after ${each.attempts} attempt${each.attempts === 1 ? "" : "s"}${each.reason === "" ? "" : ` (${text(each.reason)})`}`,
       ),
       ...(deliveries.length === 0 ? ["None."] : []),
     ]),
-    ...chapter("Why others were not sent", [
-      ...history.map((each) => `${time(each.at_ms)}: ${said(each)}`),
-      ...now.map((each) => `now: ${said(each)}`),
-    ]),
+    ...(unsent.length === 0 ? [] : chapter("Why others were not sent", unsent)),
     ...(gaps.length === 0 ? [] : chapter("Missing data", gaps.map(text))),
     "",
   ].join("\n")
 }
+
+function impactLines({ episodes, unknown }: Related): readonly string[] {
+  const absences = episodes.flatMap((episode) => episode.absences)
+  const doubtful = unknown.filter((name) => absences.every(({ service }) => service !== name))
+  return [
+    ...absences.map(
+      (each) => `${absenceText(each)}. It began at ${time(each.begin)}: ${causeText(each.cause)}.`,
+    ),
+    ...(doubtful.length > 0 ? [`The state of ${doubtful.join(", ")} at that time is not known.`] : []),
+    ...(absences.length + doubtful.length === 0 ? ["No service was interrupted by this incident."] : []),
+  ]
+}
+
+type Remark = ReportedIncident["now"][number]
 
 function chapter(title: string, lines: readonly string[]): readonly string[] {
   return ["", `## ${title}`, "", ...list(lines)]

@@ -1,23 +1,26 @@
 /** `quorumbeat report`: what led to an incident, and who was notified. */
 
-import type { WallTime } from "../../../protocol/units.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { wallTime } from "../../../protocol/units.ts"
+import { type DescribedPast, witnessedIn } from "../../../worker/dashboard/timeline/described.ts"
+import { pastOfEvents } from "../../../worker/dashboard/timeline/from-events.ts"
+import type { Layout, Past } from "../../../worker/dashboard/timeline/model.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { callWitness } from "../../host/witness/api.ts"
+import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
+import { fetchConfiguration } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { command } from "../command-line/parse.ts"
-import { gatherHistory } from "../history/gather.ts"
+import { gatherHistory, type Source } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
+import { layoutOf, pastOfNodes } from "../history/past.ts"
 import { findSources, sourceOptions } from "../history/sources.ts"
 import { type ReportedIncident, reportText } from "./markdown.ts"
-
-/** The report covers this much time before and after the incident. */
-const marginMs = 300_000
+import { leadMaxMs, relatedTo } from "./related.ts"
 
 export const report = command("report", {
   summary: "write a report about an incident",
-  about: `Prints a report about an incident as Markdown: what happened before and during it, which alerts were sent, and why others
-were not. INCIDENT is its id, as \`quorumbeat alerts list\` shows it.`,
+  about: `Prints a report about an incident as Markdown: how long each service was away and why, the related entries of the history,
+which alerts were sent, and why others were not. INCIDENT is its id, as \`quorumbeat alerts list\` shows it.`,
   words: ["INCIDENT"],
   options: sourceOptions,
   examples: ["report 3f2a >incident.md"],
@@ -29,11 +32,36 @@ were not. INCIDENT is its id, as \`quorumbeat alerts list\` shows it.`,
     const answer = await callWitness(api, { method: "GET", path })
     if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)
     const incident = answer.value as ReportedIncident
-    const from: WallTime = wallTime(incident.since_ms - marginMs)
-    const until = (incident.resolved_at_ms ?? wallNow()) + marginMs
-    const { sources, gaps } = await gatherHistory(runtimeDirectory, from, api)
-    const timeline = mergeHistories(sources).filter(({ at_ms }) => at_ms <= until)
-    process.stdout.write(reportText({ cluster: api.cluster, incident, timeline, gaps }))
+    const from = wallTime(incident.since_ms - leadMaxMs)
+    const { sources, gaps, clocks } = await gatherHistory(runtimeDirectory, from, api, true)
+    const range = { from, until: wallNow() }
+    const known =
+      runtimeDirectory === undefined
+        ? await knownToWitness(api, range)
+        : knownToNodes(sources, await fetchConfiguration(runtimeDirectory), range)
+    const lines = mergeHistories(sources).filter(({ at_ms }) => at_ms >= from)
+    const related = relatedTo(incident, { ...known, lines })
+    process.stdout.write(
+      reportText({ cluster: api.cluster, incident, ...related, gaps: [...gaps, ...clocks] }),
+    )
     return exitStatus.done
   },
 })
+
+type Range = Pick<Past, "from" | "until">
+
+interface Known {
+  readonly past: Past
+  readonly layout: Layout
+}
+
+function knownToNodes(sources: readonly Source[], config: ClusterConfig, range: Range): Known {
+  return { past: pastOfNodes(sources, config, range), layout: layoutOf(config) }
+}
+
+async function knownToWitness(api: WitnessApi, range: Range): Promise<Known> {
+  const answer = await callWitness(api, { method: "GET", path: "" })
+  if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)
+  const witnessed = witnessedIn(answer.value as DescribedPast)
+  return { past: pastOfEvents(witnessed, range), layout: witnessed.layout }
+}

@@ -146,3 +146,8 @@ export function forOthers(effect: NodeEffect, clock: RightsClock): HostEffect {
       return effect
   }
 }
+
+/** The wall time of a recent reading of the monotonic clock. */
+export function wallTimeOf(at: AdjustedInstant): WallTime {
+  return wallTime(Math.round(wallNow() - elapsed(at, monotonicNow())))
+}

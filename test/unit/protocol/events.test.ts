@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import { type CatalogueEntry, catalogue, entryOfKind } from "../../../protocol/events/catalogue.ts"
-import { eventSentence, incidentLanes, subjectLane } from "../../../protocol/events/display.ts"
+import { eventSentence } from "../../../protocol/events/display.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import { newEvent } from "../../../worker/alerts/new-event.ts"
 
@@ -66,21 +66,10 @@ it.each(["disk-melted", "constructor"])("the kind %s of a newer agent is accepte
     noun: "cluster",
   })
   const event = { kind, subject: "a2", detail: "sda" }
-  expect([eventSentence(event), subjectLane(event), incidentLanes(event)]).toEqual([
-    `${kind} a2 (sda)`,
-    undefined,
-    [],
-  ])
+  expect(eventSentence(event)).toBe(`${kind} a2 (sda)`)
 })
 
-it("an event about a link names the link once, and changes its lanes", () => {
+it("an event about a link names the link once", () => {
   const event = { kind: "link-down", subject: "a1-a2 link 1", detail: "" }
   expect(eventSentence(event)).toBe("a1-a2 link 1 is down")
-  expect(subjectLane(event)).toEqual({ name: "Link a1-a2 link 1", state: "down", tone: "bad" })
-  const [opened] = incidentLanes(event)
-  expect(incidentLanes({ ...event, kind: "link-up" })).toContainEqual({
-    ...opened,
-    state: "ended",
-    tone: "good",
-  })
 })

@@ -15,8 +15,8 @@ import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries
 import type { Described } from "../../../worker/cluster/dashboard/described.ts"
 import { overviewOf } from "../../../worker/cluster/dashboard/overview.ts"
 import { toHtml } from "../../../worker/dashboard/html.ts"
-import { lanesOf } from "../../../worker/dashboard/lanes.ts"
 import { overview } from "../../../worker/dashboard/pages/overview.ts"
+import { wantedBy } from "../../../worker/dashboard/timeline/data.ts"
 import { timelineOf } from "../../../worker/http/dashboard/timeline.ts"
 import { readRecord } from "../stored.ts"
 import { sendAsOperator, TestCluster } from "../witness-client.ts"
@@ -135,13 +135,15 @@ it("is red while a service is blocked, and healthy while the incident clears", a
 it("ends the lane of a stopped service, and has none for a removed one", async () => {
   const cluster = await running()
   const lanes = async () => {
-    const { data } = timelineOf((await cluster.describe()) as unknown as Described, "1h", Date.now())
-    return lanesOf(data.happenings, data.until).map(({ name, spans }) => `${name}: ${spans.at(-1)?.state}`)
+    const described = (await cluster.describe()) as unknown as Described
+    return timelineOf(described, wantedBy({ since: "1h" }, Date.now()))
+      .lanes.filter(({ kind }) => kind === "service")
+      .map(({ name, spans }) => `${name}: ${spans.at(-1)?.state}`)
   }
   for (const web of ["stopped", "running"]) await report(cluster, 1, { web })
-  expect(await lanes()).toEqual([expect.stringMatching(/^Service web: running/)])
+  expect(await lanes()).toEqual(["web: up"])
   await report(cluster, 1, { web: "stopped" })
-  expect(await lanes()).toEqual(["Service web: stopped"])
+  expect(await lanes()).toEqual(["web: stopped"])
   for (const id of [1, 11]) await report(cluster, id, {})
   expect(await lanes()).toEqual([])
 })

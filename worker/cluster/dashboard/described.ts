@@ -57,6 +57,7 @@ export interface DescribedIncident {
 }
 
 export interface DescribedEvent {
+  readonly id: string
   readonly severity: Severity
   readonly kind: string
   readonly subject: string

@@ -57,10 +57,6 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
     event.preventDefault()
     simulate(view, form, choose)
   })
-  document.addEventListener("input", ({ target }) => {
-    if (target instanceof HTMLInputElement && target.dataset.cursor !== undefined)
-      choose({ cursor: Number(target.value) })
-  })
 }
 
 /** The monotonic clock may stand still while the computer sleeps, and the wall clock may be set back. */

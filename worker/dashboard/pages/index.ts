@@ -1,6 +1,7 @@
 /** All pages by name. The server and the browser render them from the same data. */
 import type { Element } from "../element.ts"
 import type { Overview } from "../overview.ts"
+import type { TimelineData } from "../timeline/data.ts"
 import { type ChangeList, changes } from "./changes.ts"
 import { type ClusterList, clusters } from "./clusters.ts"
 import { type DeliveryRow, deliveries } from "./deliveries.ts"
@@ -9,7 +10,7 @@ import { type ExplainedIncident, type IncidentList, incident, incidents } from "
 import { overview } from "./overview.ts"
 import { rules, type ShownRules } from "./rules.ts"
 import { type SilenceRow, silences } from "./silences.ts"
-import { type TimelineData, timeline } from "./timeline.ts"
+import { timeline } from "./timeline.ts"
 import { unknownConfiguration, type WhatIfAnswer, type WhatIfPart, whatIfPage } from "./what-if.ts"
 
 export type Page =
@@ -42,20 +43,18 @@ export type Page =
 
 /** The user's selections on the page. */
 export interface Choices {
-  /** An instant on the timeline. */
-  readonly cursor?: number | undefined
   readonly whatIf?: WhatIfAnswer | undefined
 }
 
 /** `now` is a time on the server's clock. */
-export function draw(page: Page, now: number, { cursor, whatIf }: Choices = {}): Element {
+export function draw(page: Page, now: number, { whatIf }: Choices = {}): Element {
   switch (page.kind) {
     case "overview":
       return overview(page.picture, { now, canOperate: page.canOperate })
     case "heartbeats":
       return heartbeats(page.picture, page)
     case "timeline":
-      return timeline(page.data, cursor)
+      return timeline(page.data)
     case "clusters":
       return clusters(page.list, now)
     case "changes":

@@ -1,113 +1,97 @@
-/** The history of states and events. A cursor shows the state at one instant. */
+/** What ran where and when, what happened, and one episode in detail. All choices are links. */
 import { type Element, h } from "../element.ts"
-import { type Lane, lanesOf, stateAt } from "../lanes.ts"
-import type { TimelineEntry } from "../overview.ts"
-import { timeText } from "../time.ts"
-import { badge, section, table } from "./parts.ts"
+import { time } from "../time.ts"
+import { chart } from "../timeline/chart.ts"
+import { type ListedEvent, linkTo, ranges, type TimelineData } from "../timeline/data.ts"
+import { episodePanel } from "../timeline/episode-panel.ts"
+import { summaryText, titleText } from "../timeline/words.ts"
+import { badge, empty, heading } from "./parts.ts"
 
-export interface TimelineData {
-  readonly from: number
-  readonly until: number
-  readonly happenings: readonly TimelineEntry[]
-  /** Descriptions of the sources that could not be queried. */
-  readonly gaps: readonly string[]
-}
-
-/** Values of the `since` parameter, and their labels. */
-const ranges = [
-  ["1h", "1 hour"],
-  ["24h", "1 day"],
-  ["7d", "7 days"],
-] as const
-
-/** Only the newest entries are listed, so that the page stays fast on a phone. */
-const listedMax = 300
-
-/** `cursor` is an instant between `from` and `until`; undefined: the end. */
-export function timeline(data: TimelineData, cursor: number | undefined): Element {
-  const { until, happenings, gaps } = data
-  // Nothing is known of the time before the first entry.
-  const from = Math.max(data.from, happenings[0]?.at ?? data.from)
-  const at = cursor ?? until
-  const lanes = lanesOf(happenings, until)
-  const listed = happenings.filter(({ text }) => text !== "").slice(-listedMax)
+export function timeline(data: TimelineData): Element {
+  const { headline, episodes, chosen = -1, earlier, events, notes } = data
+  const episode = episodes[chosen]
+  const links = Object.entries(ranges).map(([since, { label }]) =>
+    h("a", { href: `?since=${since}`, "aria-current": since === data.since && "true" }, label),
+  )
   return h(
     "div",
-    null,
-    section(
-      "Timeline",
-      h(
-        "p",
-        null,
-        "Show the last ",
-        ...ranges.flatMap(([word, label], index) => [
-          index === 0 ? "" : " \u00b7 ",
-          h("a", { href: `?since=${word}` }, label),
-        ]),
-      ),
-      ...gaps.map((gap) => h("p", { class: "remark" }, `Incomplete: ${gap}`)),
-      lanes.length === 0 ? h("p", null, "Nothing happened.") : undefined,
-      h(
-        "label",
-        { class: "needs-script cursor" },
-        `State at ${timeText(at)}`,
-        h("input", {
-          type: "range",
-          min: from,
-          max: until,
-          step: Math.max(Math.round((until - from) / 1_000), 1),
-          value: at,
-          "data-cursor": "",
-          "aria-valuetext": timeText(at),
-        }),
-      ),
-      h("ul", { class: "lanes" }, ...lanes.map((lane) => laneRow(lane, from, until, at))),
+    { class: "timeline" },
+    heading(
+      headline.title,
+      headline.summary || undefined,
+      h("nav", { class: "ranges", "aria-label": "Range" }, ...links),
     ),
-    section(
-      "What happened",
-      table(
-        "What happened",
-        ["Time", "Event"],
-        listed
-          .toReversed()
-          .map(({ at: time, text, severity }) => [
-            timeText(time),
-            severity === "info"
-              ? text
-              : h("span", null, badge(severity, severity === "critical" ? "bad" : "between"), ` ${text}`),
-          ]),
-      ),
+    chart(data),
+    notes.length === 0
+      ? undefined
+      : h("ul", { class: "gaps" }, ...notes.map((note) => h("li", null, badge(note, "plain", "info")))),
+    h(
+      "div",
+      { class: episode && "split" },
+      episode && episodePanel(episode, earlier + chosen + 1, data),
+      episodeList(data),
     ),
+    events && eventList(events, data.eventCount),
   )
 }
 
-const laneWidth = 1_000
-const laneHeight = 10
-
-function laneRow(lane: Lane, from: number, until: number, at: number): Element {
-  const place = (instant: number): number =>
-    (laneWidth * (Math.min(Math.max(instant, from), until) - from)) / Math.max(until - from, 1)
-  const now = stateAt(lane, at)
-  return h(
-    "li",
-    { key: lane.name },
-    h("span", { class: "lane-name" }, lane.name),
-    now === undefined ? h("span", null, "not known yet") : badge(now.state, now.tone),
+function episodeList(data: TimelineData): Element {
+  const { episodes, chosen, earlier, eventCount, from, until } = data
+  const items = episodes.map((episode, index) =>
     h(
-      "svg",
-      { viewBox: `0 0 ${laneWidth} ${laneHeight}`, preserveAspectRatio: "none", "aria-hidden": "true" },
-      ...lane.spans.map((span) =>
-        h("rect", {
-          key: span.from,
-          class: span.tone,
-          x: place(span.from),
-          y: 0,
-          // Even a very short state must be visible.
-          width: Math.max(place(span.to) - place(span.from), 2),
-          height: laneHeight,
-        }),
+      "li",
+      { key: episode.begin },
+      h(
+        "a",
+        { href: linkTo(data, episode), "aria-current": index === chosen && "true" },
+        h("span", { class: index === chosen ? "number chosen" : "number" }, String(earlier + index + 1)),
+        h("span", null, h("b", null, titleText(episode)), h("small", null, summaryText(episode))),
+        time(episode.begin, until - from > ranges["24h"].ms ? "date-minute" : "minute"),
       ),
-      h("rect", { class: "cursor", x: place(at), y: 0, width: 2, height: laneHeight }),
     ),
+  )
+  const all = h(
+    "a",
+    { class: "end soft", href: linkTo(data, "events") },
+    eventCount === 1 ? "1 event" : `All ${eventCount} events`,
+  )
+  return h(
+    "section",
+    { class: "panel", "aria-label": "What happened" },
+    h("div", { class: "bar" }, h("h2", null, "What happened"), eventCount === 0 ? undefined : all),
+    items.length === 0
+      ? empty("clock", "Nothing on record", "Failovers, switchovers and lost nodes or sites appear here.")
+      : h("ol", { class: "events" }, ...items.toReversed()),
+    earlier === 0
+      ? undefined
+      : h("p", { class: "note" }, `${earlier} earlier ones are in \u201cquorumbeat history\u201d.`),
+  )
+}
+
+function eventList(events: readonly ListedEvent[], count: number): Element {
+  const items = events
+    .toReversed()
+    .map(({ at, text, severity }) =>
+      h(
+        "li",
+        null,
+        h("span", { class: "soft" }, time(at, "date"), " ", time(at, "millisecond")),
+        h(
+          "span",
+          null,
+          severity === "info" ? undefined : badge(severity, severity === "critical" ? "bad" : "warn"),
+          ` ${text}`,
+        ),
+      ),
+    )
+  return h(
+    "section",
+    { class: "panel", id: "events", "aria-label": "Events" },
+    h(
+      "div",
+      { class: "bar" },
+      h("h2", null, count > events.length ? `The latest ${events.length} events` : "All events"),
+    ),
+    h("ol", { class: "log" }, ...items),
   )
 }

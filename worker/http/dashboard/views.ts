@@ -10,6 +10,7 @@ import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
 import { conditionLooks } from "../../dashboard/diagram/looks.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
+import { wantedBy } from "../../dashboard/timeline/data.ts"
 import type { Live, View } from "../../dashboard/view.ts"
 import { whatIfOf } from "../../dashboard/what-if.ts"
 import type { ApiCommand } from "../api.ts"
@@ -134,7 +135,7 @@ async function listOf(
     }
     case "timeline": {
       const described = await describe(viewer, "timeline")
-      return described && timelineOf(described, query.since ?? "24h", now)
+      return described && { kind: "timeline", data: timelineOf(described, wantedBy(query, now)) }
     }
   }
 }

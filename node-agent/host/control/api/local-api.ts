@@ -99,8 +99,9 @@ export class LocalApi {
   /** Asks for a new status soon. */
   lookAgain: () => void = () => undefined
   readonly #firstStatus = Promise.withResolvers<void>()
-  /** Records the result of an operator's command. */
-  noteCommand: (by: string, command: OperatorCommand, result: CommandResult) => void = () => undefined
+  /** Called when an operator's command arrives. Returns the function that records its result. */
+  noteCommand: (by: string, command: OperatorCommand) => (result?: CommandResult) => void = () => () =>
+    undefined
   /** Reads this node's history. */
   historySince: (from: WallTime) => Promise<readonly HistoryEntry[]> = async () => []
   /** Reports a request that failed because of an internal error. */
@@ -235,12 +236,8 @@ export class LocalApi {
       answer(response, 400, { error: `the header ${userHeader} is not percent-encoded` })
       return
     }
-    const result = await this.#answerWith(
-      response,
-      (number) => this.#command(number, command),
-      timeoutFor(command),
-    )
-    if (result !== undefined) this.noteCommand(by, command, result)
+    const note = this.noteCommand(by, command)
+    note(await this.#answerWith(response, (number) => this.#command(number, command), timeoutFor(command)))
   }
 
   async #answerWith(

@@ -4,16 +4,18 @@ import { type Ticket, ticketName, type WallTime, wallTime } from "../../../../pr
 import type { CommandResult } from "../../../core/step/effects.ts"
 import { asciiJson } from "../../../core/step/json.ts"
 import { type ProbeQuestion, probeFromHere, probeQuestion } from "../../joining/far-end.ts"
+import { wallNow } from "../../kernel/clock.ts"
 import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 import { placementsIn } from "../api/rehearsal.ts"
 import { type PreflightAnswer, type PreflightQuestion, preflightQuestions } from "../preflight/questions.ts"
-import type { HistoryEntry } from "./history.ts"
+import { type HistoryEntry, withStatesAt } from "./history.ts"
 
 /** The queries that a node answers. */
 export type Question =
-  | { readonly kind: "history"; readonly since_ms: number }
+  /** `with_states` adds the states at that time. Agents before 0.3.0 ignore it. */
+  | { readonly kind: "history"; readonly since_ms: number; readonly with_states?: boolean }
   /** `quorumbeat doctor --json`, with these checks or all. */
   | { readonly kind: "doctor"; readonly only: readonly string[] }
   /** Why this node's site would not start the services of the ticket, one sentence each. */
@@ -61,10 +63,16 @@ export interface HistoryAnswer {
   readonly entries: readonly HistoryEntry[]
   /** Whether older entries were left out for lack of space. */
   readonly is_cut: boolean
+  /** The node's wall clock. Agents before 0.3.0 do not send it. */
+  readonly now_ms?: number
 }
 
 const questionSchema = v.variant("kind", [
-  v.object({ kind: v.literal("history"), since_ms: v.pipe(v.number(), v.finite()) }),
+  v.object({
+    kind: v.literal("history"),
+    since_ms: v.pipe(v.number(), v.finite()),
+    with_states: v.optional(v.boolean()),
+  }),
   v.object({ kind: v.literal("doctor"), only: v.array(v.pipe(v.string(), v.regex(/^[a-z][a-z-]*$/))) }),
   v.object({ kind: v.literal("ticket"), ticket: v.string() }),
   v.object({ kind: v.literal("status") }),
@@ -115,7 +123,9 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
     const conflicts = await conflictsHere(question.output.ips)
     return asciiJson(conflicts.kind === "ok" ? conflicts.value : { error: conflicts.error })
   }
-  return historyText(await historySince(wallTime(question.output.since_ms)))
+  const { since_ms, with_states } = question.output
+  if (with_states !== true) return historyText(await historySince(wallTime(since_ms)))
+  return historyText(withStatesAt(await historySince(wallTime(0)), since_ms))
 }
 
 export const notIdle = "it is not in standby, or still runs a service"
@@ -149,5 +159,5 @@ function historyText(entries: readonly HistoryEntry[]): string {
     if (characters > historyCharactersMax) break
     first = index
   }
-  return `{"entries":[${texts.slice(first).join(",")}],"is_cut":${first > 0}}`
+  return `{"entries":[${texts.slice(first).join(",")}],"is_cut":${first > 0},"now_ms":${wallNow()}}`
 }

@@ -1,16 +1,22 @@
 /** An operator's command in words, for the history. */
+import { configChange } from "../../../../protocol/configuration/change/change.ts"
+import { changeLines } from "../../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
 import type { OperatorCommand } from "../../../core/step/events.ts"
+import { kinds } from "../../../resources/kinds.ts"
+import { readDocument } from "../../files/configuration-document.ts"
 
 /** Undefined for commands that change nothing. */
-export function commandWords(command: OperatorCommand, { nodes }: ClusterConfig): string | undefined {
+export function commandWords(command: OperatorCommand, config: ClusterConfig): string | undefined {
+  const { nodes } = config
   const nameOf = (id: NodeId): string => nodes.find((node) => node.id === id)?.name ?? String(id)
   switch (command.kind) {
     case "ping":
     case "ask":
       return undefined
     case "configure":
+      return configureWords(config, readDocument(command.document)?.config)
     case "key-rotate":
     case "witness-accept":
     case "witness-reclaim":
@@ -34,4 +40,14 @@ export function commandWords(command: OperatorCommand, { nodes }: ClusterConfig)
     default:
       return `${command.kind} ${command.service}`
   }
+}
+
+const changesNamedMax = 6
+
+/** The lines of `config apply`, which show no secrets. */
+function configureWords(from: ClusterConfig, to: ClusterConfig | undefined): string {
+  const lines = to === undefined ? [] : changeLines(from, to, configChange(from, to, kinds))
+  if (lines.length === 0) return "configure"
+  const rest = lines.length - changesNamedMax
+  return `configure: ${[...lines.slice(0, changesNamedMax), ...(rest > 0 ? [`${rest} more`] : [])].join("; ")}`
 }

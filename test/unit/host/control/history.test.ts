@@ -48,6 +48,22 @@ describe("the history of a node", () => {
     expect((await words(directory)).filter((word) => word === "two")).toHaveLength(1)
   })
 
+  it("takes the times of events from the log, and puts a command at its beginning", async () => {
+    const history = new History({ directory: temporaryDirectory(), unusable: () => undefined })
+    history.see(status([]), wallTime(50))
+    const noteResult = history.beginCommand("ada", "node-online a2", wallTime(700))
+    history.log.note({ at: wallTime(750), level: "info", event: "view-installed", fields: { ring: "2.1.1" } })
+    history.log.note({ at: wallTime(750), level: "info", event: "node-up", fields: { subject: "a2" } })
+    history.see(status(["one"], "2.1.1"), wallTime(950))
+    noteResult({ kind: "done", message: "done" })
+    const entries = await history.since(wallTime(60))
+    expect(entries.map(({ kind, at_ms }) => `${kind} ${at_ms}`)).toEqual([
+      "change 750",
+      "event 750",
+      "command 700",
+    ])
+  })
+
   it("keeps the latest entries in two files of bounded size", async () => {
     const directory = temporaryDirectory()
     const history = new History({ directory, unusable: () => undefined, bytesMax: 2_000 })

@@ -1,0 +1,97 @@
+/** Selects what belongs to an incident: the episodes with its subject at its time, and their entries. */
+import { type Episode, episodesIn } from "../../../worker/dashboard/timeline/episodes.ts"
+import { type Layout, type Past, siteOfNode } from "../../../worker/dashboard/timeline/model.ts"
+import type { HistoryLine } from "../history/merge.ts"
+import type { ReportedIncident } from "./markdown.ts"
+
+export interface Related {
+  readonly episodes: readonly Episode[]
+  /** Services whose state is not known for the beginning of the incident. */
+  readonly unknown: readonly string[]
+  readonly timeline: readonly HistoryLine[]
+}
+
+/** The witness calls a site silent minutes after its last post. */
+export const leadMaxMs = 300_000
+/** Any other incident begins within seconds of what it is about. */
+const leadMs = 10_000
+/** Entries this close to an episode belong to it. */
+const marginMs = 1_500
+
+export function relatedTo(
+  incident: ReportedIncident,
+  {
+    past,
+    layout,
+    lines,
+  }: { readonly past: Past; readonly layout: Layout; readonly lines: readonly HistoryLine[] },
+): Related {
+  const { kind, subject, since_ms: since } = incident
+  const from = since - (kind === "site-silent" ? leadMaxMs : leadMs)
+  const until = incident.resolved_at_ms ?? past.until
+  const sites = layout.sites.map(({ name }) => name)
+  const own = kind === "wan-cut" ? sites : namesIn(subject)
+  const overlapping = episodesIn(past).filter(({ begin, end }) => begin <= until && end >= from)
+  const isConcerned = (episode: Episode): boolean =>
+    subjectsOf(episode, layout).some((name) => own.includes(name)) ||
+    (kind === "mandate-moved" && changesSite(episode))
+  // These incidents are about one move, and stay open for a while.
+  const episodes =
+    kind === "takeover" || kind === "mandate-moved"
+      ? overlapping.filter((each) => isConcerned(each) && each.begin <= since + marginMs).slice(-1)
+      : overlapping.filter((each) => isConcerned(each) && !isPlanned(each, own))
+  const names = new Set([
+    ...own,
+    ...episodes.flatMap((episode) => [
+      ...subjectsOf(episode, layout),
+      ...episode.absences.flatMap(({ to, toSite }) => [to, toSite]),
+      ...(changesSite(episode) ? layout.tickets : []),
+    ]),
+    ...own.map((name) => siteOfNode(layout, name)),
+  ])
+  const causes = episodes.flatMap(({ cause }) => (cause.kind === "command" ? [cause.command.at] : []))
+  const isDuring = (at: number, { begin, end, absences }: Episode): boolean =>
+    at >= begin - marginMs && at <= (absences.length > 0 ? end : begin) + marginMs
+  const isRelated = ({ at_ms: at, subject, text }: HistoryLine): boolean => {
+    // A command has no subject, so its words count.
+    const about = namesIn(subject || text)
+    if (subject === "" && causes.includes(at)) return true
+    if (at >= from && at <= until && about.some((name) => own.includes(name))) return true
+    return about.some((name) => names.has(name)) && episodes.some((each) => isDuring(at, each))
+  }
+  return {
+    episodes,
+    unknown: past.lanes
+      .filter(
+        (lane) =>
+          lane.kind === "service" && lane.spans.findLast((span) => span.from <= since)?.state === "unknown",
+      )
+      .map(({ name }) => name),
+    timeline: lines.filter(isRelated),
+  }
+}
+
+/** A switchover or stop is not the effect of a fault, unless the incident is about that shutdown. */
+function isPlanned({ cause }: Episode, own: readonly string[]): boolean {
+  if (cause.kind === "shutdown") return !own.includes(cause.name)
+  return cause.kind === "command" || cause.kind === "placement"
+}
+
+/** The names in a subject such as `main/north`, `voice:north` or `a1-a2 link 1`. */
+function namesIn(subject: string): readonly string[] {
+  const [, a, b] = /^([^-]+)-([^-]+) link \d+$/.exec(subject) ?? []
+  return a === undefined || b === undefined ? [subject, ...subject.split(/[/: ]/)] : [subject, a, b]
+}
+
+function subjectsOf({ cause, absences }: Episode, layout: Layout): readonly string[] {
+  return [
+    ...("name" in cause ? cause.name.split(" and ") : []),
+    ...absences.flatMap(({ service, from }) =>
+      [service, from, siteOfNode(layout, from)].flatMap((name) => name ?? []),
+    ),
+  ]
+}
+
+function changesSite({ absences, cause }: Episode): boolean {
+  return cause.kind === "lease" || absences.some((each) => each.changesSite)
+}
