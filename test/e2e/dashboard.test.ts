@@ -76,7 +76,7 @@ async function expectResultAt(
     Math.min(box.x, box.y, window.width - box.x - box.width, window.height - box.y - box.height),
   ).toBeGreaterThanOrEqual(0)
   expect(Math.max(box.y - control.y - control.height, control.y - box.y - box.height)).toBeLessThan(40)
-  expect(Math.max(box.x - control.x - control.width, control.x - box.x - box.width)).toBeLessThan(120)
+  expect(Math.max(box.x - control.x - control.width, control.x - box.x - box.width)).toBeLessThan(40)
 }
 
 const hasFocus = (control: Locator): Promise<boolean> =>
@@ -202,7 +202,7 @@ describe("the dashboard of an agent", () => {
     await page.keyboard.press("Enter")
     await dialog.waitFor({ state: "hidden" })
     expect(await machines.must(here, "quorumbeat history")).not.toMatch(/service.move/)
-    const place = await button.boundingBox()
+    const place = await service().locator(".actions").boundingBox()
     for (const key of ["Enter", "Tab", "Enter"]) await page.keyboard.press(key)
     await expectResultAt(page, place, /address/)
     await expect.poll(owner, { timeout }).toBe(target)
