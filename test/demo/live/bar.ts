@@ -135,6 +135,8 @@ function hint(live: LiveCluster, { viewer, lost }: Place): string {
     return "Neither site has a majority, so both stop: better no owner than two."
   if (isBroken("wan"))
     return "The witness's vote decides which site continues. Compare the views of both sites."
+  if (isBroken("witness") && !nodes.some(isBroken))
+    return "Nothing stops. An idle site asks the witness twice a minute, so it takes up to 30 s to notice."
   if (parts.some(isBroken)) return "Break something else, or repair it. The Timeline shows each failover."
   const owner = live.client.spans.web?.at(-1)?.node
   return `A real cluster on this machine. Kill ${owner ?? "a node"} and watch the services move.`

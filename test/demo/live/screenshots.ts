@@ -51,7 +51,10 @@ if (missing.length > 0) refuse(`needs ${missing.join(", ")}`)
 
 endEverythingAtExit()
 const workplace = await createWorkplace("screenshots")
-process.on("exit", () => removeWorkplace(workplace))
+process.on("exit", (status) => {
+  if (status === 1) process.stderr.write(`logs: ${workplace.directory}\n`)
+  else removeWorkplace(workplace)
+})
 const live = await LiveCluster.start({ workplace, hasMachines: true })
 const dashboards = new Dashboards(live)
 const cluster = new States(live)

@@ -52,8 +52,10 @@ function ticketBallot(mandate: Ticket, status: NodeStatus, config: ClusterConfig
     if (voter.kind === "witness")
       return witnessVote(status, held ? needs_witness : isSiteMajority ? false : undefined)
     const vote = { voter: voter.site, site: voter.site }
-    if (stateOf(voter.site) === "silent") return { ...vote, state: "missing", word: "silent" }
-    if (given.includes(voter.site)) return { ...vote, state: "given" }
+    const isSilent = stateOf(voter.site) === "silent"
+    // The last vote of a silent site counts until its TTL has passed.
+    if (given.includes(voter.site)) return { ...vote, state: "given", ...(isSilent ? { word: "expiring" } : {}) }
+    if (isSilent) return { ...vote, state: "missing", word: "silent" }
     return held && counted !== undefined
       ? { ...vote, state: "missing", word: "not voting" }
       : { ...vote, state: "unknown" }
