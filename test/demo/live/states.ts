@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { judge } from "../../../node-agent/cli/status/verdict.ts"
+import { reasonOf } from "../../../protocol/result.ts"
 import type { VerdictState } from "../../../protocol/verdict.ts"
 import { serviceTables } from "../../support/cluster/cluster-toml.ts"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
@@ -110,7 +111,11 @@ export class States {
   async repair(): Promise<Roles> {
     const live = this.#live
     await live.repair(...parts)
-    await live.cluster.healthy(limit)
+    await live.cluster.healthy(limit).catch(async (cause: unknown) => {
+      const answers = await Promise.all(live.cluster.agents.map((agent) => agent.status()))
+      const rights = answers.map((each) => JSON.stringify([each?.status.node.name, each?.status.rights]))
+      throw new Error([reasonOf(cause), ...rights].join("\n"))
+    })
     const from = Date.now()
     const answering = await waitFor({ what: "web answers", limit }, () => {
       const last = live.client.spans.web?.at(-1)

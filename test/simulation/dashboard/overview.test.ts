@@ -145,6 +145,15 @@ test("the votes and the boxes follow a cut between the sites", () => {
   )
 })
 
+test("a silent site's vote is shown as given while it still counts", () => {
+  const { model } = shown("WAN cut", (answer) =>
+    JSON.parse(JSON.stringify(answer), (key, value) =>
+      key === "voters" ? ["north", "south"] : key === "needs_witness" ? false : value,
+    ),
+  )
+  expect(model.ballots[0]?.votes[1]).toMatchObject({ state: "given", word: "expiring" })
+})
+
 test("an agent that does not list its voters is not taken to do without the witness", () => {
   const { model } = shown("WAN cut", (answer) =>
     JSON.parse(

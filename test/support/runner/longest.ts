@@ -8,6 +8,7 @@ export const longest: readonly string[] = [
   "test/e2e/virtual-ips/failover.test.ts",
   "test/simulation/mutations.test.ts",
   "test/e2e/dashboard.test.ts",
+  "test/e2e/dashboard/dashboard-states.test.ts",
   "test/e2e/upgrades/rolling-upgrade.test.ts",
   "test/e2e/upgrades/rolling-upgrade-first.test.ts",
   "test/simulation/replicas/replicas.test.ts",

@@ -54,7 +54,8 @@ function ticketBallot(mandate: Ticket, status: NodeStatus, config: ClusterConfig
     const vote = { voter: voter.site, site: voter.site }
     const isSilent = stateOf(voter.site) === "silent"
     // The last vote of a silent site counts until its TTL has passed.
-    if (given.includes(voter.site)) return { ...vote, state: "given", ...(isSilent ? { word: "expiring" } : {}) }
+    if (given.includes(voter.site))
+      return { ...vote, state: "given", ...(isSilent ? { word: "expiring" } : {}) }
     if (isSilent) return { ...vote, state: "missing", word: "silent" }
     return held && counted !== undefined
       ? { ...vote, state: "missing", word: "not voting" }
