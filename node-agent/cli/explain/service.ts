@@ -43,10 +43,12 @@ export async function explainService(
 }
 
 function currentLines(
-  { name, state, owner, reason, unable = [], preferred }: Service,
+  { name, state, owner, reason, unable = [], failures = [], preferred }: Service,
   outlook: NonNullable<NodeStatus["outlook"]>,
 ): readonly string[] {
   const next = outlook.find(({ service }) => service === name)
+  const hasFailed = failures.some(({ node }) => node === next?.next_node)
+  const then = hasFailed ? "tries to run it, although it has failed there" : "runs it"
   const where =
     owner === undefined
       ? `${name} is not running at this site: it is ${state}`
@@ -55,7 +57,7 @@ function currentLines(
     `${where}${reason === undefined ? "" : `, because: ${reason}`}.`,
     ...preferenceLines(preferred, owner),
     ...unable.map(({ node, detail }) => `${node} cannot run it: ${detail}.`),
-    ...(next?.next_node === undefined ? [] : [`If ${owner} is lost, ${next.next_node} runs it.`]),
+    ...(next?.next_node === undefined ? [] : [`If ${owner} is lost, ${next.next_node} ${then}.`]),
   ]
 }
 

@@ -108,11 +108,22 @@ describe("[RS35] a service that returns under its name", () => {
     expect(cluster.add("/srv/second")).toEqual(active)
   })
 
-  test("continues with the released node, whatever epoch its data has now", () => {
+  test.each(["/srv/first", "/srv/second"])(
+    "in %s continues with the released node, whatever its epoch",
+    (data) => {
+      const cluster = new Cluster().run()
+      cluster.remove(true)
+      cluster.put(written(cluster.dataOn(1), "0"))
+      expect(cluster.add(data)).toEqual([1])
+    },
+  )
+
+  test("does not go back to an older copy in another directory", () => {
     const cluster = new Cluster().run()
-    cluster.remove(true)
-    cluster.put(written(cluster.dataOn(1), "0"))
-    expect(cluster.add("/srv/first")).toEqual([1])
+    const old = written(undefined, cluster.dataOn(2)?.epoch ?? "")
+    cluster.remove(false)
+    cluster.put(undefined, old, undefined)
+    expect(cluster.add("/srv/second")).toEqual([])
   })
 
   test("waits for an operator if a standby has written more than the released node", () => {
