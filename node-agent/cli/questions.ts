@@ -1,13 +1,29 @@
 /** Queries to the agents of other nodes, which the local agent forwards (SPEC LN13). */
+import { setTimeout as sleep } from "node:timers/promises"
 import { err, ok, type Result } from "../../protocol/result.ts"
 import { nodeId } from "../../protocol/units.ts"
 import type { NodeStatus } from "../core/status.ts"
+import type { CommandResult } from "../core/step/effects.ts"
+import type { AskCommand } from "../core/step/events.ts"
 import type { Question } from "../host/control/history/answers.ts"
 import { waitingFor } from "../host/kernel/progress.ts"
 import { askCore } from "./agent-client.ts"
 import { CommandFailure } from "./command.ts"
 
 type Peer = Pick<NodeStatus["peers"][number], "id" | "name" | "state">
+
+/** In ms: how long to wait for the end of another question, and how often to look. */
+const [turnTimeout, turnInterval] = [5_000, 50]
+
+/** The agent asks a node one question at a time, and an open dashboard asks one every second. */
+async function askInTurn(runtimeDirectory: string, command: AskCommand): Promise<CommandResult> {
+  const deadline = performance.now() + turnTimeout
+  for (;;) {
+    const result = await askCore(runtimeDirectory, command)
+    if (result.kind !== "refused" || result.reason !== "busy" || performance.now() > deadline) return result
+    await sleep(turnInterval)
+  }
+}
 
 /** The answer as JSON, or a sentence that says why there is none. Does not wait for a node that is down. */
 export async function askNode<Answer extends object>(
@@ -19,7 +35,7 @@ export async function askNode<Answer extends object>(
   try {
     const text = JSON.stringify(question)
     const result = await waitingFor(`${name} to answer`, () =>
-      askCore(runtimeDirectory, { kind: "ask", node: nodeId(id), text }),
+      askInTurn(runtimeDirectory, { kind: "ask", node: nodeId(id), text }),
     )
     if (result.kind === "refused") return err(result.message)
     const answer: Answer | { readonly error: string } = JSON.parse(result.message)

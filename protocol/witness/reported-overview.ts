@@ -73,7 +73,7 @@ export const reportedOverviewSchema = v.object({
   nodes: entries(v.object({ name: line, standby: flag, ifLost })),
   services: entries(service),
   paths: entries(path),
-  ballots: entries(v.object({ title: line, votes: entries(vote) })),
+  ballots: entries(v.object({ title: line, ticket: optionalLine, votes: entries(vote) })),
 })
 
 export type ReportedOverview = v.InferOutput<typeof reportedOverviewSchema>

@@ -102,6 +102,8 @@ function interrupted(server: Server): Promise<number> {
       server.closeAllConnections()
       process.stdin.destroy()
       resolve(exitStatus.done)
+      // A question to a site that has gone silent would keep the process until it times out.
+      setTimeout(() => process.exit(exitStatus.done), 500).unref()
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, end)
   })

@@ -17,22 +17,23 @@ import { judge, type Verdict } from "../status/verdict.ts"
 import { briefOf } from "./overview/brief.ts"
 import { standbyAnswers } from "./overview/losses.ts"
 import { serviceRows } from "./overview/services.ts"
+import { readyWithout } from "./overview/still-ready.ts"
 import { ballotsOf, nodeLeg, pathsOf, siteLeg, witnessOf } from "./overview/votes.ts"
-import { named } from "./overview/words.ts"
 
 interface Source {
   readonly answer: StatusAnswer
   readonly verdict: Verdict
   readonly losses: readonly Loss[]
+  readonly config: ClusterConfig
   readonly now: number
 }
 
-/** `now` is this machine's wall-clock time. */
+/** What this site knows by itself; `withOtherSites` adds the rest. `now` is wall-clock time. */
 export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: number): Overview {
   const { status } = answer
   const verdict = judge(answer)
   const { losses, ...brief } = briefOf(answer, verdict)
-  const source = { answer, verdict, losses, now }
+  const source = { answer, verdict, losses, config, now }
   const witness = witnessOf(status, answer.witness_location)
   const topology: Topology = {
     sites: status.sites.map((site) => siteRow(site, source)),
@@ -49,7 +50,7 @@ export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: num
     ...(verdict.kind === "hangs" ? outOfDate(topology, now - answer.age_ms) : topology),
     cluster: status.cluster,
     from: status.node.name,
-    verdict: { ...brief, notes: notesOf(verdict) },
+    verdict: { ...brief, notes: [] },
     maintenance: status.maintenance,
     links: linkRows(status),
     addresses: config.nodes
@@ -76,26 +77,12 @@ function outOfDate({ sites, nodes, services, witness }: Topology, heardAt: numbe
   }
 }
 
-/** The other sites that run services. */
-function activeSites({ services }: Verdict): readonly string[] {
-  return [...new Set(services.flatMap(({ site }) => site ?? []))]
-}
-
-function notesOf(verdict: Verdict): readonly string[] {
-  return activeSites(verdict).map((site) => {
-    const names = verdict.services.filter((each) => each.site === site).map(({ name }) => name)
-    return `To move or stop ${named(names)}, or for the full forecast, open the dashboard on a node of ${site}.`
-  })
-}
-
-/** A site forecasts only for its own services. */
-function ifLost({ losses, verdict }: Source, kind: Loss["kind"], name?: string): IfLost | undefined {
+/** A site forecasts only for its own services, and for those that it would take over. */
+function ifLost(source: Source, kind: Loss["kind"], name?: string): IfLost | undefined {
+  const { answer, verdict, losses, config } = source
   const found = losses.find((each) => each.kind === kind && each.name === name)
   if (found !== undefined) return { answer: found.answer, text: found.text }
-  const sites = activeSites(verdict)
-  return sites.length === 0 || kind === "node"
-    ? undefined
-    : { answer: "unknown", text: `only ${named(sites, "other sites")} can tell` }
+  return kind === "node" && name !== undefined ? readyWithout(name, answer, verdict, config) : undefined
 }
 
 function before(now: number, ago: number | undefined): number | undefined {
@@ -174,12 +161,10 @@ function nodeRows(source: Source): readonly NodeRow[] {
     toWitness: nodeLeg(status, undefined),
     ifLost: ifLost(source, "node", node.name),
   }
-  const active = activeSites(source.verdict)
   const others = peers.map((peer): NodeRow => {
     const { id, name, site, state, standby, heard_ms } = peer
     const isSilent = sites.some((each) => each.name === site && each.state === "silent")
     const broken = state === "alive" ? peer.links.filter((link) => link.state === "down") : []
-    const runsOthers = active.includes(site)
     return {
       ...{ id, name, site, standby, isHere: site === node.site },
       state: isSilent ? "unknown" : nodeStates[state],
@@ -188,7 +173,7 @@ function nodeRows(source: Source): readonly NodeRow[] {
       needsConfirmation: state !== "alive" && services.some((service) => waitsFor(service, name)),
       remark: broken.map(({ link }) => `link ${link} is down`).join(", ") || undefined,
       toWitness: nodeLeg(status, peer),
-      ifLost: runsOthers ? undefined : ifLost(source, "node", name),
+      ifLost: ifLost(source, "node", name),
     }
   })
   return [own, ...others].toSorted((a, b) => a.id - b.id)

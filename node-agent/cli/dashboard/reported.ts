@@ -56,7 +56,11 @@ function steadyPart({
     })),
     services: services.map(serviceOf),
     paths: paths.map(({ between, state }) => ({ between: [...between], state })),
-    ballots: ballots.map(({ title, votes }) => ({ title: cut(title), votes: [...votes] })),
+    ballots: ballots.map(({ title, votes, move }) => ({
+      title: cut(title),
+      ticket: move?.ticket,
+      votes: [...votes],
+    })),
   }
 }
 

@@ -9,7 +9,10 @@ import { whatIfOf } from "../../../worker/dashboard/what-if.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
 import { fetchConfiguration, fetchHistory, fetchStatus } from "../agent-client.ts"
 import { gatherHistory } from "../history/gather.ts"
+import { askNode } from "../questions.ts"
 import { readPastTime } from "../time.ts"
+import { OtherSites } from "./other-sites.ts"
+import { withOtherSites } from "./overview/all-sites.ts"
 import { overviewOf } from "./overview.ts"
 import { timelineOf } from "./timeline.ts"
 
@@ -21,6 +24,7 @@ const staleAfter = 5_000
 export class Views {
   readonly #runtimeDirectory: string
   readonly #now: () => WallTime
+  readonly #otherSites: OtherSites
   #config: ClusterConfig | undefined
   /** The name of the cluster, as of the last view. */
   cluster = ""
@@ -30,6 +34,7 @@ export class Views {
   constructor(runtimeDirectory: string, now: () => WallTime) {
     this.#runtimeDirectory = runtimeDirectory
     this.#now = now
+    this.#otherSites = new OtherSites((peer) => askNode(runtimeDirectory, peer, { kind: "overview" }))
   }
 
   async view(name: PageName, query: URLSearchParams): Promise<View> {
@@ -54,7 +59,9 @@ export class Views {
     if (this.#config?.checksum !== checksum) await this.#configuration()
     const config = this.#config ?? (await this.#configuration())
     const now = this.#now()
-    const overview = overviewOf(answer, config, now)
+    const own = overviewOf(answer, config, now)
+    const reports = name === "overview" ? await this.#otherSites.reports(answer.status) : new Map()
+    const overview = withOtherSites(own, answer.status, reports)
     return {
       page: { kind: name, picture: overview, canOperate: true },
       ...{ now, age: answer.age_ms, staleAfter },

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
 import { parts } from "../../demo/live/cluster.ts"
-import { openFront, shownVerdict } from "../../demo/live/visit.ts"
+import { openFront, shownVerdict, visit } from "../../demo/live/visit.ts"
 import { layoutFaults } from "../../support/equipment/browser.ts"
 import { patiently, ViewedCluster } from "./viewed-cluster.ts"
 
@@ -14,6 +14,21 @@ describe("the overview has the verdict of status --json", () => {
   it.each(["healthy", "standby-site", "wan-cut", "down", "no-quorum"] as const)("%s", async (name) => {
     await viewed.expectVerdictIn(name)
   })
+})
+
+it("a standby site shows the answers of the active site, until the WAN is cut", async () => {
+  const { page } = viewed
+  const { owner, standby } = await viewed.states.repair()
+  await visit(page, viewed.dashboards, standby[0])
+  const answers = () => page.getByRole("region", { name: "Verdict" }).locator("dd").allTextContents()
+  const ownerBox = page.locator(`[data-box="node ${owner}"]`)
+  await expect.poll(answers, patiently).toEqual(["Yes", "Yes", "Yes"])
+  await expect.poll(() => ownerBox.textContent(), patiently).toMatch(/web.*If lost: \w+ takes over/)
+  await page.locator(`[data-box="node ${standby[0]}"]`).getByText("stays ready").waitFor()
+  expect(await layoutFaults(page)).toEqual([])
+  await viewed.states.enter("wan-cut")
+  await expect.poll(answers, patiently).toEqual(["Unknown"])
+  expect(await ownerBox.textContent()).not.toContain("If lost")
 })
 
 describe("the demo", () => {

@@ -1,6 +1,7 @@
 /** Answers queries that operators run from other nodes (SPEC LN13). */
 import * as v from "valibot"
 import { type Ticket, ticketName, type WallTime, wallTime } from "../../../../protocol/units.ts"
+import type { ReportedOverview } from "../../../../protocol/witness/reported-overview.ts"
 import type { CommandResult } from "../../../core/step/effects.ts"
 import { asciiJson } from "../../../core/step/json.ts"
 import { type ProbeQuestion, probeFromHere, probeQuestion } from "../../joining/far-end.ts"
@@ -9,6 +10,7 @@ import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 import { placementsIn } from "../api/rehearsal.ts"
+import { siteReport } from "../api/site-report.ts"
 import { type PreflightAnswer, type PreflightQuestion, preflightQuestions } from "../preflight/questions.ts"
 import { type HistoryEntry, withStatesAt } from "./history.ts"
 
@@ -28,6 +30,8 @@ export type Question =
   | ProbeQuestion
   /** This node's status, as a `NodeReport`. */
   | { readonly kind: "status" }
+  /** For the dashboard of another site, as a `SiteReport`. */
+  | { readonly kind: "overview" }
   /** Where the services of this site run. The caller polls, so the status is refreshed more often. */
   | { readonly kind: "placements" }
   /** Ends the rehearsal of a site: the operator `by` orders `ticket move` to the site of the asking node. */
@@ -50,6 +54,8 @@ export interface Answerer {
   readonly ticketObstacles: (ticket: string) => readonly string[] | undefined
   /** Undefined before the first status. Also asks for a new one. */
   readonly status: () => StatusAnswer | undefined
+  /** Undefined if it is too large. */
+  readonly overview: (answer: StatusAnswer) => ReportedOverview | undefined
   readonly instance: (request: InstanceRequest) => InstanceAnswer
   readonly preflight: (question: PreflightQuestion) => Promise<PreflightAnswer>
   /** Stops the agent, as SIGTERM does. */
@@ -76,6 +82,7 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("doctor"), only: v.array(v.pipe(v.string(), v.regex(/^[a-z][a-z-]*$/))) }),
   v.object({ kind: v.literal("ticket"), ticket: v.string() }),
   v.object({ kind: v.literal("status") }),
+  v.object({ kind: v.literal("overview") }),
   v.object({ kind: v.literal("placements") }),
   v.object({ kind: v.literal("ticket-return"), ticket: v.string(), by: v.string() }),
   v.object({ kind: v.literal("leave") }),
@@ -104,6 +111,7 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "leave") return asciiJson(leaveIfIdle(answerer))
   if (question.output.kind === "reach") return asciiJson(await answerer.reaches(question.output.link))
   if (question.output.kind === "ticket") return asciiJson(ticketObstacles(question.output.ticket) ?? starting)
+  if (question.output.kind === "overview") return asciiJson(reportOf(answerer))
   if (question.output.kind === "status" || question.output.kind === "placements") {
     const answer = answerer.status()
     if (answer === undefined) return asciiJson(starting)
@@ -126,6 +134,13 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   const { since_ms, with_states } = question.output
   if (with_states !== true) return historyText(await historySince(wallTime(since_ms)))
   return historyText(withStatesAt(await historySince(wallTime(0)), since_ms))
+}
+
+function reportOf({ status, overview }: Answerer): object {
+  const answer = status()
+  if (answer === undefined) return starting
+  const reported = overview(answer)
+  return reported === undefined ? { error: "the overview is too large" } : siteReport(answer, reported)
 }
 
 export const notIdle = "it is not in standby, or still runs a service"

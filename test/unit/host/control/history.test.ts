@@ -123,6 +123,7 @@ describe("[LN13] a question of another node", () => {
     isRehearsing: async () => false,
     returnTicket: async () => undefined,
     instance: () => ({ error: "it has no replica" }),
+    overview: () => undefined,
     preflight: async () => ({}),
     leave: () => undefined,
   }
