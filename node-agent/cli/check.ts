@@ -76,13 +76,14 @@ export function findingsIn(answer: StatusAnswer): Findings {
   const alive = 1 + peers.filter(({ state }) => state === "alive").length
   const running = services.filter(({ state }) => state === "running").length
   const nodes = 1 + peers.length
-  const elsewhere = verdict.services.filter(({ runs }) => runs === "elsewhere").length
+  const elsewhere = verdict.services.filter(({ runs }) => runs === "elsewhere")
+  const bySite = [...Map.groupBy(elsewhere, ({ site }) => site)]
+  const places = bySite.map(([site, { length }]) => `${length} at site ${site}`).join(", ")
   const { outcome, text, details } = verdict.next_failure
   const summary = [
     `${alive} of ${nodes} nodes`,
     rights.voice.held ? "quorum" : "NO QUORUM",
-    `${running} of ${services.length} services running`,
-    ...(elsewhere === 0 ? [] : [`${elsewhere} active at another site`]),
+    `${running + elsewhere.length} of ${services.length} services running${places && ` (${places})`}`,
     `next failure ${outcome.replace("-", " ")}`,
   ].join(", ")
   const trips = peers.flatMap(({ links }) => links.flatMap(({ rtt_ms }) => rtt_ms ?? []))

@@ -8,6 +8,7 @@ import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.t
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
 import { keepRecordAt } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
+import { idleAtHolder, standbyLines } from "../status/whereabouts.ts"
 import { duration } from "../status/words.ts"
 import { timeText } from "../time.ts"
 
@@ -20,12 +21,12 @@ export interface Where {
 
 /** `at` is a wall-clock time; undefined means now. */
 export async function explainService(
-  { outlook = [] }: NodeStatus,
+  status: NodeStatus,
   service: Service,
   { runtimeDirectory, stateDirectory }: Where,
   at: number | undefined,
 ): Promise<readonly string[]> {
-  const lines = at === undefined ? currentLines(service, outlook) : []
+  const lines = at === undefined ? currentLines(status, service) : []
   const record = at === undefined ? await currentRecord(runtimeDirectory) : recordOf(stateDirectory, at)
   const until = instant(
     at === undefined ? Number.MAX_VALUE : record.heading.monotonic - (record.heading.wall - at),
@@ -42,11 +43,16 @@ export async function explainService(
   return [...lines, ...(lines.length === 0 ? [] : [""]), ...takeoverLines(service.name, takeover, timeOf)]
 }
 
-function currentLines(
-  { name, state, owner, reason, unable = [], failures = [], preferred }: Service,
-  outlook: NonNullable<NodeStatus["outlook"]>,
-): readonly string[] {
-  const next = outlook.find(({ service }) => service === name)
+export function currentLines(status: NodeStatus, service: Service): readonly string[] {
+  const { name, state, owner, reason, unable = [], failures = [], preferred } = service
+  if (service.reason_code === "no-ticket" && owner === undefined)
+    return [
+      placeElsewhere(service),
+      ...standbyLines({ ...status, services: [service] }, status.path_doubts?.[0]?.reason).map(
+        (line) => `This site is ${line}.`,
+      ),
+    ]
+  const next = status.outlook?.find((each) => each.service === name)
   const hasFailed = failures.some(({ node }) => node === next?.next_node)
   const then = hasFailed ? "tries to run it, although it has failed there" : "runs it"
   const where =
@@ -59,6 +65,17 @@ function currentLines(
     ...unable.map(({ node, detail }) => `${node} cannot run it: ${detail}.`),
     ...(next?.next_node === undefined ? [] : [`If ${owner} is lost, ${next.next_node} ${then}.`]),
   ]
+}
+
+/** Sites tell each other which services they run, but not on which node. */
+function placeElsewhere({ name, active_site: site, at_holder: there }: Service): string {
+  const idle = idleAtHolder(there)
+  if (idle !== undefined) return `${name} is ${idle}.`
+  if (site !== undefined) return `${name} runs at site ${site}. Run this command there to see its node.`
+  return (
+    `${name} is not running at this site, because: this site does not hold the ticket. ` +
+    "No other site reports that it runs it."
+  )
 }
 
 function preferenceLines(preferred: string | undefined, owner: string | undefined): readonly string[] {

@@ -98,9 +98,10 @@ export class Counters {
   }
 }
 
-function causeOf({ node, peers }: NodeStatus, previous: string, hasFailed: boolean): TakeoverCause {
+function causeOf({ node, peers, ring }: NodeStatus, previous: string, hasFailed: boolean): TakeoverCause {
   const known = [{ ...node, state: "alive" }, ...peers].find(({ name }) => name === previous)
   if (known?.standby === true) return "standby"
-  if (known?.state === "down") return "node-lost"
+  // A node that has left the ring is `init` for as long as its last frame is recent, or when it is back.
+  if (known?.state === "down" || (known?.state === "init" && ring !== undefined)) return "node-lost"
   return hasFailed ? "failure" : "other"
 }

@@ -1,0 +1,75 @@
+/** What `explain`, `check`, `status` and the metrics say at a standby site and after a failure. */
+import { expect, test } from "vitest"
+import { findingsIn } from "../../../node-agent/cli/check.ts"
+import { currentLines } from "../../../node-agent/cli/explain/service.ts"
+import { headline } from "../../../node-agent/cli/status/headline.ts"
+import { type NodeStatus, statusOf } from "../../../node-agent/core/status.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { Counters } from "../../../node-agent/host/control/metrics/counters.ts"
+import { localTime } from "../../../node-agent/simulation/machine.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { nodeId } from "../../../protocol/units.ts"
+import { calmConfigOf, calmVotes } from "../../support/calm.ts"
+import { configOf } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
+
+function started(config: ClusterConfig = calmConfigOf("2x2", { timings: calmVotes })): World {
+  const world = new World(config, { seed: 3 })
+  world.start()
+  expect(world.runUntil(() => world.active("ledger").includes(nodeId(1)), 120_000)).toBe(true)
+  world.run(10_000)
+  return world
+}
+
+const statusAt = (world: World, id: number): NodeStatus =>
+  statusOf(world.core(id), localTime(world.host(id), world.now))
+
+const answerAt = (world: World, id: number): StatusAnswer =>
+  ({ age_ms: 0, status: statusAt(world, id), host: { gate: { kind: "none" } } }) as unknown as StatusAnswer
+
+function explained(world: World, id: number): readonly string[] {
+  const status = statusAt(world, id)
+  return status.services.flatMap((service) => currentLines(status, service))
+}
+
+test("`explain` at a standby site says where the service runs, or that this is not known", () => {
+  const world = started()
+  expect(explained(world, 3)).toEqual([
+    "ledger runs at site north. Run this command there to see its node.",
+    "This site is ready to take over ledger.",
+  ])
+  world.cut("north", "south")
+  world.run(20_000)
+  expect(explained(world, 3)[0]).toBe(
+    "ledger is not running at this site, because: this site does not hold the ticket. " +
+      "No other site reports that it runs it.",
+  )
+})
+
+test("`check` at a standby site counts the services of the other site, but not in its performance data", () => {
+  const { result, lines } = findingsIn(answerAt(started(), 3))
+  expect(result).toBe("OK")
+  expect(lines[0]).toContain(", 1 of 1 services running (1 at site north), ")
+  expect(lines[0]).toContain(" 'services'=0;;;0;1")
+})
+
+test("`status` gives the unreachable witness as a reason once", () => {
+  const world = started()
+  world.witness.up = false
+  world.run(30_000)
+  const lines = headline(answerAt(world, 1)).filter((line) => line.includes("vote would be needed"))
+  expect(lines).not.toEqual([])
+  expect(lines.filter((line) => /vote would be needed.*vote would be needed/.test(line))).toEqual([])
+})
+
+test("a takeover counts as `node-lost` although the lost node was heard a moment ago", () => {
+  const world = started(configOf("1x3", { profile: "relaxed" }))
+  const counters = new Counters()
+  counters.see(statusAt(world, 2))
+  world.powerOff(1)
+  for (let looks = 0; looks < 600 && counters.takeovers.size === 0; looks++) {
+    world.run(100)
+    counters.see(statusAt(world, 2))
+  }
+  expect([...counters.takeovers.values()]).toEqual([{ service: "ledger", cause: "node-lost", count: 1 }])
+})
