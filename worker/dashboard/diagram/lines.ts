@@ -13,6 +13,12 @@ const labelLooks: Readonly<Record<Line["state"], readonly [string, IconName]>> =
   unknown: ["plain", "ask"],
 }
 
+/** The state of a line outside the diagram. */
+export function lineBadge({ state, label }: Line): Element {
+  const [look, symbol] = labelLooks[state === "deciding" ? "up" : state]
+  return h("span", { class: `state ${look}` }, icon(symbol), label)
+}
+
 const unknown: Line = { state: "unknown", label: "Unknown" }
 
 interface Ends {

@@ -59,17 +59,6 @@ export function badge(text: string, tone: Look | Tone, symbol?: IconName): Eleme
   return h("span", { class: `state ${look}` }, icon(symbol ?? iconByLook[look]), text)
 }
 
-const toneByState: Readonly<Record<string, Tone>> = {
-  ...{ running: "good", alive: "good", up: "good", ok: "good", own: "good", heard: "good", held: "good" },
-  ...{ stopped: "between", starting: "between", stopping: "between", init: "between", suspect: "between" },
-  ...{ late: "between", unknown: "between", "never-heard": "between", "not-held": "between" },
-  elsewhere: "good",
-}
-
-export function stateBadge(state: string): Element {
-  return badge(state, toneByState[state] ?? "bad")
-}
-
 /** A small grey label. */
 export function tag(text: string): Element {
   return h("span", { class: "tag" }, text)
