@@ -21,8 +21,9 @@ downtime.`,
     down: {
       value: "PARTS",
       about:
-        "fail these parts together: a node name, site:NAME, witness, wan (all connections between " +
-        "sites) or wan:SITE (the connections of one site)",
+        "fail these parts in the same instant: a node name, site:NAME, witness, wan (all connections " +
+        "between sites), wan:SITE (those of one site), wan:SITE:SITE, links:NODE:NODE, or witness:NAME " +
+        "(the connection of a site or node to the witness)",
     },
     "all-single": { about: "fail each part on its own (the default)" },
     "all-double": { about: "fail each pair of parts: together, and one after the other in both orders" },
@@ -92,7 +93,7 @@ async function printOutcomes(
     showProgress(`failure ${index + 1} of ${faults.length}, ${tries} ${tries === 1 ? "try" : "tries"}`)
     let outcome: Outcome
     try {
-      outcome = whatIf(config, fault, options)
+      outcome = whatIf(config, fault, { ...options, isSimultaneous: fault === down })
     } catch (cause) {
       if (cause instanceof NeverActive) throw new CommandFailure(exitStatus.failed, cause.message)
       throw cause
@@ -100,6 +101,7 @@ async function printOutcomes(
       showProgress("")
     }
     for (const service of outcome.services) printRow(name, service.service, ...outcomeWords(config, service))
+    if (fault === down && faults.length === 1) printReasons(outcome)
     const isAway = outcome.services.flatMap(({ before, after }) =>
       before.length === 0 ? [] : [after.length === 0],
     )
@@ -117,6 +119,13 @@ async function printOutcomes(
   }
   for (const violation of violations) print(`INVARIANT BROKEN: ${violation}`)
   return violations.length === 0 ? exitStatus.done : exitStatus.failed
+}
+
+function printReasons({ services }: Outcome): void {
+  const lines = services.flatMap(({ service, why }) =>
+    why === undefined ? [] : `${service} does not run: ${why}`,
+  )
+  for (const line of lines.length === 0 ? [] : ["", ...lines]) print(line)
 }
 
 /** Replaces the last line of a terminal. */
@@ -146,7 +155,9 @@ function readParts(config: ClusterConfig, text: string): readonly Part[] {
       ...(config.sites.length > 1 ? ["wan", ...config.sites.map(({ name }) => `wan:${name}`)] : []),
       ...(config.witness === undefined ? [] : ["witness"]),
     ]
-    throw usageFailure(`--down ${word}: expected ${[...nodes, ...sites, ...others].join(", ")}`)
+    throw usageFailure(
+      `--down ${word}: expected ${[...nodes, ...sites, ...others].join(", ")}, or a connection (see --help)`,
+    )
   })
 }
 

@@ -1,18 +1,34 @@
 /** Text for the parts of a cluster that can fail, and for the outcome for a service. */
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import type { NodeId } from "../../protocol/units.ts"
+import type { NodeId, SiteId } from "../../protocol/units.ts"
 import type { Part, ServiceOutcome } from "./what-if.ts"
 
 /** Undefined if the cluster has no such part. */
 export function readPart(config: ClusterConfig, word: string): Part | undefined {
-  const [kind, name] = word.split(":")
-  const site = config.sites.find((each) => each.name === name)?.name
-  if (word === "witness") return config.witness === undefined ? undefined : { kind: "witness" }
+  const [kind, ...names] = word.split(":")
+  const [site, otherSite] = names.map((name) => config.sites.find((each) => each.name === name)?.name)
+  const idOf = (name: string) => config.nodes.find((each) => each.name === name)?.id
+  const [node, otherNode] = names.map(idOf)
+  const hasSites = config.sites.length > 1
+  if (names.length === 2) {
+    if (names[0] === names[1]) return undefined
+    if (kind === "wan" && site !== undefined && otherSite !== undefined)
+      return { kind: "path", ends: [site, otherSite] }
+    const arePeers = kind === "links" && node !== undefined && otherNode !== undefined
+    return arePeers ? { kind: "path", ends: [node, otherNode] } : undefined
+  }
+  if (names.length > 2) return undefined
+  if (kind === "witness") {
+    if (config.witness === undefined) return undefined
+    if (names.length === 0) return { kind: "witness" }
+    const from = hasSites ? (site ?? node) : (node ?? site)
+    return from === undefined ? undefined : { kind: "uplink", from }
+  }
   if (kind === "site" && site !== undefined) return { kind: "site", site }
-  if (kind === "wan" && config.sites.length > 1 && (name === undefined || site !== undefined))
-    return { kind: "wan", site }
-  const node = config.nodes.find((each) => each.name === word)
-  return node === undefined ? undefined : { kind: "node", node: node.id }
+  if (kind === "wan" && hasSites && (names.length === 0 || site !== undefined)) return { kind: "wan", site }
+  // The prefix is for a node that is called `wan` or `witness`.
+  const named = kind === "node" && names.length === 1 ? node : idOf(word)
+  return named === undefined ? undefined : { kind: "node", node: named }
 }
 
 export function partName(config: ClusterConfig, part: Part): string {
@@ -25,10 +41,20 @@ export function partName(config: ClusterConfig, part: Part): string {
       return part.site === undefined ? "wan" : `wan:${part.site}`
     case "witness":
       return "witness"
+    case "path": {
+      const kind = typeof part.ends[0] === "string" ? "wan" : "links"
+      return [kind, ...part.ends.map((end) => endName(config, end))].join(":")
+    }
+    case "uplink":
+      return `witness:${endName(config, part.from)}`
   }
 }
 
-function nodeName(config: ClusterConfig, id: NodeId): string {
+function endName(config: ClusterConfig, end: SiteId | NodeId): string {
+  return typeof end === "string" ? end : nodeName(config, end)
+}
+
+export function nodeName(config: ClusterConfig, id: NodeId): string {
   return config.nodes.find((node) => node.id === id)?.name ?? String(id)
 }
 
@@ -47,6 +73,6 @@ export function outcomeWords(
   return [from === to ? `${from} stays` : `${from} -> ${to}`, duration(longest)]
 }
 
-function duration(milliseconds: number): string {
+export function duration(milliseconds: number): string {
   return milliseconds < 1000 ? `${Math.ceil(milliseconds)} ms` : `${(milliseconds / 1000).toFixed(1)} s`
 }

@@ -180,11 +180,11 @@ describe("the dashboard of an agent", () => {
     await page.goto("http://127.0.0.1:9406/heartbeats")
     for (const [index, name] of nodes.entries())
       await page.getByLabel(`Address of ${name}`).fill(`10.1.0.${index + 1}`)
-    await page.getByRole("button", { name: "Add", exact: true }).click()
-    await page.getByRole("heading", { name: "Link 2" }).waitFor()
+    await page.getByRole("button", { name: "Add link" }).click()
+    await page.getByRole("rowheader", { name: "Link 2", exact: true }).waitFor()
     await page.getByRole("button", { name: "Remove: link 2" }).click()
     await page.getByRole("dialog").getByRole("button", { name: "Remove" }).click()
-    await page.getByRole("heading", { name: "Link 2" }).waitFor({ state: "detached" })
+    await page.getByRole("rowheader", { name: "Link 2", exact: true }).waitFor({ state: "detached" })
     expect(await machines.must(here, "cat /etc/quorumbeat/cluster.toml")).not.toContain("10.1.0.1")
   })
 
@@ -243,10 +243,9 @@ describe("the dashboard of an agent", () => {
 
   it("says what stays active if more fails", async () => {
     await page.getByRole("link", { name: "What if" }).click()
-    await page.getByLabel("node a1").check()
-    await page.getByRole("button", { name: "Show what stays active" }).click()
+    await page.getByRole("button", { name: "Fail node a1" }).click()
     await page
-      .getByRole("group", { name: "Result" })
+      .getByRole("table", { name: "Result" })
       .getByText(/a1 -> a\d|a\d stays/)
       .waitFor({ timeout: 100_000 })
   })

@@ -151,7 +151,7 @@ describe("the dashboard of the witness", () => {
     const document = btoa(String.fromCharCode(...bytes))
     await cluster.ask("PUT", "", { ...configuration, version: configuration.version + 1, document })
     const html = await page()
-    expect(html).toContain("node a2")
+    expect(html).toContain("Fail node a2")
     expect(html).toContain('"name":"pump"')
     expect(html).not.toContain("hush")
   })

@@ -158,6 +158,8 @@ export interface ServiceRow {
   readonly site?: string | undefined
   /** If the state is `unknown`: the time of the last report. */
   readonly heardAt?: number | undefined
+  /** Replaces the words on its owner's chip: `1.1 s downtime`. */
+  readonly caption?: string | undefined
   /** Its virtual IPs. */
   readonly addresses?: readonly string[]
   /** The kinds of its other resources. */

@@ -8,6 +8,7 @@ import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.t
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
 import { keepRecordAt } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
+import { doubtBetweenSites } from "../status/links.ts"
 import { idleAtHolder, standbyLines } from "../status/whereabouts.ts"
 import { duration } from "../status/words.ts"
 import { timeText } from "../time.ts"
@@ -48,7 +49,7 @@ export function currentLines(status: NodeStatus, service: Service): readonly str
   if (service.reason_code === "no-ticket" && owner === undefined)
     return [
       placeElsewhere(service),
-      ...standbyLines({ ...status, services: [service] }, status.path_doubts?.[0]?.reason).map(
+      ...standbyLines({ ...status, services: [service] }, doubtBetweenSites({ status })).map(
         (line) => `This site is ${line}.`,
       ),
     ]

@@ -154,6 +154,6 @@ export function withLinkDoubts(next: NextFailure, answer: StatusAnswer): NextFai
 }
 
 /** Why this site cannot be sure to take over from another one. */
-export function doubtBetweenSites({ status }: StatusAnswer): string | undefined {
+export function doubtBetweenSites({ status }: Pick<StatusAnswer, "status">): string | undefined {
   return status.path_doubts?.find(({ between_sites }) => between_sites)?.reason
 }

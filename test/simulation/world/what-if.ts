@@ -16,7 +16,7 @@ export function checkedWhatIf(
   prepare?: (world: World) => void,
 ): Outcome {
   const worlds: World[] = []
-  const { services, violations } = whatIf(config, parts, {
+  const { violations, ...outcome } = whatIf(config, parts, {
     ...options,
     simulator: (...given) => {
       const world = new World(...given)
@@ -25,5 +25,5 @@ export function checkedWhatIf(
       return world
     },
   })
-  return { services, violations: [...violations, ...worlds.flatMap((world) => world.violations)] }
+  return { ...outcome, violations: [...violations, ...worlds.flatMap((world) => world.violations)] }
 }

@@ -26,7 +26,7 @@ interface Violation {
 }
 
 /** The accessibility violations that axe finds on a page, one line for each kind of violation. */
-async function accessibilityFaults(page: Page): Promise<readonly string[]> {
+export async function accessibilityFaults(page: Page): Promise<readonly string[]> {
   const source = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8")
   // The page's own security policy admits no other script, but the debugger may run one.
   await page.evaluate(source)

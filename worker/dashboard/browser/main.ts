@@ -10,6 +10,7 @@ import type { View } from "../view.ts"
 import { durationText } from "../words.ts"
 import { handleActions, isSignedOut } from "./actions.ts"
 import { drawInto } from "./draw.ts"
+import { followWhatIf } from "./what-if-controls.ts"
 import { followZone } from "./zone.ts"
 
 const state = document.querySelector("#state")?.textContent
@@ -35,6 +36,7 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
   const update = (next: View): void => {
     view = next
     age = stopwatch()
+    simulate(view.page)
     show()
     checkAge()
   }
@@ -42,6 +44,7 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
     choices = { ...choices, ...chosen }
     show()
   }
+  const simulate = followWhatIf((whatIf) => choose({ whatIf }))
 
   followZone(() => {
     show()
@@ -51,12 +54,7 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
   checkAge()
   setInterval(checkAge, 1_000)
   handleActions(follow(view.live, polling, update))
-  document.addEventListener("submit", (event) => {
-    const form = event.target
-    if (!(form instanceof HTMLFormElement) || form.dataset.whatIf === undefined) return
-    event.preventDefault()
-    simulate(view, form, choose)
-  })
+  simulate(view.page)
 }
 
 /** The monotonic clock may stand still while the computer sleeps, and the wall clock may be set back. */
@@ -100,24 +98,4 @@ function follow(live: View["live"], polling: Polling, update: (view: View) => vo
     return () => void poll()
   }
   return () => undefined
-}
-
-let simulator: Worker | undefined
-
-/** Loads the simulator on demand. A new request cancels the previous run. */
-function simulate({ page }: View, form: HTMLFormElement, choose: (chosen: Choices) => void): void {
-  if (page.kind !== "what-if") return
-  const down = new FormData(form).getAll("down").map(String)
-  simulator?.terminate()
-  if (down.length === 0) {
-    choose({ whatIf: { kind: "failed", reason: "Select at least one component." } })
-    return
-  }
-  choose({ whatIf: { kind: "waiting" } })
-  simulator = new Worker(new URL("what-if.js", import.meta.url), { type: "module" })
-  simulator.addEventListener("message", ({ data }) => choose({ whatIf: data }))
-  simulator.addEventListener("error", ({ message }) =>
-    choose({ whatIf: { kind: "failed", reason: `The simulator failed: ${message}` } }),
-  )
-  simulator.postMessage({ configuration: page.configuration, down })
 }

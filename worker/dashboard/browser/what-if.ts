@@ -1,32 +1,56 @@
 /** Runs the simulator in a web worker, so that the page stays responsive. */
-import { NeverActive, whatIf } from "../../../node-agent/simulation/what-if.ts"
-import { outcomeWords, readPart } from "../../../node-agent/simulation/what-if-words.ts"
+import { NeverActive, type ServiceOutcome, whatIf } from "../../../node-agent/simulation/what-if.ts"
+import { duration, nodeName, outcomeWords, readPart } from "../../../node-agent/simulation/what-if-words.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { WhatIfAnswer } from "../pages/what-if.ts"
+import type { Fate, Trial } from "../diagram/simulated.ts"
 
 interface Question {
   readonly configuration: ClusterConfig
   readonly down: readonly string[]
 }
 
-/** The same defaults as `quorumbeat simulate`. */
-const options = { tries: undefined, seed: 1, wanDelay: 10, witnessDelay: 15 }
+/** The same as those of `quorumbeat simulate --down`. */
+const options = { isSimultaneous: true, seed: 1, wanDelay: 10, witnessDelay: 15 }
 
-self.addEventListener("message", ({ data }: MessageEvent<Question>) => self.postMessage(answerTo(data)))
+// One try gives a first answer quickly. If nothing fails, it is also the last.
+self.addEventListener("message", ({ data }: MessageEvent<Question>) => {
+  const first = resultOf(data, 1)
+  self.postMessage(first)
+  if ("fates" in first && !first.isFinal) self.postMessage(resultOf(data, undefined))
+})
 
-function answerTo({ configuration, down }: Question): WhatIfAnswer {
-  const parts = down.flatMap((word) => readPart(configuration, word) ?? [])
+function resultOf(
+  { configuration: config, down }: Question,
+  tries: number | undefined,
+): NonNullable<Trial["result"]> {
+  const parts = down.flatMap((word) => readPart(config, word) ?? [])
+  if (parts.length < down.length) return { error: "The cluster no longer has all selected parts." }
+  if (config.services.every(({ mode }) => mode === "manual"))
+    return { error: "The cluster has no service in automatic mode." }
   try {
-    const { services, violations } = whatIf(configuration, parts, options)
-    if (violations.length > 0)
-      return { kind: "failed", reason: `A safety rule was violated: ${violations[0]}` }
-    const rows = services.map((outcome) => {
-      const [active, without] = outcomeWords(configuration, outcome)
-      return { service: outcome.service, outcome: active, without }
-    })
-    return { kind: "done", rows }
+    const { services, worstTry, violations } = whatIf(config, parts, { ...options, tries })
+    if (violations.length > 0) return { error: `A safety rule was violated: ${violations[0]}` }
+    return {
+      isFinal: tries === undefined || down.length === 0,
+      fates: services.map((each) => fateOf(config, each)),
+      drawn: worstTry.services.map((each) => fateOf(config, each)),
+      survivors: worstTry.survivors,
+    }
   } catch (cause) {
-    if (cause instanceof NeverActive) return { kind: "failed", reason: cause.message }
+    if (cause instanceof NeverActive) return { error: `With this configuration, ${cause.message}.` }
     throw cause
   }
+}
+
+function fateOf(config: ClusterConfig, outcome: ServiceOutcome): Fate {
+  const { service, before, after, longest, stoppedAfter, why } = outcome
+  const [from, to] = [before, after].map(([id]) => (id === undefined ? undefined : nodeName(config, id)))
+  const time = duration(stoppedAfter ?? longest)
+  return { service, kind: kindOf(outcome), from, to, time, why, printed: outcomeWords(config, outcome) }
+}
+
+function kindOf({ before: [from], after: [to], longest, isBlocked }: ServiceOutcome): Fate["kind"] {
+  if (to === undefined) return from === undefined ? "idle" : isBlocked ? "blocked" : "stops"
+  if (to !== from) return "moves"
+  return longest > 0 ? "pauses" : "stays"
 }

@@ -108,7 +108,7 @@ export function siteBox(scene: Scene, site: SiteRow, place: string, ...lines: re
   const [taken, control] = picked(scene, { kind: "site", name })
   const nodes = scene.nodes.filter((node) => node.site === name)
   const hasTiles = nodes.length > nodesMax(scene)
-  const [role, look] = roles[state]
+  const [role, look] = taken ? ["Lost", "bad"] : roles[state]
   return h(
     "section",
     {

@@ -36,7 +36,10 @@ function chipOn(node: NodeRow, service: ServiceRow): Chip | undefined {
     if (node.state === "unknown") return { kind: "last", name, role: instance.runs ? "ran here" : "stopped" }
     return instance.runs ? { kind: "runs", name, detail: "clone" } : { kind: "halted", name, role: "stopped" }
   }
-  if (owner === node.name) return ownChip(service)
+  if (owner === node.name) {
+    const chip = ownChip(service)
+    return chip && { ...chip, role: service.caption ?? chip.role }
+  }
   const replica = replicas.find((each) => each.node === node.name)
   if (replica !== undefined && node.state !== "up") return { kind: "last", name, role: "was replica" }
   if (successors.some((each) => each.node === node.name))

@@ -1,4 +1,5 @@
 /** All pages by name. The server and the browser render them from the same data. */
+import type { Layout, Trial } from "../diagram/simulated.ts"
 import type { Element } from "../element.ts"
 import type { Overview } from "../overview.ts"
 import type { TimelineData } from "../timeline/data.ts"
@@ -11,7 +12,7 @@ import { overview } from "./overview.ts"
 import { rules, type ShownRules } from "./rules.ts"
 import { type SilenceRow, silences } from "./silences.ts"
 import { timeline } from "./timeline.ts"
-import { unknownConfiguration, type WhatIfAnswer, type WhatIfPart, whatIfPage } from "./what-if.ts"
+import { unknownConfiguration, whatIfPage } from "./what-if.ts"
 
 export type Page =
   | { readonly kind: "overview" | "heartbeats"; readonly picture: Overview; readonly canOperate: boolean }
@@ -36,14 +37,14 @@ export type Page =
   | { readonly kind: "unknown-configuration" }
   | {
       readonly kind: "what-if"
-      readonly parts: readonly WhatIfPart[]
+      readonly layout: Layout
       /** The cluster's configuration for the simulator, as JSON. */
       readonly configuration: object
     }
 
 /** The user's selections on the page. */
 export interface Choices {
-  readonly whatIf?: WhatIfAnswer | undefined
+  readonly whatIf?: Trial | undefined
 }
 
 /** `now` is a time on the server's clock. */
@@ -72,6 +73,6 @@ export function draw(page: Page, now: number, { whatIf }: Choices = {}): Element
     case "unknown-configuration":
       return unknownConfiguration()
     case "what-if":
-      return whatIfPage(page.parts, whatIf)
+      return whatIfPage(page.layout, whatIf)
   }
 }
