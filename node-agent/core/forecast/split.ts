@@ -86,7 +86,7 @@ export function withoutRights(scene: Scene, { service }: Running, trouble: Troub
   const away = takenOver(scene, service)
   if (away.outcome !== "not-survived") return away
   // The other site may have the same trouble, which is then named once.
-  const there = away.reason.replaceAll(`, ${trouble.reason}`, " too")
+  const there = away.reason?.replaceAll(`, ${trouble.reason}`, " too")
   const reason = there === trouble.reason ? there : `${trouble.reason}, and ${there}`
   return stops({ reason, by_design: trouble.by_design && away.by_design === true })
 }
