@@ -10,7 +10,7 @@ import { catalogueOf, type Entry, ends, happens, lastsMs, noted, opens } from ".
 const seeStatus = "Run `quorumbeat status`, which gives the reason and the next step."
 const restoreReplicas = "Bring its other nodes back. `quorumbeat status` shows the replication lag."
 const acceptWitness =
-  "Make sure that the old witness is gone, then run `quorumbeat witness accept` at each site."
+  "Make sure that the old witness is gone, and that each absent node is off or has the same configuration version. Then run `quorumbeat witness accept` at each site."
 const clockRate = "operating.md#a-clock-runs-at-a-wrong-rate"
 
 export const catalogue = catalogueOf({
@@ -326,6 +326,11 @@ export const catalogue = catalogueOf({
       despiteSilentSite: true,
     },
   ),
+  "witness-restored": opens("critical", "witness", "was restored and gives no vote", {
+    forMs: millis(120_000),
+    advice: "Start all nodes. If one will not return, follow the advice of `quorumbeat status`.",
+  }),
+  "witness-confirmed": ends(["witness-restored"], "witness", "was confirmed after its restore"),
   "witness-accepted": ends(["witness-quarantined"], "witness", "was accepted by an operator"),
   "witness-known": ends(["witness-quarantined"], "witness", "was replaced by the one this cluster trusts"),
   "witness-rolled-back": happens("critical", "lease", "was rolled back at the witness", {

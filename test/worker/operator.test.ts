@@ -109,6 +109,35 @@ describe("incidents", () => {
   })
 })
 
+it.each([
+  ["service-lapsed", "service-started", 60_000],
+  ["dual-active", "dual-active-ended", 0],
+])("[A6] %s that had ended before its report is sent once, as over", async (kind, end, age) => {
+  const cluster = await created()
+  const common = { subject: "pump", severity: "critical", at: wallTime(start - age), detail: "" } as const
+  const events = [
+    { ...common, id: "1-1-1", kind },
+    { ...common, id: "1-1-2", kind: end },
+  ]
+  await cluster.node(1).post([], { events })
+  for (const later of [1_000, 20_000]) {
+    vi.setSystemTime(start + later)
+    await runDurableObjectAlarm(cluster.stub)
+  }
+  const sent = vi.mocked(fetch).mock.calls.map(([, init]) => init?.body)
+  expect(sent).toEqual([expect.stringContaining("already over")])
+})
+
+it("[W24] a deleted cluster's older file is refused, but not its newest one or a new cluster", async () => {
+  const [cluster, other] = [await TestCluster.create({ version: 3 }), await TestCluster.unregistered()]
+  await cluster.ask("DELETE", "")
+  const stale = await cluster.configure({ version: 2 })
+  expect([stale.status, await stale.text()]).toEqual([409, expect.stringContaining("had version 3")])
+  expect((await cluster.configure({ version: 3 })).status).toBe(201)
+  await cluster.ask("DELETE", "")
+  expect((await cluster.configure(other.configuration())).status).toBe(201)
+})
+
 describe("rules", () => {
   it("have errors with line numbers, and are not stored with an error", async () => {
     const cluster = await created()

@@ -31,6 +31,8 @@ export interface Evidence {
   readonly standing: (condition: Condition) => Standing
   /** Whether the node that sent this event has since reported that the condition ended. */
   readonly isOutdated: (event: PlacedEvent) => boolean
+  /** Set at the witness, which gets each event once. A node that pages also replays events that were sent. */
+  readonly isEachEventNew?: true
 }
 
 export const noEvidence: Evidence = { standing: () => "unknown", isOutdated: () => false }

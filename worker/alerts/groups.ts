@@ -240,7 +240,8 @@ function withoutSuppressed(view: View, of: readonly Incident[]): Selection {
   for (const incident of of) {
     if (members[incident.id] === "explained") continue
     // The condition has ended already, so a first notification about it would be misleading.
-    if (incident.phase === "clearing" && members[incident.id] === "nothing") continue
+    const isStillNews = incident.isMissed || incident.kind === "dual-active"
+    if (incident.phase === "clearing" && members[incident.id] === "nothing" && !isStillNews) continue
     const found = suppression(incident, view.incidents.values(), view.circumstances, view.now)
     if (found === undefined) {
       candidates.push(incident)

@@ -64,6 +64,8 @@ export interface Incident {
   readonly plannedUntil?: WallTime | undefined
   /** While it is `clearing`: from this time on, a return of the condition pages again. */
   readonly recoveredAt?: WallTime | undefined
+  /** It was over when it was first reported, and is sent although it is `clearing` (SPEC A6.8). */
+  readonly isMissed?: true | undefined
   /** When such returns happened; only the most recent times. */
   readonly relapses?: readonly WallTime[] | undefined
 }
@@ -138,7 +140,7 @@ export function takeSignal(
         {
           entry,
           signal,
-          evidence: judgement.evidence,
+          judgement,
           now,
         },
       )
@@ -299,6 +301,7 @@ function begin(
       beginnings,
       count: known.count + 1,
       resolvedAt: undefined,
+      isMissed: undefined,
       dueAt: lasts,
     },
   }
@@ -331,12 +334,12 @@ function resolveIfEnded(
   {
     entry,
     signal,
-    evidence,
+    judgement: { evidence, rules },
     now,
   }: {
     readonly entry: CatalogueEntry
     readonly signal: Signal
-    readonly evidence: Evidence
+    readonly judgement: Judgement
     readonly now: WallTime
   },
 ): Incidents {
@@ -345,9 +348,32 @@ function resolveIfEnded(
   if (is === undefined || is === was || was?.phase === "pending" || was?.phase === "open") return after
   if (evidence.standing(is) !== "ended" && !evidence.isOutdated(signal.event)) return after
   const text = "it had ended before it was reported"
+  if (evidence.isEachEventNew && isMissedOutage(was, is, signal.event, now)) {
+    const over = { ...is, detail: `already over (${text}): ${is.detail}` }
+    const clearing = ended(over, rules[is.kind] ?? {}, { atLeast: missedOutageMs, now })
+    return new Map(after).set(symptom, { ...clearing, recoveredAt: now, isMissed: true })
+  }
   // An incident that is still firing continues to clear.
   const past = was?.phase === "clearing" ? { ...was, count: is.count } : resolved(is, text, now)
   return new Map(after).set(symptom, past)
+}
+
+/** A report that is this late has waited for the witness. */
+const lateMs = 5_000
+/** Longer than any sensible `group_wait`. */
+const missedOutageMs = 300_000
+
+/** Whether this is the first news of a critical incident, because the witness was away (SPEC A6). */
+function isMissedOutage(
+  was: Incident | undefined,
+  is: Incident,
+  { at, kind }: PlacedEvent,
+  now: WallTime,
+): boolean {
+  const isNew = was === undefined || (was.resolvedAt !== undefined && was.resolvedAt < at)
+  const wouldPage = is.phase === "open" && is.severity === "critical" && is.plannedUntil === undefined
+  // A split brain may have damaged data, however soon it ended.
+  return isNew && wouldPage && (now - at >= lateMs || kind === "dual-active")
 }
 
 function end(

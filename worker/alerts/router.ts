@@ -221,7 +221,8 @@ function enrol(
   const remarks: Remark[] = []
   const failing = failingReceivers(incidents.values())
   for (const incident of toEnrol(incidents, changed, now)) {
-    if (incident.phase !== "open" || !incidents.has(`${incident.kind} ${incident.subject}`)) continue
+    const isToSend = incident.phase === "open" || (incident.phase === "clearing" && incident.isMissed)
+    if (!isToSend || !incidents.has(`${incident.kind} ${incident.subject}`)) continue
     const routed = targetsOf(incident, rules, failing, now)
     if (routed.kind === "no-receiver") {
       remarks.push({ incident: incident.id, receiver: "", text: `not sent: ${routed.reason}` })

@@ -26,7 +26,7 @@ import { type Shortage, shortageEvents } from "./account.ts"
 import { type AdminAnswer, administer } from "./administration.ts"
 import { Alarm, alarmLost, overdueMs } from "./alarm.ts"
 import { Changes } from "./changes.ts"
-import { keepingDocument, refuseConfiguration } from "./configuring.ts"
+import { keepingDocument, refuseConfiguration, whyOutdated } from "./configuring.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
 import { DigestCopy } from "./dashboard/digest.ts"
 import type { SessionId } from "./dashboard/sessions.ts"
@@ -96,6 +96,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       storage: ctx.storage,
       sql,
       tables: this.tables,
+      restore: env.RESTORE_ID,
       hasQuota: () => planOf(env) === "free",
       takeEvents: (events, evidence, now) => this.#alerts.incidents.take(events, evidence, now),
       isNews: (evidence) => this.#alerts.incidents.isContradicted(evidence),
@@ -146,6 +147,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     const reason = stored && refuseConfiguration(stored, parsed.value)
     if (reason !== undefined)
       return { kind: "refused", reason, detail: `the stored version is ${stored?.version}` }
+    const outdated = whyOutdated(this.#store.deleted, parsed.value)
+    if (outdated !== undefined) return { kind: "refused", reason: "configuration-older", detail: outdated }
     const { record } = this.#store.configure(cluster, keepingDocument(stored, parsed.value))
     // No `await` separates the two writes, so the platform commits both or neither.
     if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
@@ -288,7 +291,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     return refused ?? "accepted"
   }
 
-  /** Deletes the cluster with its alerts and credentials. Its lease epochs are kept. */
+  /** Deletes the cluster with its alerts and credentials. Its lease epochs and its version are kept. */
   async remove(): Promise<boolean> {
     const { known } = this.#store
     if (known === undefined) return false

@@ -23,3 +23,27 @@ export function refuseConfiguration(
     ? "configuration-conflict"
     : undefined
 }
+
+/** What the witness remembers of a deleted cluster's last configuration (SPEC W24). */
+export interface DeletedCluster {
+  readonly version: number
+  readonly keys: readonly string[]
+}
+
+export function deletedCluster({ version, nodes }: WitnessConfiguration): DeletedCluster {
+  return { version, keys: nodes.map((node) => node.public_key) }
+}
+
+/** Why `next` is an outdated file of the deleted cluster. Another cluster of that name shares no node key. */
+export function whyOutdated(
+  deleted: DeletedCluster | undefined,
+  next: WitnessConfiguration,
+): string | undefined {
+  if (deleted === undefined || next.version >= deleted.version) return undefined
+  if (!next.nodes.some((node) => deleted.keys.includes(node.public_key))) return undefined
+  return (
+    `this file has version ${next.version}, but the cluster had version ${deleted.version} when it was deleted ` +
+    "here. Other nodes may be running the services under the newer version: reconnect this node to them. " +
+    "A new cluster with this name needs new node keys"
+  )
+}

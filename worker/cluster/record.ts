@@ -28,6 +28,8 @@ import { arbiterRules, type WitnessConfiguration } from "../arbiter/configuratio
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../arbiter/copies.ts"
 import type { LeaseEntry } from "../arbiter/lease-rules.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
+import { advanceRestore, heldKeepalive, type Restore } from "../arbiter/restore.ts"
+import type { DeletedCluster } from "./configuring.ts"
 import {
   emptyMeter,
   type Meter,
@@ -38,7 +40,7 @@ import {
   reportedEventsPerDay,
 } from "./meter.ts"
 import { copyEvents } from "./watch/copies.ts"
-import { leaseEvents, rollbackEvents } from "./watch/leases.ts"
+import { leaseEvents, restoreEvents, rollbackEvents } from "./watch/leases.ts"
 import { checkSilence, emptyWatch, fingerprintOf, noteSummary, type Watch } from "./watch/sites.ts"
 
 export interface WitnessRecord {
@@ -48,6 +50,10 @@ export interface WitnessRecord {
   readonly lastDocuments: Readonly<Record<string, LastDocument>>
   /** Missing in records from older versions. */
   readonly copies?: CopyWatch | undefined
+  /** The last restore of the witness's data, if there has been one (W23). */
+  readonly restore?: Restore | undefined
+  /** Only after the cluster was deleted (W24). */
+  readonly deleted?: DeletedCluster | undefined
   readonly watch: Watch
   readonly meter: Meter
   readonly storedAt: WallTime
@@ -113,11 +119,13 @@ export function receive(
   const noted = noteAll(configuration, record, current, now)
   const { leases, lastDocuments } = arbitration.state
   const { watch, events: silences } = checkSilence(noted.watch, configuration, now)
-  const next = { ...record, leases, lastDocuments, copies, watch, meter: noted.meter }
+  const restore = advanceRestore(record.restore, arbitration, summaries, now)
+  const next = { ...record, leases, lastDocuments, copies, restore, watch, meter: noted.meter }
   const events = [
     ...leaseEvents(before, arbitration.state, now),
     ...current.flatMap((summary) => rollbackEvents(before, summary, now)),
     ...copyEvents(record.copies ?? noCopies, copies, configuration, now),
+    ...restoreEvents(record.witness, record.restore, restore, now),
     ...noted.events,
     ...silences,
   ]
@@ -170,7 +178,7 @@ function registration(
   for (const summary of summaries) {
     const { id, challenge } = submissionOf(summary)
     if (challenge !== record.witness || documentAge(state, id) === "older") continue
-    const next = registered(stored, record.leases, summary)
+    const next = registered(stored, state.isHeld ? {} : record.leases, summary)
     if (next !== undefined) return next
   }
   return undefined
@@ -191,8 +199,9 @@ export function expire(
 }
 
 export function arbiterState(configuration: WitnessConfiguration, record: WitnessRecord): ArbiterState {
-  const { witness, leases, lastDocuments } = record
-  return { witness, rules: arbiterRules(configuration), leases, lastDocuments }
+  const { witness, leases, lastDocuments, restore } = record
+  const hold = restore?.hold && { isHeld: true }
+  return { witness, rules: arbiterRules(configuration), leases, lastDocuments, ...hold }
 }
 
 function claimIdOf({ node, incarnation, counter }: Summary): ClaimId {
@@ -253,7 +262,7 @@ function mustStore(
   { arbitration, current, now }: Receiving,
 ): boolean {
   if (arbitration.answers.flat().some(({ kind }) => kind !== "refused")) return true
-  if (next.leases !== record.leases) return true
+  if (next.leases !== record.leases || next.restore !== record.restore) return true
   if (current.length === 0) return false
   if (fingerprintOf(next.watch) !== fingerprintOf(record.watch)) return true
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs
@@ -293,6 +302,7 @@ function outcomeOf(
     configuration: configurationInReply(configuration, summary),
     ...(copies.length === 0 ? {} : { copies }),
     ...(arbitration.inadmissible[index] === "node-runs-elsewhere" ? { barred: true } : {}),
+    ...(record.restore?.hold && { restored: record.restore.id, quiet: heldKeepalive }),
   }
   return { kind: "reply", reply }
 }

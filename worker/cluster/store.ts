@@ -15,11 +15,13 @@ import { type WallTime, wallTime } from "../../protocol/units.ts"
 import { type Evidence, isBefore, noEvidence, originOf } from "../alerts/evidence.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { parseConfiguration, type WitnessConfiguration } from "../arbiter/configuration.ts"
+import { newRestore } from "../arbiter/restore.ts"
 import { readClock } from "../common/clock.ts"
 import { Counter } from "../storage/counters.ts"
 import { withTrimming } from "../storage/history.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
+import { type DeletedCluster, deletedCluster } from "./configuring.ts"
 import { clearHandover, type Handover, readHandover, storeHandover } from "./handover.ts"
 import { type Counts, emptyMeter, type Meter, metered, withKeepalives } from "./meter.ts"
 import { newRecord, type Receipt, type WitnessRecord } from "./record.ts"
@@ -39,6 +41,8 @@ export interface StoreDependencies {
   readonly storage: DurableObjectStorage
   readonly sql: CountedSql
   readonly tables: Tables
+  /** The id of the last restore of the witness's data, if one was noticed (SPEC W23). */
+  readonly restore: string | undefined
   /** Whether the witness is on the free plan. */
   readonly hasQuota: () => boolean
   /** Applies new events to the alerts, within the open transaction. */
@@ -74,6 +78,13 @@ export class ClusterStore {
   get isSealed(): boolean {
     const { tables } = this.#dependencies
     return tables.exist() && tables.isSealed()
+  }
+
+  /** Set if the cluster was deleted, and none has been registered since. */
+  get deleted(): DeletedCluster | undefined {
+    const { tables } = this.#dependencies
+    const stored = this.#known === undefined && tables.exist() ? tables.record() : undefined
+    return stored && (JSON.parse(stored.text) as WitnessRecord).deleted
   }
 
   /** Migrates and reads the tables, if the object has any. */
@@ -134,10 +145,14 @@ export class ClusterStore {
    * Removes the cluster but keeps the epochs of its leases, so that a later cluster with the same name never
    * grants an epoch twice. `clear` removes what other parts have stored.
    */
-  remove({ record, revision }: KnownCluster, clear: () => void): void {
+  remove({ configuration, record, revision }: KnownCluster, clear: () => void): void {
     const { tables } = this.#dependencies
     this.#transact(() => {
-      const remains: WitnessRecord = { ...newRecord(record.witness, readClock()), leases: record.leases }
+      const remains: WitnessRecord = {
+        ...newRecord(record.witness, readClock()),
+        leases: record.leases,
+        deleted: deletedCluster(configuration),
+      }
       const replaced = tables.replaceRecord(revision, JSON.stringify(remains))
       assert(replaced, "the stored record has the known revision")
       tables.removeConfiguration()
@@ -229,6 +244,7 @@ export class ClusterStore {
 
   #evidence({ watch }: WitnessRecord, configuration: WitnessConfiguration): Evidence {
     return {
+      isEachEventNew: true,
       standing: (condition) => standingOf(condition, watch, configuration),
       isOutdated: (event) => {
         const origin = originOf(event.id)
@@ -254,8 +270,8 @@ export class ClusterStore {
    * gets a new incarnation, which nodes quarantine (SPEC W6).
    */
   #createRecord(): void {
-    const { tables } = this.#dependencies
-    const fresh = newRecord(crypto.randomUUID(), readClock())
+    const { tables, restore: id } = this.#dependencies
+    const fresh = { ...newRecord(crypto.randomUUID(), readClock()), restore: id === undefined ? id : { id } }
     const previous = tables.record()
     if (previous === undefined) return tables.createRecord(JSON.stringify(fresh))
     const { leases }: WitnessRecord = JSON.parse(previous.text)
@@ -293,10 +309,12 @@ export class ClusterStore {
     const parsed = parseConfiguration(configuration.text)
     assert(parsed.kind === "ok", "a configuration is checked before it is stored")
     const record: WitnessRecord = JSON.parse(stored.text)
+    const { restore: id } = this.#dependencies
+    const restore = id === undefined || id === record.restore?.id ? record.restore : newRestore(id)
     return {
       cluster: configuration.cluster,
       configuration: parsed.value,
-      record: { ...record, watch: recalled(record.watch) },
+      record: { ...record, restore, watch: recalled(record.watch) },
       revision: stored.revision,
     }
   }

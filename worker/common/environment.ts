@@ -36,6 +36,8 @@ export interface Environment<Cluster extends Rpc.DurableObjectBranded | undefine
    * this binding.
    */
   readonly ASSETS?: Fetcher
+  /** Set by the embedded witness: the id of the last restore of its data (SPEC W23). */
+  readonly RESTORE_ID?: string
   /** "1" allows private addresses and plain HTTP, for a witness inside the operator's network. */
   readonly ALLOW_PRIVATE_RECEIVERS?: string
 }

@@ -39,7 +39,9 @@ export function refusal(
   headers: Readonly<Record<string, string>> = {},
 ): Response {
   const { status, message } = errorAnswer(reason)
-  const text = detail === undefined ? message : `${message}: ${detail}`
+  // The detail belongs to the fault, and not to the advice that may follow it.
+  const [fault, ...advice] = message.split("; ")
+  const text = [detail ? `${fault}: ${detail}` : fault, ...advice].join("; ")
   return Response.json(
     { error: { reason, message: text } },
     { status, headers: { ...noStore, ...headersOf[status], ...headers } },

@@ -101,9 +101,15 @@ export const remove = action({
     const removed = await ask<Removed>(await findWitnessHere(values), { method: "DELETE", path })
     noteChange(removed.changed)
     const { name, changed, receivers, warnings } = withOneLineTexts(removed)
+    const remaining = receivers.join(", ") || "none"
+    if (!changed)
+      throw new CommandFailure(
+        exitStatus.failed,
+        `there is no receiver ${name}; the rules have: ${remaining}`,
+      )
     show(removed, () => [
       ...warnings.map((warning) => `warning: ${warning}`),
-      `${changed ? `receiver ${name}: removed` : `there is no receiver ${name}`}; remaining: ${receivers.join(", ") || "none"}`,
+      `receiver ${name}: removed; remaining: ${remaining}`,
     ])
     return exitStatus.done
   },

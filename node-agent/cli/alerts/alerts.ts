@@ -20,7 +20,7 @@ import { readDuration, readTime } from "../time.ts"
 import { findWitnessHere, witnessOptions } from "../witness/client.ts"
 import { add, remove } from "./add.ts"
 import { rehearseFile } from "./dry-run.ts"
-import { checkRules, putRules, readRulesFile, withFileName } from "./rules-file.ts"
+import { checkRules, checkRulesAnywhere, putRules, readRulesFile, withFileName } from "./rules-file.ts"
 import * as screen from "./screen.ts"
 
 const byOption = {
@@ -127,7 +127,7 @@ export const alerts = command("alerts", {
     check: request({
       summary: "check a file with alert rules, line by line",
       words: ["FILE"],
-      ask: (api, [file]) => checkRules(api, readRulesFile(file)),
+      ask: (api, [file]) => checkRulesAnywhere(api, readRulesFile(file)),
       text: screen.taken,
     }),
     apply: request({

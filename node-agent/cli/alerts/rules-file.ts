@@ -1,7 +1,7 @@
 /** Reads a file of alert rules and sends it to the witness. */
-import type { Result } from "../../../protocol/result.ts"
-import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
-import { rulesBytesMax } from "../../paging/page.ts"
+import { err, ok, type Result } from "../../../protocol/result.ts"
+import { askWitness, callWitness, type WitnessApi } from "../../host/witness/api.ts"
+import { readAlertFile, rulesBytesMax } from "../../paging/page.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readInputLeniently } from "../input.ts"
@@ -19,6 +19,24 @@ export function readRulesFile(path: string): string {
 /** Asks whether the witness would accept the rules. */
 export function checkRules(api: WitnessApi, text: string): Promise<Result<unknown, string>> {
   return callWitness(api, { method: "POST", path: "/alerts/rules/check", body: { type: "toml", text } })
+}
+
+/** Without an answer from the witness, checks the rules as a node does for its own pages. */
+export async function checkRulesAnywhere(api: WitnessApi, text: string): Promise<Result<unknown, string>> {
+  const answer = await checkRules(api, text)
+  if (answer.kind === "ok") return answer
+  if ((await askWitness(api, { method: "GET", path: "/v1/health", timeout: 5_000 })).kind === "ok")
+    return answer
+  const read = readAlertFile(text)
+  if (read.kind === "error") return err(read.error)
+  const { rules, receivers, warnings } = read.value
+  const here = `checked only on this machine, which also allows private addresses: ${answer.error}`
+  return ok({
+    receivers: receivers.map(({ name, kind }) => ({ name, kind })),
+    routes: rules.route.length,
+    stored: false,
+    warnings: [here, ...warnings],
+  })
 }
 
 export async function putRules(api: WitnessApi, text: string): Promise<Result<unknown, string>> {

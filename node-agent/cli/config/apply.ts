@@ -28,6 +28,7 @@ import { withPartialAdvice } from "./this-node.ts"
 import { refuseUsedAddresses } from "./used-addresses.ts"
 import { warningsOf } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
+import { refuseMinorities } from "./witness-steps.ts"
 
 export interface Change {
   /** The new configuration, and the file that it comes from. */
@@ -121,6 +122,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
     print(same)
     if (noted.length === 0) return exitStatus.done
   }
+  if (active.witness && read.value.witness && steps.some(({ to }) => to.witness === undefined))
+    refuseMinorities(read.value, status)
   const here = stepsAt(steps, own)
   const isPossible = steps.length > 0 && steps.every((step) => step.change.refusals.length === 0)
   const next = isPossible ? read.value : active

@@ -7,6 +7,9 @@ import { exchangesWitness } from "../../../protocol/configuration/change/change.
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { siteLayout } from "../../../protocol/configuration/votes.ts"
 import type { SiteId } from "../../../protocol/units.ts"
+import type { NodeStatus } from "../../core/status.ts"
+import { CommandFailure, exitStatus } from "../command.ts"
+import { downNodes } from "./preview/next-failure.ts"
 import { withoutWitness, withVotes } from "./text/cluster-text.ts"
 
 /**
@@ -36,4 +39,24 @@ export function filesWithoutWitness(
   // site needs a tie-breaker there, because all vote totals are odd.
   const without = withoutWitness(files.at(-1) ?? previous, { ...active, nodes: [] })
   return [files, [...files, without]]
+}
+
+/**
+ * A witness can be added only while every site has a majority without it. So a replacement would otherwise
+ * stop after the removal of the old one.
+ */
+export function refuseMinorities({ sites, nodes }: ClusterConfig, status: Pick<NodeStatus, "peers">): void {
+  const down = downNodes(status)
+  const votesOf = (some: typeof nodes): number => some.reduce((sum, { votes }) => sum + votes, 0)
+  const missing = sites.flatMap(({ name }) => {
+    const all = nodes.filter(({ site }) => site === name)
+    const absent = all.filter((node) => down.includes(node.name))
+    return 2 * votesOf(absent) < votesOf(all) ? [] : absent.map((node) => node.name)
+  })
+  if (missing.length > 0)
+    throw new CommandFailure(
+      exitStatus.failed,
+      "nothing was changed, because every site needs a majority without the witness to replace it: start " +
+        `${missing.join(", ")}, or replace a lost machine with quorumbeat invite --replace NODE`,
+    )
 }

@@ -3,6 +3,7 @@
  *
  * `root` is prepended to every path, so that recorded files of another machine can be checked.
  */
+
 import { execFile } from "node:child_process"
 import { lookup } from "node:dns/promises"
 import {
@@ -24,10 +25,12 @@ import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.ts"
 import { http } from "../../host/http/node-http.ts"
+import { countReceivers } from "../../host/witness/receivers.ts"
 import { reversePathHere } from "../../resources/ip/check.ts"
 import type { CommandFailure } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
 import type { VoteReport } from "../qnetd/verdict.ts"
+import { findWitness } from "../witness/client.ts"
 import { type ProbedPath, pathsOf, probe } from "./paths.ts"
 
 /** An interface that the ring uses, or may use. */
@@ -72,6 +75,8 @@ export interface Machine {
   readonly corosync?: readonly VoteReport[] | CommandFailure | undefined
   /** On a Corosync node: warnings about the way to this witness. Undefined if the route cannot be found. */
   readonly witnessRoute?: (url: string) => Promise<readonly string[] | undefined>
+  /** The number of alert receivers at the cluster's witness, or why it is not known. */
+  readonly receivers?: (config: ClusterConfig) => Promise<Result<number, string>>
 }
 
 /** In ms. */
@@ -119,6 +124,13 @@ export function machineAt(
         return blocks === 0 ? undefined : bavail / blocks
       } catch {
         return undefined
+      }
+    },
+    receivers: async (config) => {
+      try {
+        return await countReceivers(await findWitness(config, {}))
+      } catch (cause) {
+        return err(reasonOf(cause))
       }
     },
     addressesOf: async (host) =>

@@ -25,7 +25,11 @@ type Words<Reason extends string> = Reason extends string
     : Reason
   : never
 
-const register = "Run `quorumbeat witness register` with the cluster.toml that the nodes use."
+const ifAbsent =
+  "First make sure that each absent node is off or has the same configuration version, or services may run twice."
+const register = `Run \`quorumbeat witness register\` with the cluster.toml that the nodes use. ${ifAbsent}`
+const accept = `Start the other nodes; if they will not come back, run \`quorumbeat witness accept\`. ${ifAbsent}`
+const acceptNew = `When the old witness is gone, run \`quorumbeat witness accept\` at each site. ${ifAbsent}`
 export const nothing = "No action is needed."
 const reclaim =
   "Make sure that no other copy of this machine runs, then run `quorumbeat witness reclaim --yes` here."
@@ -186,6 +190,7 @@ export const witness: Readonly<
   Record<
     | Words<WitnessFault>
     | Words<QuarantineReason>
+    | "restored"
     | "set-back"
     | "first-contact"
     | "http-status"
@@ -307,20 +312,24 @@ export const witness: Readonly<
   "first-contact": {
     means:
       "The node has contacted a witness for the first time and cannot know what the other half was granted.",
-    advice: "Start the other nodes; if they will not come back, run `quorumbeat witness accept`.",
+    advice: accept,
+  },
+  restored: {
+    means: "The witness's data was restored or copied, so it may have forgotten votes and configurations.",
+    advice: `It votes again one lease time after the restore, once all nodes are up. ${accept}`,
   },
   "no-pin": {
     means: "The node lost its record and no longer knows which witness the cluster trusts.",
-    advice: "Wait for the other nodes; if they will not come back, run `quorumbeat witness accept`.",
+    advice: accept,
   },
   "other-object": {
     means: "The witness that answers is not the one that the cluster knows.",
-    advice: "When you are sure that the old witness is gone, run `quorumbeat witness accept` at each site.",
+    advice: acceptNew,
   },
   "set-back": {
     means:
       "The witness has older lease state than the nodes have seen, for example after a restore from backup.",
-    advice: "When you are sure that the old witness is gone, run `quorumbeat witness accept` at each site.",
+    advice: acceptNew,
   },
 }
 
@@ -460,8 +469,8 @@ export const claims: Readonly<Record<RefusalReason, Explanation>> = {
     advice: `Start the other nodes with the new file. If that is not possible: ${register}`,
   },
   "set-back": {
-    means: "The witness has older state than the node has seen.",
-    advice: "See `quorumbeat explain witness-quarantined`.",
+    means: "The witness has older state than the node has seen, or was restored.",
+    advice: "See `quorumbeat explain witness-quarantined` and `quorumbeat explain restored`.",
   },
   "not-entitled": {
     means: "The node may not claim this lease.",

@@ -1,6 +1,6 @@
 /** Faults of the cluster other than services that are not running, with advice for each. */
 
-import { isConfigurationRefused, partsOf } from "../../core/quorum/witness-trouble.ts"
+import { isConfigurationRefused, partsOf, restored } from "../../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
 import { primaryDown } from "../../core/step/replica.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
@@ -158,7 +158,9 @@ function witnessFaults({ witness, peers, node }: Status): readonly Problem[] {
   const refusal = code === "refused" ? argument : isRefusedClaim ? reason : undefined
   const advice = witnessAdvice(reason)
   const there = "Run quorumbeat status there."
+  const held = "the witness was restored or copied, and gives no vote until its state is confirmed"
   return [
+    ...(reason === restored ? [problem(held, advice)] : []),
     ...copies.map((name) =>
       problem(
         `node ${name} is running twice: a copy of its machine reports to the witness`,

@@ -88,7 +88,7 @@ export function judge(answer: StatusAnswer): Verdict {
   if (!status.rights.voice.held) {
     // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
-    const isRefused = reason === "refused:counter-not-rising" || reason === "node-runs-elsewhere"
+    const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
     const fix = isRefused
       ? undefined
       : "Start the other nodes of the site, or repair the connection to them or to the witness."

@@ -5,27 +5,32 @@ import { firstContact } from "../../core/quorum/pin.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
+import { addReceiver, countReceivers } from "../../host/witness/receivers.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { agentOption, askCore, fetchConfiguration } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, succeeded } from "../command.ts"
+import { CommandFailure, exitStatus, print, succeeded, warn } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
-import { applyText, noteConfiguration } from "../config/apply.ts"
+import { applyText, noteConfiguration, resumeChange } from "../config/apply.ts"
 import { awaitQuorum, freshStatus } from "../config/ordering.ts"
+import { stepsLeft } from "../config/steps.ts"
 import { withOtherWitness, withWitness } from "../config/text/cluster-text.ts"
+import { refuseMinorities } from "../config/witness-steps.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { configOption } from "../paths.ts"
 import { authorityOption, trustAuthority } from "./authority.ts"
 import { invitationNote, readInvitation } from "./invitation-input.ts"
+import { deletionAdvice, leaveOldWitness } from "./leave.ts"
 import { locationOption, warnOfPlace } from "./place.ts"
-import { isSameUrl, nodeFile, saveWitness } from "./saved.ts"
+import { isSameUrl, nodeFile, readSaved, saveWitness } from "./saved.ts"
 
 export const add = action({
   summary: "add the witness of an invitation to this running cluster, or replace its witness",
   changes: true,
   about: `Shows the change that adds the witness and removes the tie-breakers. With --yes, registers the cluster, saves its
 credential on this node, applies the change and makes the nodes trust the witness. Services keep running.
-  With --replace, the old witness need not answer if the cluster has one site and all its nodes are up.`,
+  With --replace, every site needs a majority without the witness, and the cluster is then deleted at the old witness.
+That one need not answer if the cluster has one site and all its nodes are up.`,
   words: ["INVITATION"],
   options: {
     yes: { about: "make the change" },
@@ -40,6 +45,7 @@ credential on this node, applies the change and makes the nodes trust the witnes
     const { config: file, "runtime-dir": runtimeDirectory, yes, replace, location } = values
     const invitation = await readInvitation(word)
     const { url } = invitation
+    if (yes) await finishInterrupted(url, runtimeDirectory)
     const { text: previous, active } = await currentFile(runtimeDirectory, file)
     refuseUnfinished(active)
     trustAuthority(values["witness-ca"])
@@ -65,13 +71,20 @@ credential on this node, applies the change and makes the nodes trust the witnes
       )
       // An interrupted replacement may have left the rest undone.
       if (!(replace && yes)) return exitStatus.done
+      // This node's configuration may be outdated, and the next steps would make the witness vote for it.
+      refuseMinorities(active, await freshStatus(runtimeDirectory))
       await register(active)
+      for (const each of readSaved(nodeFile(file)))
+        if (each.cluster === active.name && !isSameUrl(each.url, url) && !all.includes(each.publicKey ?? ""))
+          warn(deletionAdvice(each.url, active.name))
     } else {
       const text = (old === undefined ? withWitness : withOtherWitness)(previous, active, { url, publicKey })
       // A new URL may lead to the old object, which must not know a version that the nodes have not ordered.
       const confirm = () => register(old === undefined ? succeeded(readEditedText(text)) : active)
       const consent = { yes, confirm, replacesWitness: old !== undefined }
-      const outcome = await applyText({ text, file, runtimeDirectory }, consent)
+      const outcome = await applyText({ text, file, runtimeDirectory }, consent).catch((cause) =>
+        withRepeatAdvice(cause, runtimeDirectory),
+      )
       if (!yes) return outcome
       if (old !== undefined)
         succeeded(await registerCluster(witness, await fetchConfiguration(runtimeDirectory)))
@@ -79,9 +92,27 @@ credential on this node, applies the change and makes the nodes trust the witnes
     await waitingFor("the nodes to trust the witness", () => trust(runtimeDirectory))
     if (active.sites.length > 1)
       print("at each other site whose status shows a quarantine, run: quorumbeat witness accept")
+    const receivers = await countReceivers(witness)
+    if (receivers.kind === "error") warn(`check that this witness has alert receivers: ${receivers.error}`)
+    else if (receivers.value === 0)
+      warn(`this witness has no alert receivers, so it notifies nobody. Run ${addReceiver}`)
+    if (old !== undefined && !isSame) await leaveOldWitness(old, witness, { keys: all, configFile: file })
     return exitStatus.done
   },
 })
+
+/** Applies the remaining steps of a change that ends with this witness. */
+async function finishInterrupted(url: string, runtimeDirectory: string): Promise<void> {
+  const goal = stepsLeft(await fetchConfiguration(runtimeDirectory)).at(-1)?.to.witness
+  if (goal !== undefined && isSameUrl(goal.url, url)) await resumeChange(runtimeDirectory)
+}
+
+async function withRepeatAdvice(cause: unknown, runtimeDirectory: string): Promise<never> {
+  const active = await fetchConfiguration(runtimeDirectory).catch(() => undefined)
+  if (!(cause instanceof CommandFailure) || active?.nextStep === undefined) throw cause
+  const advice = "repeat this command in any case: until then, the nodes do not trust the new witness"
+  throw new CommandFailure(cause.status, `${cause.message}\n${advice}`)
+}
 
 /** In ms. A member of an earlier release first posts 20 s after a change. */
 const trustTimeout = 40_000

@@ -16,10 +16,12 @@ import { command } from "../command-line/parse.ts"
 import { noteConfiguration } from "../config/apply.ts"
 import { readConfiguration } from "../config/this-node.ts"
 import { coreAction } from "../operator/action.ts"
+import { accept } from "./accept.ts"
 import { add } from "./add.ts"
 import { accessOptions, findOperator, findWitness, findWitnessHere, witnessOptions } from "./client.ts"
 import { deployAction } from "./deploy/deploy.ts"
 import { invitationActions } from "./invitations.ts"
+import { deleteAction } from "./leave.ts"
 import { loginActions } from "./login.ts"
 import { locationOption, warnOfPlace } from "./place.ts"
 import { followKeyRotation } from "./saved.ts"
@@ -77,12 +79,8 @@ export const witness = command("witness", {
       exitStatus: "0 none does; 1 some do, or the request failed; 2 usage error.",
       run: ({ values }) => showKeyStatus(values),
     }),
-    accept: coreAction({
-      summary:
-        "make the cluster trust the current witness after it was restored or set up again. " +
-        "First make sure that the old one is no longer running",
-      command: () => ({ kind: "witness-accept" }),
-    }),
+    delete: deleteAction,
+    accept,
     reclaim: coreAction({
       summary:
         "make the witness accept this node again after a copy of its machine has contacted it. " +

@@ -2,6 +2,9 @@
 import type { NodeId } from "../../../protocol/units.ts"
 import type { QuorumState } from "./state.ts"
 
+/** The reason while the witness withholds its votes after a restore (SPEC W23). */
+export const restored = "restored"
+
 /** Why the witness would not give its vote to these members; undefined if one of them can ask for it. */
 export function witnessTrouble(
   { witness, self, health, peers }: QuorumState,
@@ -10,6 +13,7 @@ export function witnessTrouble(
   const { quarantine, pin, reason = "", refused } = witness
   if (quarantine !== undefined) return "the witness's vote would be needed, but the witness is quarantined"
   if (pin === undefined) return "the witness's vote would be needed, but the witness is not known yet"
+  if (reason === restored) return "the witness's vote would be needed, but it gives none after its restore"
   if (isConfigurationRefused(reason))
     return "the witness's vote would be needed, but the witness refuses this configuration"
   const reaches = (id: NodeId): boolean => {

@@ -94,6 +94,7 @@ export class DirectPages {
   /** To be called with each new status of the node, about once a second. */
   see(status: NodeStatus): void {
     this.#readFile()
+    if (this.#file === undefined) return
     this.#observation = observationOf(status, this.#config)
     this.#update()
   }
@@ -175,6 +176,8 @@ export class DirectPages {
     const seen = versionOf(file)
     if (seen === this.#fileSeen) return
     this.#fileSeen = seen
+    // The file is optional, and may be created later.
+    if (seen === missing && this.#file === undefined) return
     const warn = (warning: string): void => log("warn", "alerts-file-doubtful", { file, warning })
     const text = readSecret(file, warn)
     const read = text.kind === "ok" ? readAlertFile(text.value, this.#config) : text
@@ -213,7 +216,14 @@ export const checkedLookup: Lookup = (hostname, options, callback) => {
   })
 }
 
+const missing = "none"
+
 function versionOf(file: string): string {
-  const found = statSync(file, { throwIfNoEntry: false })
-  return found === undefined ? "none" : `${found.ino} ${found.mtimeMs} ${found.size} ${found.mode}`
+  try {
+    const { ino, mtimeMs, size, mode } = statSync(file)
+    return `${ino} ${mtimeMs} ${size} ${mode}`
+  } catch {
+    // An agent that is not root may not be allowed to look into the default directory.
+    return missing
+  }
 }

@@ -18,6 +18,7 @@ import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { lockFileName, takeLock } from "../files/lock.ts"
+import { renewRestoreMark } from "./own/restore-mark.ts"
 
 /** Both are PEM. */
 export interface KeyPair {
@@ -85,7 +86,14 @@ export async function runEmbeddedWitness(
     mkdirSync(inState(objectsFolder), { recursive: true, mode: 0o700 })
     copyFileSync(bundle, inState("witness.js"))
     writeFileSync(inState("authorities.pem"), trustedAuthorities())
-    const configuration = workerdConfiguration(witness, join(dirname(bundle), "dashboard"), cronSocket)
+    const { restore, isNew } = renewRestoreMark(inState(objectsFolder))
+    if (isNew) warn(restoreWarning)
+    const bindings = { ...witness.bindings, ...(restore !== undefined && { RESTORE_ID: restore }) }
+    const configuration = workerdConfiguration(
+      { ...witness, bindings },
+      join(dirname(bundle), "dashboard"),
+      cronSocket,
+    )
     writeFileSync(inState("workerd.capnp"), configuration, { mode: 0o600 })
   } catch (cause) {
     return err(`${witness.stateDirectory}: cannot be written: ${reasonOf(cause)}`)
@@ -112,8 +120,19 @@ export async function runEmbeddedWitness(
       if (signal === null) resolve(ok(status ?? 1))
       else resolve(stopSignals.includes(signal) ? ok(0) : err(`workerd was killed by ${signal}`))
     })
-  }).finally(() => clearInterval(cron))
+  }).finally(() => {
+    clearInterval(cron)
+    try {
+      renewRestoreMark(inState(objectsFolder))
+    } catch (cause) {
+      warn(`${witness.stateDirectory}: cannot be written: ${reasonOf(cause)}`)
+    }
+  })
 }
+
+const restoreWarning =
+  "the data was restored or copied, so a cluster gets no vote until all its nodes have confirmed it; " +
+  "see `quorumbeat explain restored`"
 
 /** An orphaned workerd would keep the lock, so no supervisor could start the witness again. */
 function endingWithParent(command: readonly [string, ...string[]]): readonly [string, ...string[]] {

@@ -53,10 +53,10 @@ describe("[A19] alerts add", () => {
     expect(asked.at(-1)).toBe("/right")
   })
 
-  it("is undone by alerts remove, which can be repeated", async () => {
+  it("is undone by alerts remove, which fails for an unknown name", async () => {
     await lab.alerts("add", "webhook", `http://${host}/spare`, "--name", "spare")
     expect(await lab.alerts("remove", "spare")).toContain("receiver spare: removed")
     expect(JSON.stringify(await lab.ask("rules"))).not.toContain("spare")
-    expect(JSON.parse(await lab.alerts("remove", "spare", "--json"))).toMatchObject({ changed: false })
+    await expect(lab.alerts("remove", "spare")).rejects.toThrow("there is no receiver spare")
   })
 })

@@ -123,6 +123,29 @@ it("a dead witness is replaced by one at another URL, which then lets one node t
   await until("a1", "quorumbeat status", /^healthy$/m)
 })
 
+it("[W23] a replacement waits for all nodes, and a restored witness gives a lone node no vote", {
+  timeout: 2 * limit,
+}, async () => {
+  await machines.must("own", "cp -a witness backup")
+  await stop("a2")
+  await stop("own")
+  const serve = `quorumbeat witness serve --url ${urlAt(8788)} --listen '*:8788' --state-dir backup`
+  await machines.must("own", `${serve} >witness.log 2>&1 & echo $! >pid`)
+  await until("a1", "quorumbeat status", /quarantined|was restored or copied/)
+  await machines.must("a1", "quorumbeat witness accept --yes")
+  await until("a1", "quorumbeat status", /^witness +ok, quorum depends on its vote/m)
+
+  await machines.must("own", "mv pid old.pid")
+  const replace = `quorumbeat witness add ${await newWitness(8789)} --replace --yes 2>&1`
+  await refused("a1", replace, "nothing was changed")
+  await machines.must("a2", startAgent)
+  await until("a1", "quorumbeat status", /^healthy$/m)
+  expect(await machines.must("a1", replace)).toMatch(/no alert receivers.*deleted at the old witness/s)
+  expect((await machines.on("a1", "quorumbeat doctor")).output).toContain("has no alert receivers")
+  await machines.must("own", "kill $(cat old.pid)")
+  await until("a1", "quorumbeat status", /^healthy$/m)
+})
+
 it("a dead witness is removed", { timeout: limit }, async () => {
   const before = await service("a1")
   await stop("own")

@@ -16,11 +16,13 @@ const status = {
   cluster: "lab",
   node: { id: 1, name: "a1" },
   peers: [{ id: 2, name: "a2" }],
+  witness: {},
+  configuration: { version: 7 },
   sites: [{ name: "north" }, { name: "south" }],
   services: [{ name: "ledger", ticket: "main" }],
 } as unknown as NodeStatus
 
-async function agent(result: CommandResult = { kind: "done", message: "done" }) {
+async function agent(result: CommandResult = { kind: "done", message: "done" }, more: object = {}) {
   const directory = temporaryDirectory()
   const asked: OperatorCommand[] = []
   const api = new LocalApi(
@@ -30,7 +32,13 @@ async function agent(result: CommandResult = { kind: "done", message: "done" }) 
     },
     () => undefined,
   )
-  api.status = { kind: "status", at: monotonicNow(), status, host: {} as HostStatus, unproved_stops: [] }
+  api.status = {
+    kind: "status",
+    at: monotonicNow(),
+    status: { ...status, ...more },
+    host: {} as HostStatus,
+    unproved_stops: [],
+  }
   await api.listen(apiSocketPath(directory))
   onTestFinished(() => api.close())
   const write = vi.spyOn(process.stdout, "write").mockReturnValue(true)
@@ -82,6 +90,13 @@ describe("an operator command fails without asking the core", () => {
     expect(failure).toMatchObject({ status: 2, message: expect.stringMatching(message) })
     expect(asked).toEqual([])
   })
+})
+
+it("[W23] a restored witness is accepted without a node only after a confirmation that names the danger", async () => {
+  const { asked, run } = await agent(undefined, { witness: { reason: "restored" } })
+  await expect(run(witness, ["accept"])).rejects.toThrow(/does not reach a2.* run twice .* version 7/)
+  expect(asked).toEqual([])
+  expect(await run(witness, ["accept", "--yes"])).toBe(0)
 })
 
 it("a refusal ends the command with status 1 and the reason", async () => {

@@ -5,6 +5,7 @@ import type { Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
 import { newEvent } from "../../alerts/new-event.ts"
 import { type ArbiterState, entryOf, isRolledBack } from "../../arbiter/arbiter.ts"
+import type { Restore } from "../../arbiter/restore.ts"
 
 /** One event for each lease that was granted to a new holder or released. */
 export function leaseEvents(
@@ -75,4 +76,18 @@ function holderText(holder: LeaseHolder | undefined): string {
   if (holder === undefined) return "no holder"
   if (holder.kind === "site") return `site ${holder.site}`
   return `view ${holder.ring.sequence} of nodes ${holder.members.join(", ")}`
+}
+
+/** The first and the last post of a hold (SPEC W23). */
+export function restoreEvents(
+  witness: string,
+  before: Restore | undefined,
+  after: Restore | undefined,
+  now: WallTime,
+): readonly PlacedEvent[] {
+  if (before?.hold === undefined) return []
+  const event = (kind: "witness-restored" | "witness-confirmed", detail: string): PlacedEvent =>
+    newEvent(kind, before.id, { subject: witness.slice(0, 8), at: now, detail })
+  if (after?.hold === undefined) return [event("witness-confirmed", "it votes again")]
+  return before.hold.at === undefined ? [event("witness-restored", "its data was restored or copied")] : []
 }

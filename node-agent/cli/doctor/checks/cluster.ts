@@ -1,4 +1,5 @@
 /** Checks that the cluster as a whole survives the failures that it is designed for. */
+import { addReceiver } from "../../../host/witness/receivers.ts"
 import { doubtsIn } from "../../status/threats.ts"
 import { judge, type Problem } from "../../status/verdict.ts"
 import { type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
@@ -77,6 +78,18 @@ export const clusterChecks: readonly Check[] = [
       return near.length === 0
         ? [pass(`${hostname} is not one of the nodes' ring or WAN addresses`)]
         : [fail(`the witness runs on ${near.map(({ name }) => name).join(", ")}`, elsewhere)]
+    },
+  },
+  {
+    id: "alert-receivers",
+    why: "A witness without receivers notifies nobody of a failure.",
+    find: async ({ node, receivers }) => {
+      const count = node?.config.witness && (await receivers?.(node.config))
+      // Not every node has a credential, and `cluster-faults` reports an unreachable witness.
+      if (count?.kind !== "ok") return []
+      return count.value === 0
+        ? [warn("the witness has no alert receivers", addReceiver)]
+        : [pass(`${count.value} at the witness`)]
     },
   },
 ]

@@ -703,6 +703,20 @@ const cases: readonly Case[] = [
       },
     }),
   ),
+  ...[0, 2].map(
+    (count): Case => ({
+      id: "alert-receivers",
+      finds: count === 0 ? "warn" : "pass",
+      says: count === 0 ? /no alert receivers/ : /2 at the witness/,
+      more: {
+        node: {
+          self,
+          config: { ...config, witness: { url: "https://witness.example.net/", publicKey: "" } },
+        },
+        receivers: async () => ({ kind: "ok", value: count }),
+      },
+    }),
+  ),
   ...(["192.0.2.9", self.links[0]?.host ?? ""] as const).map(
     (address, index): Case => ({
       id: "witness-place",

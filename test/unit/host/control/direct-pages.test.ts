@@ -1,4 +1,4 @@
-import { chmodSync, writeFileSync } from "node:fs"
+import { chmodSync, renameSync, writeFileSync } from "node:fs"
 import { createServer, type IncomingMessage, type RequestListener } from "node:http"
 import type { AddressInfo } from "node:net"
 import { join } from "node:path"
@@ -191,4 +191,22 @@ describe("addresses that a name resolves to", () => {
       message: expect.stringContaining("resolves to no allowed address"),
     })
   })
+})
+
+it("a rules file that does not exist is no fault, and is loaded once it is created", () => {
+  const { file, config } = pagesWith("not rules")
+  const faults: string[] = []
+  const later = `${file}.later`
+  const pages = new DirectPages({
+    config,
+    file: later,
+    log: () => undefined,
+    unusable: (reason) => faults.push(reason),
+  })
+  onTestFinished(() => pages.close())
+  pages.see(status([]))
+  expect(faults).toEqual([])
+  renameSync(file, later)
+  pages.see(status([]))
+  expect(faults).toEqual([expect.stringMatching(/^1:\d+: /)])
 })
