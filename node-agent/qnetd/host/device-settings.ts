@@ -20,6 +20,11 @@ export function isWholeQuorate({ nodes, device, waitsForAll, numbers }: Settings
   return 2 * nodes.length > Math.max(all, numbers.expectedVotes ?? 0)
 }
 
+/** Whether some partition is quorate without the vote, if it has not seen the other nodes since its start. */
+export function hasFewDeviceVotes({ nodes, numbers }: Settings): boolean {
+  return (numbers.deviceVotes ?? Infinity) < nodes.length - 1
+}
+
 export type TimeoutProblem = "timeout-unusable" | "timeout-long" | "sync-timeout-short"
 
 /** `heartbeat` is that of the longest `timeout` in use. */

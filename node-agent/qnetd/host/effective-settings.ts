@@ -8,7 +8,7 @@ import type { Device } from "../session/session.ts"
 import { keepsVote, type Partition } from "../vote/partition.ts"
 import { heartbeatOf, unheardOf } from "../vote/timing.ts"
 import type { CorosyncConfiguration } from "./corosync-conf.ts"
-import { isWholeQuorate } from "./device-settings.ts"
+import { hasFewDeviceVotes, isWholeQuorate } from "./device-settings.ts"
 import type { LoadedConfiguration } from "./running-corosync.ts"
 
 export interface Sources {
@@ -21,7 +21,7 @@ export interface Sources {
 
 type Effective = Pick<
   Partition,
-  "algorithm" | "waitsForAll" | "isKeepingUnlisted" | "isOtherWitness" | "isWholeQuorate"
+  "algorithm" | "needsHalf" | "waitsForAll" | "isKeepingUnlisted" | "isOtherWitness" | "isWholeQuorate"
 >
 
 export function effectiveSettings(sources: Sources, witness: string): Effective {
@@ -34,6 +34,7 @@ export function effectiveSettings(sources: Sources, witness: string): Effective 
   const isListed = file === undefined || keepsVote({ ...file, algorithm: file.device?.algorithm ?? "" })
   return {
     algorithm,
+    needsHalf: algorithms.includes("ffsplit") || known.some(hasFewDeviceVotes),
     waitsForAll,
     isKeepingUnlisted: keepsVote({ algorithm: device.algorithm, waitsForAll }) && !isListed,
     isOtherWitness: known.some((each) => (each.device?.witness ?? witness) !== witness),

@@ -10,7 +10,7 @@ import { hasQuorum } from "../vote/posts.ts"
 import type { Decision, VoteState } from "../vote/state.ts"
 import { keptTtl } from "../vote/timing.ts"
 import { type CorosyncConfiguration, stockPort } from "./corosync-conf.ts"
-import { removeWaitForAll, timeoutProblems, timeoutTexts } from "./device-settings.ts"
+import { hasFewDeviceVotes, removeWaitForAll, timeoutProblems, timeoutTexts } from "./device-settings.ts"
 import { differencesOf, hasWaitForAll, type Sources } from "./effective-settings.ts"
 import type { Enrolment } from "./enrolment.ts"
 
@@ -92,6 +92,12 @@ const problems = {
   "no-shared-vote":
     "no vote for a partition of several nodes: corosync-qdevice may still run with 2nodelms or " +
     "wait_for_all, which corosync.conf does not have",
+  "few-device-votes":
+    "with lms and so few quorum.device.votes, fewer than half of the nodes get no vote; remove that line " +
+    "from corosync.conf, and reload it",
+  "weighted-votes":
+    "unsafe: a node has quorum_votes above 1, and may be quorate beside the partition with the vote; while " +
+    "all nodes are online, set quorum_votes: 1 for each",
   "vote-kept":
     "no vote: its holder runs with 2nodelms, or lms and wait_for_all, and keeps it even if it fails; start " +
     "that node, or force quorum if it is powered off",
@@ -184,10 +190,14 @@ function* localNodeProblems(
   if (state.partition.isKeepingUnlisted && state.partition.configured.length > 2) yield "no-shared-vote"
   if (corosync !== undefined && sources !== undefined && sources.loaded === undefined)
     yield "corosync-unknown"
+  const known = [corosync, sources?.loaded].flatMap((each) => each ?? [])
+  if (known.some((each) => each.device?.algorithm === "lms" && hasFewDeviceVotes(each)))
+    yield "few-device-votes"
+  if (known.some(({ numbers }) => numbers.nodeVotes.some((votes) => votes > 1))) yield "weighted-votes"
   if (isKeptByOther(state)) yield "vote-kept"
   const isBlocked = state.decision !== "undecided" && !state.quorate && !isWhole(state.partition)
   if (isBlocked && sources?.loaded?.startedWaitingForAll) yield "waiting-for-all"
-  const syncTimeouts = [corosync, sources?.loaded].flatMap((each) => each?.numbers.syncTimeout ?? [])
+  const syncTimeouts = known.flatMap(({ numbers }) => numbers.syncTimeout ?? [])
   yield* timeoutProblems(state.partition, state.options.unheard / 2, Math.min(...syncTimeouts))
   const age = ageOf(state, state.partition)
   if (age !== "same") yield age === "older" ? "nodelist-older" : "nodelist-not-registered"

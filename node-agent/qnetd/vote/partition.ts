@@ -22,6 +22,8 @@ export interface Partition {
   readonly waitsForAll?: boolean
   /** corosync-qdevice may keep the vote, but other nodes cannot tell from corosync.conf (SPEC QD14). */
   readonly isKeepingUnlisted?: boolean
+  /** A majority may be quorate without the vote, so fewer than half of the nodes get none (SPEC QD19.2). */
+  readonly needsHalf?: boolean
   /** By corosync.conf, a ring of all nodes loses nothing if it does not have the vote (SPEC QD17). */
   readonly isWholeQuorate?: boolean | undefined
   readonly algorithm: "ffsplit" | "lms" | "2nodelms"
@@ -37,7 +39,7 @@ export interface Partition {
  */
 export type Standing = "majority" | "minority" | "rival"
 
-export function standingOf({ algorithm, members, configured }: Partition): Standing {
+export function standingOf({ algorithm, members, configured, needsHalf }: Partition): Standing {
   const present = configured.filter((node) => members.includes(node)).length
   if (configured.length > 0 && present === configured.length) return "majority"
   switch (algorithm) {
@@ -47,7 +49,7 @@ export function standingOf({ algorithm, members, configured }: Partition): Stand
     }
     case "lms":
     case "2nodelms":
-      return "rival"
+      return needsHalf && 2 * present < configured.length ? "minority" : "rival"
     default:
       return never(algorithm)
   }

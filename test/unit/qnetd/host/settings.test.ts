@@ -18,6 +18,7 @@ import {
 } from "../../../../node-agent/qnetd/host/effective-settings.ts"
 import type { Enrolment } from "../../../../node-agent/qnetd/host/enrolment.ts"
 import { QuorumServer } from "../../../../node-agent/qnetd/host/server.ts"
+import { type Partition, standingOf } from "../../../../node-agent/qnetd/vote/partition.ts"
 import { waitFor } from "../../../support/cluster/waiting.ts"
 import { temporaryDirectory } from "../../host/fixtures.ts"
 
@@ -74,6 +75,31 @@ it("[QD19] Corosync's flag counts after wait_for_all was removed and reloaded", 
   const settings = effectiveSettings({ ...sources, device: { ...sources.device, algorithm: "lms" } }, "w")
   expect(settings).toMatchObject({ waitsForAll: true, isKeepingUnlisted: true, isWholeQuorate: false })
 })
+
+it.each([
+  ["lms", "lms", undefined, ["rival", "rival"]],
+  ["lms", "lms", 1, ["minority", "rival"]],
+  ["ffsplit", "lms", undefined, ["minority", "rival"]],
+  ["lms", "ffsplit", 1, ["minority", "rival"]],
+] as const)(
+  "[QD19] %s in corosync-qdevice, %s and %s votes in the file: %j",
+  (running, listed, votes, wanted) => {
+    const two = conf({ net: `algorithm: ${listed}`, device: votes ? `votes: ${votes}` : "" })
+    const file = { ...two, nodes: [...two.nodes, { id: 3, name: "" }] }
+    const { device } = sourcesOf({}, {})
+    const sources = {
+      file,
+      loaded: undefined,
+      device: { ...device, algorithm: running },
+      deviceWaitsForAll: false,
+    }
+    const settings = { ...effectiveSettings(sources, "w"), configured: [1, 2, 3] }
+    const standings = [[1], [1, 2]].map((members) =>
+      standingOf({ ...settings, members } as unknown as Partition),
+    )
+    expect(standings).toEqual(wanted)
+  },
+)
 
 it("wait_for_all, and ffsplit with an odd number of nodes, are drawbacks", () => {
   expect([...drawbacksOf(2, "ffsplit", false), ...drawbacksOf(3, "lms", false)]).toEqual([])
@@ -173,6 +199,8 @@ it("[QD19] the service follows a timeout that only the running Corosync has", as
   await node.says(/"vote":"ack"/, /timeout-|corosync-unknown/)
   node.configure({}, ["quorum.device.timeout=60000"])
   await node.says(/restart corosync-qdevice.*change of timeout.*timeout-unusable/)
+  node.configure({}, ["nodelist.node.0.quorum_votes=2"])
+  await node.says(/weighted-votes.*timeout-unusable/)
 }, 60_000)
 
 it("[QD19] wait_for_all is remembered across restarts of the service, until corosync-qdevice restarts", async () => {
