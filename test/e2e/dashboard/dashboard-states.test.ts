@@ -11,24 +11,29 @@ import { patiently, ViewedCluster } from "./viewed-cluster.ts"
 const viewed = new ViewedCluster()
 
 describe("the overview has the verdict of status --json", () => {
-  it.each(["healthy", "standby-site", "wan-cut", "down", "no-quorum"] as const)("%s", async (name) => {
+  it.each(["healthy", "standby-site"] as const)("%s", async (name) => {
     await viewed.expectVerdictIn(name)
   })
-})
 
-it("a standby site shows the answers of the active site, until the WAN is cut", async () => {
-  const { page } = viewed
-  const { owner, standby } = await viewed.states.repair()
-  await visit(page, viewed.dashboards, standby[0])
-  const answers = () => page.getByRole("region", { name: "Verdict" }).locator("dd").allTextContents()
-  const ownerBox = page.locator(`[data-box="node ${owner}"]`)
-  await expect.poll(answers, patiently).toEqual(["Yes", "Yes", "Yes"])
-  await expect.poll(() => ownerBox.textContent(), patiently).toMatch(/web.*If lost: \w+ takes over/)
-  await page.locator(`[data-box="node ${standby[0]}"]`).getByText("stays ready").waitFor()
-  expect(await layoutFaults(page)).toEqual([])
-  await viewed.states.enter("wan-cut")
-  await expect.poll(answers, patiently).toEqual(["Unknown"])
-  expect(await ownerBox.textContent()).not.toContain("If lost")
+  // Between these states, it needs no repair.
+  it("a standby site shows the answers of the active site, until the WAN is cut", async () => {
+    const { page } = viewed
+    const { owner, standby } = await viewed.states.repair()
+    await visit(page, viewed.dashboards, standby[0])
+    const answers = () => page.getByRole("region", { name: "Verdict" }).locator("dd").allTextContents()
+    const ownerBox = page.locator(`[data-box="node ${owner}"]`)
+    await expect.poll(answers, patiently).toEqual(["Yes", "Yes", "Yes"])
+    await expect.poll(() => ownerBox.textContent(), patiently).toMatch(/web.*If lost: \w+ takes over/)
+    await page.locator(`[data-box="node ${standby[0]}"]`).getByText("stays ready").waitFor()
+    expect(await layoutFaults(page)).toEqual([])
+    await viewed.states.enter("wan-cut")
+    await expect.poll(answers, patiently).toEqual(["Unknown"])
+    expect(await ownerBox.textContent()).not.toContain("If lost")
+  })
+
+  it.each(["wan-cut", "down", "no-quorum"] as const)("%s", async (name) => {
+    await viewed.expectVerdictIn(name)
+  })
 })
 
 describe("the demo", () => {
