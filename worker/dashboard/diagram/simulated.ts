@@ -122,7 +122,7 @@ const lines = {
   up: { state: "up", label: "Connected" },
   deciding: { state: "deciding", label: "Deciding vote" },
   cut: { state: "cut", label: "Cut" },
-  silent: { state: "unknown", label: "No answer" },
+  silent: { state: "unknown", label: "Silent" },
 } as const satisfies Record<string, Line>
 
 function witnessRow(isLost: boolean, voted: readonly string[] | undefined): WitnessRow {
