@@ -121,7 +121,9 @@ function waterfall({ since, steps, bound }: Waterfall, { sites }: TimelineData):
     )
   const isFree = (ms: number): boolean => promised === undefined || Math.abs(ms / width - promised) > 0.07
   const scale = [
-    ...ticks.filter(isFree).map((ms) => label(ms === 0 ? "num" : "num wide", ms)),
+    ...ticks
+      .filter(isFree)
+      .map((ms) => label(ms === 0 || (bound === undefined && ms === ticks.at(-2)) ? "num" : "num wide", ms)),
     bound && label(`promised ${look}`, bound.ms),
   ]
   const row = (step: Step): Element => {

@@ -44,13 +44,15 @@ export function pastOfEvents(witnessed: Witnessed, range: Pick<Past, "from" | "u
   const states = firstStates(subjects, events, witnessed)
   const points = new Map(subjects.map((subject) => [subject, [] as (State & { at: number })[]]))
   const note = (at: number): void => {
-    for (const [subject, all] of points) all.push({ ...shownState(subject, states, layout), at })
+    for (const [subject, all] of points) {
+      const { state, node, site } = shownState(subject, states, layout)
+      const last = all.at(-1)
+      if (last?.state !== state || last.node !== node || last.site !== site)
+        all.push({ state, node, site, at })
+    }
   }
   note(events[0]?.at ?? range.until)
-  for (const event of events) {
-    apply(event, states, witnessed)
-    note(event.at)
-  }
+  for (const event of events) if (apply(event, states, witnessed)) note(event.at)
   // No event says that a service stopped with its site's agents, or that its stop has succeeded.
   for (const name of layout.services) {
     const now = present.get(`service ${name}`)
@@ -118,7 +120,7 @@ function firstStates(
   const changed: States = new Map()
   const first: States = new Map()
   for (const event of events) {
-    apply(event, changed, witnessed)
+    if (!apply(event, changed, witnessed)) continue
     for (const [key, { state }] of changed) {
       if (first.has(key)) continue
       const [kind, name] = key.split(" ")
@@ -141,7 +143,8 @@ function runsOn(node: string, layout: Layout): State {
   return { state: "up", node, site: siteOfNode(layout, node) }
 }
 
-function apply(event: WitnessEvent, states: States, witnessed: Witnessed): void {
+/** Returns false for a kind of event that changes no lane. */
+function apply(event: WitnessEvent, states: States, witnessed: Witnessed): boolean {
   const { layout, nameOf } = witnessed
   const { id, kind, subject, site = "" } = event
   const [ticket, holder] = subject.split("/")
@@ -192,7 +195,11 @@ function apply(event: WitnessEvent, states: States, witnessed: Witnessed): void 
       break
     case "voice-released":
       states.delete(subject)
+      break
+    default:
+      return false
   }
+  return true
 }
 
 /** What a silent site last reported is not known to be true any more. */
