@@ -5,7 +5,7 @@ import { chart } from "../timeline/chart.ts"
 import { type ListedEvent, linkTo, ranges, type TimelineData } from "../timeline/data.ts"
 import { episodePanel } from "../timeline/episode-panel.ts"
 import { summaryText, titleText } from "../timeline/words.ts"
-import { badge, empty, heading } from "./parts.ts"
+import { badge, empty, heading, withCode } from "./parts.ts"
 
 export function timeline(data: TimelineData): Element {
   const { headline, episodes, chosen = -1, earlier, events, notes } = data
@@ -64,7 +64,7 @@ function episodeList(data: TimelineData): Element {
       : h("ol", { class: "events" }, ...items.toReversed()),
     earlier === 0
       ? undefined
-      : h("p", { class: "note" }, `${earlier} earlier ones are in \u201cquorumbeat history\u201d.`),
+      : h("p", { class: "note" }, ...withCode(`${earlier} earlier ones are in \`quorumbeat history\`.`)),
   )
 }
 

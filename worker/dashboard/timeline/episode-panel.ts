@@ -1,6 +1,6 @@
 /** One episode in detail: its waterfall if the steps were measured, and otherwise what is known instead. */
 import { type Child, type Element, h } from "../element.ts"
-import { badge } from "../pages/parts.ts"
+import { badge, withCode } from "../pages/parts.ts"
 import { time } from "../time.ts"
 import { hueOf, percent, upright } from "./chart.ts"
 import type { TimelineData } from "./data.ts"
@@ -37,7 +37,7 @@ export function episodePanel(episode: Episode, number: number, data: TimelineDat
     ),
     fall && waterfall(fall, data),
     facts.length === 0 ? undefined : h("ul", { class: "told" }, ...facts.map((text) => h("li", null, text))),
-    note === "" ? undefined : h("p", { class: "note" }, note),
+    note === "" ? undefined : h("p", { class: "note" }, ...withCode(note)),
   )
 }
 
@@ -71,15 +71,14 @@ function missingNote({ absences, kind }: Episode, { seenBy, sites }: TimelineDat
   const to = absences.find((each) => each.to !== undefined)?.to
   if (to === undefined || kind === "stop") return ""
   if (seenBy === "witness")
-    return `The witness learns of a change only with the next post. The nodes measure each step: run \u201cquorumbeat dashboard\u201d on ${to} or any other node.`
+    return `The witness learns of a change only with the next post. The nodes measure each step: run \`quorumbeat dashboard\` on ${to} or any other node.`
   const where = sites.some(({ nodes }) => nodes.includes(to)) ? to : `site ${to}`
   return `The steps are unknown: ${where} did not answer, or its agent did not record them.`
 }
 
 const advice: Readonly<Record<Step["kind"], string>> = {
   noticed: "Noticing the silence took longest. A faster profile sends heartbeats more often.",
-  membership:
-    "Forming the new membership took longest. \u201cquorumbeat ping --all\u201d measures the links.",
+  membership: "Forming the new membership took longest. `quorumbeat ping --all` measures the links.",
   vote: "Getting the witness\u2019s vote took longest. A site with a third node does not need it.",
   ticket: "Getting the ticket took longest. The old holder\u2019s lease has to expire first.",
   leases: "Waiting for the old lease took longest. A faster profile has shorter leases.",

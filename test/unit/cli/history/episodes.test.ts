@@ -88,7 +88,7 @@ describe("a failover", () => {
       { from: 0, until: 200_000 },
     )
     expect(told(past)).toEqual(["a1 lost, a2 took over: back 500 ms after the loss was reported"])
-    expect(pageText(past, "witness")).toContain("\u201cquorumbeat dashboard\u201d on a2")
+    expect(pageText(past, "witness")).toMatch(/quorumbeat dashboard +on a2/)
   })
 })
 
