@@ -21,6 +21,8 @@ export const bounds = {
   /** One minute, because a clock that is off by more is not synchronised at all. */
   clockLimit: 60_000,
   resources: 16,
+  /** Each member reports the result of each check to a new membership. */
+  checks: 32,
   fences: 64,
   fenceLevels: 9,
   /** Enough for an incompressible file of the maximum length. The witness accepts less. */

@@ -28,6 +28,7 @@ import {
   tables,
   type Value,
   withDefault,
+  withDerivedDefault,
   withOmittedDefault,
 } from "./schema.ts"
 import { serviceKeys } from "./services.ts"
@@ -36,6 +37,7 @@ import {
   argument,
   checkInterval,
   clusterName,
+  commandLine,
   fenceAgent,
   filePath,
   integer,
@@ -44,6 +46,7 @@ import {
   milliseconds,
   name,
   parameterValue,
+  pattern,
   plainName,
   publicKey,
   seconds,
@@ -323,6 +326,48 @@ export const fenceKeys = {
   ),
 }
 
+const live = { since: 4, liveSince: 4 } as const
+const checkEvery = millis(2_000)
+/** Each run starts a process, so a shorter interval is probably a mistake in the unit. */
+const betweenRuns = milliseconds(100, bounds.resourceTimeout)
+
+/** SPEC CK. */
+export const checkKeys = {
+  name: required("name", plainName, "Unique name of the check.").with({ since: 4 }),
+  run: required("run", commandLine, "Program to run, without a shell. Exit status 0 passes.").with({
+    ...live,
+    isSecret: true,
+  }),
+  interval: withDefault("interval_ms", betweenRuns, checkEvery, "Interval between runs.").with(live),
+  timeout: withDerivedDefault(
+    "timeout_ms",
+    timeLimit,
+    {
+      text: "`interval_ms`",
+      from: ({ interval_ms }) => (typeof interval_ms === "number" ? millis(interval_ms) : checkEvery),
+    },
+    "Time after which a run is killed and has failed.",
+  ).with(live),
+  fall: withDefault(
+    "fall",
+    integer(1, bounds.failures),
+    3,
+    "Consecutive failed runs after which a passing check fails.",
+  ).with(live),
+  rise: withDefault(
+    "rise",
+    integer(1, bounds.failures),
+    2,
+    "Consecutive successful runs after which a failing check passes.",
+  ).with(live),
+  user: optional(
+    "user",
+    pattern(/^[A-Za-z_][A-Za-z0-9._-]{0,31}$/, "the name of a user, for example nobody"),
+    "User that runs the program.",
+    "the agent's",
+  ).with(live),
+}
+
 /** The top level of the file, without its arrays of tables. */
 export const clusterKeys = {
   name: required("cluster", clusterName, "Name of the cluster. It cannot be changed later."),
@@ -381,6 +426,12 @@ export const fileOf = (kinds: Kinds) =>
       [],
       "Services that the cluster runs.",
     ),
+    checks: withDefault(
+      "check",
+      tables("[[check]]", { min: 0, max: bounds.checks }, shape(checkKeys)),
+      [],
+      "Health checks, which choose among the nodes of a service.",
+    ).with({ since: 4 }),
     fences: withDefault(
       "fence",
       tables("[[fence]]", { min: 0, max: bounds.fences }, shape(fenceKeys)),

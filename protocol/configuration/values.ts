@@ -3,7 +3,7 @@ import { type Millis, millis } from "../units.ts"
 import { formatUdpAddress, isGroup, isWildcard, parseAddress, parseUdpAddress } from "./address.ts"
 import { bounds } from "./bounds.ts"
 import type { SpareLink, UdpAddress } from "./cluster.ts"
-import { either, entries, single, type Value } from "./schema.ts"
+import { either, entries, list, single, type Value } from "./schema.ts"
 import { formatLink, isSpareText, parseSpareLink } from "./spare-links.ts"
 
 /** Part of host names, URLs and metrics labels. */
@@ -64,6 +64,11 @@ const variableName = pattern(
 )
 
 export const programPath = absolutePath("a program's absolute path, for example /usr/bin/ledgerctl")
+export const commandLine = list(
+  "strings, the program and its arguments",
+  { min: 1, max: bounds.arguments },
+  (index) => (index === 0 ? programPath : argument),
+)
 export const directoryPath = absolutePath(
   "a directory's absolute path, for example /var/lib/postgresql/15/main",
 )

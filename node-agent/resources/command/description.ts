@@ -1,18 +1,11 @@
 /** A resource that is started, stopped and checked by the operator's own commands. */
-import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { type ConfigOf, describeKind, pointerKey } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
-import { has, list, optional, refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
+import { has, optional, refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
 import { storageByName } from "../../../protocol/configuration/storage.ts"
-import { argument, programPath, variables } from "../../../protocol/configuration/values.ts"
+import { argument, commandLine, variables } from "../../../protocol/configuration/values.ts"
 
 export type CommandResource = ConfigOf<typeof command>
-
-const commandLine = list(
-  "strings, the program and its arguments",
-  { min: 1, max: bounds.arguments },
-  (index) => (index === 0 ? programPath : argument),
-)
 
 export const command = describeKind({
   keys: {

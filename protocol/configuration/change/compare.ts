@@ -8,7 +8,7 @@ import { isSameData } from "../../canonical.ts"
 import type { NodeId } from "../../units.ts"
 import type { ClusterConfig, FenceDevice, ServiceConfig } from "../cluster.ts"
 import { isTable } from "../errors.ts"
-import { clusterKeys, fenceKeys, nodeKeys, siteKeys, ticketKeys } from "../keys.ts"
+import { checkKeys, clusterKeys, fenceKeys, nodeKeys, siteKeys, ticketKeys } from "../keys.ts"
 import type { Kinds } from "../kind.ts"
 import { keysFor } from "../lookup.ts"
 import type { Fields, Key, Keys } from "../schema.ts"
@@ -20,7 +20,16 @@ export type Difference = Subject & ({ readonly kind: "added" | "removed" } | Cha
 /** The table that a difference is about. */
 interface Subject {
   /** `cluster` is the top of the file, with the tables that exist once, for example `[timings]`. */
-  readonly table: "cluster" | "site" | "node" | "ticket" | "service" | "pointer" | "clone" | "fence device"
+  readonly table:
+    | "cluster"
+    | "site"
+    | "node"
+    | "ticket"
+    | "service"
+    | "pointer"
+    | "clone"
+    | "check"
+    | "fence device"
   /** A table that is in both configurations uses its name in `from`. */
   readonly name: string
 }
@@ -62,7 +71,17 @@ type Table = Subject & Content & { readonly keys: Keys; readonly id?: NodeId | s
 
 /** Each table by its identity. A field that `read.ts` has rearranged is put back under its key. */
 function tablesOf(config: ClusterConfig, ofServices: Keys): ReadonlyMap<string, Table> {
-  const { sites, nodes, tickets, services, clones = [], fences = [], clockLimit, ...rest } = config
+  const {
+    sites,
+    nodes,
+    tickets,
+    services,
+    clones = [],
+    checks = [],
+    fences = [],
+    clockLimit,
+    ...rest
+  } = config
   const { version: _, checksum: _checksum, newestKey: _newestKey, nextStep: _nextStep, ...top } = rest
   const nameOf = (id: NodeId) => nodes.find((node) => node.id === id)?.name ?? String(id)
   const named = (ids: ServiceConfig["nodes"]) => ({ nodes: () => ids.map(nameOf).join(" ") })
@@ -105,6 +124,7 @@ function tablesOf(config: ClusterConfig, ofServices: Keys): ReadonlyMap<string, 
       })),
     ),
     ...clones.map((clone) => ({ ...table("clone", ofServices, clone), texts: named(clone.nodes) })),
+    ...checks.map((check) => table("check", checkKeys, check)),
     ...fences.map((device) => ({
       ...table("fence device", fenceKeys, device),
       texts: { nodes: () => device.nodes.map(plugged).join(" ") },

@@ -46,6 +46,7 @@ export function checkUnique(draft: Draft): void {
   field("id", "no other node", draft.nodes)
   field("name", "no other ticket", draft.tickets)
   field("name", "no other service", draft.services)
+  field("name", "no other check", draft.checks)
   field("name", "no other fence device", draft.fences)
   for (const service of draft.services) field("name", "no other resource of the service", service.resources)
   // Two holders of one key could sign for each other.
@@ -75,6 +76,7 @@ export function checkReferences(draft: Draft): void {
     checkNames(service.table, "anti_affinity", service.antiAffinity, single)
     checkNames(service.table, "after", service.after, single)
     checkNames(service.table, "only_with", service.onlyWith, others)
+    checkChecks(service, draft.checks)
     for (const resource of service.resources) {
       checkNames(resource.table, "sites", resource.sites, sites)
       checkNames(resource.table, "nodes", resource.nodes, nodes)
@@ -86,6 +88,18 @@ export function checkReferences(draft: Draft): void {
     const own = (fence.nodes ?? []).flatMap((name) => (name === undefined ? [] : [name]))
     for (const name of Object.keys(fence.plugs)) refuseUnknown(fence.table, ["plugs", name], name, own)
   }
+}
+
+function checkChecks({ table, prefer, require }: Draft["services"][number], checks: Draft["checks"]): void {
+  for (const [key, names] of Object.entries({ prefer, require })) {
+    checkNames(table, key, names, namesOf(checks))
+    if (names !== undefined && checks.length === 0)
+      refuse(table, key, "found no [[check]] table in the file, expected one for each of these names")
+  }
+  prefer?.forEach((name, index) => {
+    if (name !== undefined && require?.includes(name))
+      refuse(table, ["prefer", index], `found ${describe(name)} in require too, expected it in only one`)
+  })
 }
 
 /**

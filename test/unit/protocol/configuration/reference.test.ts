@@ -140,5 +140,5 @@ function withNewKinds(page: string): string {
   const sections = described
     .filter((table) => table.kind !== undefined && !page.includes(`\n### \`${titleOf(table)}\`\n`))
     .map((table) => `\n### \`${titleOf(table)}\`\n\n| Key |\n`)
-  return page.replace(/(?=\n## `\[\[fence\]\]`)/, sections.join(""))
+  return page.replace(/(?=\n## `\[\[check\]\]`)/, sections.join(""))
 }
