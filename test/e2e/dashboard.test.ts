@@ -221,13 +221,17 @@ describe("the dashboard of an agent", () => {
     const lost = await owner()
     await machines.cutPower(lost as MachineName)
     await page.locator('[data-verdict="degraded"]').waitFor()
-    await waitFor({ what: "another node runs the service", limit: timeout, interval: 100 }, async () => {
-      const now = await owner()
-      return (now !== "" && now !== lost) || undefined
-    })
+    const successor = await waitFor(
+      { what: "another node runs the service", limit: timeout, interval: 100 },
+      async () => {
+        const now = await owner()
+        return now !== "" && now !== lost ? now : undefined
+      },
+    )
     expect(await page.evaluate("document.body.dataset.same")).toBe("yes")
     await page.getByRole("link", { name: "Timeline" }).click()
-    await page.getByText(`node ${lost} is down`).first().waitFor()
+    await page.getByText(`${lost} lost, ${successor} took over`).first().waitFor()
+    expect(await page.locator('[aria-current="false"]').count()).toBe(0)
     const account = await machines.must(here, "quorumbeat explain address")
     expect(account).toContain(`address moved from ${lost} to`)
     expect(account).toMatch(new RegExp(`\\+0 ms {2}${lost} was last heard from$`, "m"))

@@ -69,13 +69,18 @@ async function forManual(folder: string): Promise<void> {
     await page.screenshot({ path: join(folder, name), fullPage: true })
     process.stdout.write(`${join(folder, name)}\n`)
   }
+  // The pauses fill the minute that the timeline and the client's answers show.
+  const pause = () => sleep(15_000)
+  await cluster.repair()
+  await pause()
   await visit(page, dashboards, await cluster.enter("wan-cut"))
-  // Until the witness's vote and the other site's silence have been shown for a moment.
-  await sleep(4_000)
+  await pause()
   await take("dashboard.png")
 
+  await cluster.repair()
+  await pause()
   const viewer = await cluster.enter("owner-lost")
-  await sleep(4_000)
+  await pause()
   const front = await openFront(live, dashboards)
   await page.emulateMedia({ colorScheme: "dark" })
   await page.goto(front.link())
@@ -85,9 +90,8 @@ async function forManual(folder: string): Promise<void> {
 
   await cluster.repair()
   await page.emulateMedia({ colorScheme: "light" })
-  await visit(page, dashboards, viewer, "timeline?since=3m")
-  await page.setViewportSize({ width: 1280, height: 860 })
-  await page.screenshot({ path: join(folder, "dashboard-timeline.png") })
+  await visit(page, dashboards, viewer, "timeline?since=1m")
+  await take("dashboard-timeline.png")
 }
 
 async function forReview(folder: string): Promise<void> {

@@ -39,6 +39,19 @@ describe("while a service is blocked", { timeout }, () => {
     expect(await layoutFaults(viewed.page, "all")).toEqual([])
   })
 
+  it("the witness still says Blocked when the standby site has noticed the outage", async () => {
+    const { live, states: cluster } = viewed
+    const { site } = live.cluster.agent(await cluster.enter("blocked")).node
+    const atStandby = async () => {
+      const headers = { authorization: `Bearer ${viewed.dashboards.credential}` }
+      const answer = await fetch(`${live.cluster.layout.witnessUrl}/v1/clusters/shop`, { headers })
+      const { sites } = (await answer.json()) as { sites: { site: string; verdict?: { state: string } }[] }
+      return sites.find((each) => each.site !== site)?.verdict?.state
+    }
+    await expect.poll(atStandby, { timeout: timeout / 2, interval: 1_000 }).toBe("service-down")
+    await expectAtWitness(states.blocked.atWitness)
+  })
+
   it("Enter does not confirm that a node is off, and the dialog's own button does", async () => {
     const { page } = viewed
     const viewer = await viewed.expectVerdictIn("blocked")

@@ -41,10 +41,14 @@ export function sourcesOf(described: Described, now: number): Sources {
       isLeading: verdict?.nodes.some((node) => described.verdict?.nodes.includes(node)) ?? false,
     }
   })
-  const rank = ({ verdict }: ReportedOverview): number => conditions.indexOf(verdict.condition)
+  // A standby site calls a service down that the active site knows to be blocked.
+  const rank = ({ report, overview }: Source): number =>
+    overview?.verdict.condition === "down" && report?.tickets.length === 0
+      ? conditions.indexOf("blocked") + 0.5
+      : conditions.indexOf(overview?.verdict.condition ?? "unknown")
   const leading = sites
     .flatMap((site) => (site.isLeading && site.overview ? [{ site, overview: site.overview }] : []))
-    .toSorted((a, b) => rank(a.overview) - rank(b.overview))
+    .toSorted((a, b) => rank(a.site) - rank(b.site))
   // A clearing incident is over, and only waits to see whether it recurs.
   const incidents = described.incidents
     .filter(({ state, severity }) => (state === "open" || state === "acknowledged") && severity !== "info")

@@ -28,7 +28,9 @@ function successorOf({ ariaLabel }: Element, place: HTMLElement): HTMLElement | 
 
 function toNode(child: Child): ComponentChild {
   if (child === undefined || typeof child === "string") return child
-  const { tag, attributes, children } = child
+  const { tag, children } = child
+  // `false` leaves an attribute out, but Preact would write `aria-current="false"`.
+  const attributes = Object.fromEntries(Object.entries(child.attributes).filter(([, set]) => set !== false))
   // Preact would restore `value` with each update, and so erase what the user has typed.
   const { value, ...others } = attributes
   const isTyped = tag === "input" && attributes.type === undefined && value !== undefined
