@@ -230,7 +230,7 @@ describe("the dashboard of an agent", () => {
     )
     expect(await page.evaluate("document.body.dataset.same")).toBe("yes")
     await page.getByRole("link", { name: "Timeline" }).click()
-    await page.getByText(`${lost} lost, ${successor} took over`).first().waitFor()
+    await page.getByRole("heading", { name: `${lost} lost, ${successor} took over` }).waitFor()
     expect(await page.locator('[aria-current="false"]').count()).toBe(0)
     const account = await machines.must(here, "quorumbeat explain address")
     expect(account).toContain(`address moved from ${lost} to`)
