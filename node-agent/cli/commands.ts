@@ -23,6 +23,7 @@ const groups: Readonly<Record<string, Loaders>> = {
     invite: async () => (await import("./joining/invite.ts")).invite,
     join: async () => (await import("./joining/join.ts")).join,
     discover: async () => (await import("./joining/discover.ts")).discover,
+    import: async () => (await import("./import/import.ts")).importCommand,
     witness: async () => (await import("./witness/witness.ts")).witness,
     alerts: async () => (await import("./alerts/alerts.ts")).alerts,
     qnetd: async () => (await import("./qnetd/qnetd.ts")).qnetd,

@@ -35,7 +35,7 @@ export function definitions(rows: readonly Definition[]): string {
   return aligned(wrapped).join("\n")
 }
 
-function wrap(text: string, width: number): readonly string[] {
+export function wrap(text: string, width: number): readonly string[] {
   const lines: string[] = []
   for (const word of text.split(" ")) {
     const last = lines.at(-1)

@@ -17,6 +17,7 @@ import { command } from "../command-line/parse.ts"
 import { requireWritable } from "../command-line/system-errors.ts"
 import { exampleConfig } from "../config/example.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
+import { draftStart, shellWord } from "../import/first-node.ts"
 import { onTerminal } from "../interruption.ts"
 import { configOption, defaultPaths, nodeOption } from "../paths.ts"
 import { authorityOption } from "../witness/authority.ts"
@@ -33,6 +34,10 @@ const options = {
   site: { value: "NAME", about: "name of this site (default main)" },
   link: { value: "ADDRESS", about: "address of this machine for the other nodes, if it has several" },
   ip: { value: "ADDRESS/PREFIX", about: "virtual IP, or none (the default)" },
+  draft: {
+    value: "FILE",
+    about: "draft of `quorumbeat import`, which gives the names and addresses. Its services are added later",
+  },
   witness: {
     value: "URL",
     about:
@@ -125,8 +130,8 @@ async function addressWarnings(config: ClusterConfig, self: NodeConfig): Promise
 
 /** Options that answer a question say that this is the first node of a new cluster. */
 function isAnswered(word: string | undefined, values: InitValues): boolean {
-  const { cluster, site, link, ip, witness, yes, "no-wait": noWait } = values
-  return yes || noWait || (word ?? cluster ?? site ?? link ?? ip ?? witness) !== undefined
+  const { cluster, site, link, ip, draft, witness, yes, "no-wait": noWait } = values
+  return yes || noWait || (word ?? cluster ?? site ?? link ?? ip ?? draft ?? witness) !== undefined
 }
 
 function isTerminal(): boolean {
@@ -159,8 +164,10 @@ async function givenBy(word: string | undefined, values: InitValues): Promise<Gi
 }
 
 /** Sets up the first node, then waits for the second. Repeating it completes an interrupted run. */
-async function beginCluster(given: Given, values: InitValues): Promise<number> {
-  const name = values.node ?? hostname().split(".")[0] ?? "a1"
+async function beginCluster(answers: Given, values: InitValues): Promise<number> {
+  const draft = values.draft === undefined ? undefined : draftStart(values.draft, values.node, answers)
+  const given = { ...answers, ...draft?.answers }
+  const name = draft?.node ?? values.node ?? hostname().split(".")[0] ?? "a1"
   const { config: configFile, key: keyFile, location, "witness-ca": authorityFile } = values
   noteChange(!existsSync(configFile))
   const changed = existsSync(configFile)
@@ -171,6 +178,7 @@ async function beginCluster(given: Given, values: InitValues): Promise<number> {
         configFile,
         location,
         authorityFile,
+        draft,
         mayAsk: isTerminal() && !values.yes,
       })
   const config = readConfiguration(configFile)
@@ -185,10 +193,19 @@ async function beginCluster(given: Given, values: InitValues): Promise<number> {
   await prepareState(values["state-dir"], config, self)
   if (values["no-wait"]) return ready(config, self)
   const files = { configFile, ringKeyFile: values["ring-key"], runtimeDirectory: defaultPaths.runtime }
-  const status = await admitOne({ self, ...files, ...inviteDefaults, changed, authorityFile })
-  if (await startAgent(readConfiguration(configFile), self.name, values))
-    print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
-  else print("start the agent on this node too: systemctl start quorumbeat")
+  const status = await admitOne({
+    self,
+    ...files,
+    ...inviteDefaults,
+    changed,
+    authorityFile,
+    joinOptions: draft?.joinOptions,
+  })
+  const isStarted = await startAgent(readConfiguration(configFile), self.name, values)
+  if (!isStarted) print("start the agent on this node too: systemctl start quorumbeat")
+  if (draft !== undefined)
+    print(`when all nodes run, check them for the cut-over: quorumbeat import apply ${shellWord(draft.file)}`)
+  else if (isStarted) print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
   return status
 }
 

@@ -153,6 +153,8 @@ export interface Invite extends ClusterFiles {
   /** The code of the machine to admit. Without it, a token is printed. */
   readonly code?: CodeKeys | undefined
   readonly tokenFile?: string | undefined
+  /** Printed after the token, if a draft says which node comes next. */
+  readonly joinOptions?: string | undefined
   /** The witness's private CA, if it is not in the default file. */
   readonly authorityFile?: string | undefined
 }
@@ -260,7 +262,8 @@ export async function admitOne(invite: Invite): Promise<number> {
           isWritten = true
           return print(`${tokenFile}: has the token for ${place}; waiting for up to ${minutes} minutes`)
         }
-        print(`\nrun this on ${place}, within ${minutes} minutes:\n\n  quorumbeat join ${token}\n`)
+        const words = invite.joinOptions === undefined ? token : `${token} ${invite.joinOptions}`
+        print(`\nrun this on ${place}, within ${minutes} minutes:\n\n  quorumbeat join ${words}\n`)
         if (canType()) print("or run `quorumbeat join` there, and enter the code that it shows here\n")
         print(`waiting for it; press Ctrl-C to cancel, and run \`${again}\` for another token`)
       },

@@ -20,6 +20,7 @@ import { CommandFailure, exitStatus, print, succeeded, usageFailure } from "../c
 import { newClusterText, withVersion } from "../config/text/cluster-text.ts"
 import { readConfiguration, refuseHazards } from "../config/this-node.ts"
 import { refuseOwnAddresses } from "../config/used-addresses.ts"
+import { type DraftStart, shellWord } from "../import/first-node.ts"
 import { readSecretInput } from "../input.ts"
 import { onTerminal } from "../interruption.ts"
 import { authorityText, storeAuthority, trustAuthority } from "../witness/authority.ts"
@@ -46,6 +47,8 @@ export interface FirstNode {
   /** The private CA for a witness that is named at a prompt. */
   readonly authorityFile: string | undefined
   readonly mayAsk: boolean
+  /** What `--draft` says besides the answers. */
+  readonly draft?: DraftStart | undefined
 }
 
 /** Registers a configuration with the witness, if the cluster has one. */
@@ -81,7 +84,7 @@ export async function createCluster(options: Given, node: FirstNode): Promise<Re
       }
     }
   } catch (cause) {
-    print(`to continue with these answers: quorumbeat init ${optionsFor(answers)}`)
+    print(`to continue with these answers: quorumbeat init ${optionsFor(answers, node)}`)
     throw cause
   }
 }
@@ -161,12 +164,16 @@ async function create(
   const publicKey = prepareNodeKey(first.keyFile)
   const witness = named && (await failingAs(WitnessFailure, () => invited(named, cluster)))
   const access = witness && (await failingAs(WitnessFailure, () => reach(witness)))
-  const node = { name, site, links: [link], wan: undefined, publicKey }
+  const node = { name, site, links: first.draft?.links ?? [link], wan: undefined, publicKey }
   const version =
     access === undefined
       ? 1
       : await failingAs(RegistrationFailure, () => freeVersion({ ...access, cluster }, publicKey))
-  const text = withVersion(newClusterText({ name: cluster, node, address, witness: access }), version)
+  const profile = first.draft?.profile
+  const text = withVersion(
+    newClusterText({ name: cluster, node, address, witness: access, profile }),
+    version,
+  )
   const config = succeeded(readEditedText(text))
   refuseHazards(config)
   await refuseOwnAddresses(name, virtualIpsAt(config, site, kinds))
@@ -239,9 +246,10 @@ async function corrected(ask: Ask, answers: Answers, cause: CommandFailure): Pro
 }
 
 /** Leaves out the invitation, which is a secret. */
-function optionsFor({ cluster, site, link, address = "none", witness }: Answers): string {
-  const quoted = (text: string): string =>
-    /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+function optionsFor(
+  { cluster, site, link, address = "none", witness }: Answers,
+  { name, draft }: FirstNode,
+): string {
   const source =
     witness === undefined
       ? ["--witness", "none"]
@@ -251,7 +259,9 @@ function optionsFor({ cluster, site, link, address = "none", witness }: Answers)
           ? []
           : ["--witness", witness.url, "--credential-file", witness.credentialFile]
   const authority = witness?.authorityFile === undefined ? [] : ["--witness-ca", witness.authorityFile]
-  return [...source, ...authority, "--cluster", cluster, "--site", site, "--link", link, "--ip", address]
-    .map(quoted)
-    .join(" ")
+  const others =
+    draft === undefined
+      ? ["--cluster", cluster, "--site", site, "--link", link, "--ip", address]
+      : ["--draft", draft.file, "--node", name]
+  return [...source, ...authority, ...others].map(shellWord).join(" ")
 }

@@ -29,15 +29,16 @@ export interface NewCluster {
   readonly witness: { readonly url: string; readonly publicKey: string } | undefined
   /** Virtual IP with its prefix length. */
   readonly address: string | undefined
+  readonly profile?: string | undefined
 }
 
 export const referenceComment = `# \`man 5 quorumbeat\` and ${docsDirectory}/configuration.md describe every key.`
 
-export function newClusterText({ name, node, witness, address }: NewCluster): string {
+export function newClusterText({ name, node, witness, address, profile }: NewCluster): string {
   const parts = [
     `# Quorumbeat cluster configuration, the same file on every node.\n${referenceComment}`,
-    `cluster = ${inline(name)}\nversion = 1`,
-    timingsTable,
+    `cluster = ${inline(name)}\nversion = 1${profile === undefined ? "" : `\nprofile = ${inline(profile)}`}`,
+    profile === "relaxed" ? timingsTable.replace(/= \d+ +#.*/, "= 6000") : timingsTable,
     witness && witnessTable(witness),
     `[[site]]\nname = ${inline(node.site)}`,
     nodeTable(1, node),

@@ -1,0 +1,120 @@
+/** `quorumbeat import apply`: the cut-over. Adds the services of a draft to the cluster that was built from it. */
+import { isSameData } from "../../../protocol/canonical.ts"
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { readEditedText } from "../../host/files/toml-file.ts"
+import { agentOption } from "../agent-client.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { action } from "../command-line/description.ts"
+import { noteChange } from "../command-line/outcome.ts"
+import { applyText, noteConfiguration } from "../config/apply.ts"
+import { findingLines, preflight, unableNodes } from "../config/preview/preflight.ts"
+import { pathOf, withVersion } from "../config/text/cluster-text.ts"
+import { TomlEditor } from "../config/text/toml-editor.ts"
+import { readConfiguration } from "../config/this-node.ts"
+import { readInput } from "../input.ts"
+import { disableAtBoot, enabledUnits, withoutEnabled } from "../operator/enabled-units.ts"
+import { awaitStart } from "../operator/first-start.ts"
+import { currentFile, refuseUnfinished } from "../operator/services.ts"
+import { watchdogRisk } from "../operator/watchdog-risk.ts"
+import { shellWord } from "./first-node.ts"
+
+export const applyDraft = action({
+  summary: "cut over: add the services of a draft to the running cluster",
+  changes: true,
+  about: `Without --yes, checks that every node can run the services of DRAFT, and changes nothing. Do this while the old cluster
+still runs. With --yes, adds the services, checks and fence devices, and waits until the services run. Stop the old cluster on
+all nodes first: the command refuses while a node has one of the virtual IPs. Repeating it changes nothing.`,
+  words: ["DRAFT"],
+  options: {
+    yes: { about: "add the services, with the watchdog that they need, and disable their units at boot" },
+    force: { about: "with --yes: add them although a node cannot run one" },
+    ...agentOption,
+  },
+  exitStatus:
+    "0 the services run, or without --yes: every node can run them; 1 refused or failed, with the reason; 2 invalid; 3 agent unreachable.",
+  async run({ words: [file], values: { yes, force, "runtime-dir": runtimeDirectory } }) {
+    const draft = readConfiguration(file)
+    const { text: current, active } = await currentFile(runtimeDirectory)
+    refuseUnfinished(active)
+    refuseOtherCluster(draft, active, file)
+    const merged = withDraft(current, active, new TomlEditor(readInput(file)))
+    const text = withVersion(merged, active.version + 1)
+    const read = readEditedText(text)
+    if (read.kind === "error") throw usageFailure(read.error)
+    const next = read.value
+    const names = [...draft.services, ...(draft.clones ?? [])].map(({ name }) => name)
+    const findings = await preflight({ active, next, text, also: names }, runtimeDirectory)
+    const doubtful = new Set([
+      ...unableNodes(findings, names).map(({ name }) => name),
+      ...findings.flatMap(({ node, answer }) => (answer.kind === "error" ? [node.name] : [])),
+    ])
+    const isApplied = merged === current
+    const isRefused = doubtful.size > 0 && !(yes && force)
+    noteChange(false)
+    noteConfiguration(active)
+    if (!yes || isRefused) for (const line of findingLines(findings)) print(line)
+    if (isRefused)
+      throw new CommandFailure(
+        exitStatus.failed,
+        `nothing was changed, because ${[...doubtful].join(", ")} cannot run every service, or did not answer. Fix that, or add --yes --force`,
+      )
+    if (isApplied) print(`the cluster already has everything of ${file}`)
+    if (!yes) {
+      const guarded = next.services.find(
+        ({ name, proof }) => proof.kind === "watchdog" && names.includes(name),
+      )
+      if (guarded !== undefined) print(watchdogRisk(next, guarded).join("\n"))
+      print(`every node can run its services: ${names.join(", ") || "none"}`)
+      if (!isApplied)
+        print(`stop the old cluster on all nodes, then run: quorumbeat import apply ${shellWord(file)} --yes`)
+      return exitStatus.done
+    }
+    if (!isApplied)
+      await applyText({ text, file, runtimeDirectory, findings: withoutEnabled(findings) }, { yes })
+    const enabled = enabledUnits(findings)
+    if (enabled.length > 0) await disableAtBoot(enabled, runtimeDirectory)
+    for (const { name, mode } of draft.services)
+      if (mode === "manual") print(`${name} is in manual mode; to start it: quorumbeat service start ${name}`)
+      else await awaitStart(name, runtimeDirectory)
+    return exitStatus.done
+  },
+})
+
+function refuseOtherCluster(draft: ClusterConfig, active: ClusterConfig, file: string): void {
+  if (draft.name !== active.name)
+    throw usageFailure(`${file} is a draft of cluster ${draft.name}, but this is cluster ${active.name}`)
+  const missing = draft.nodes.filter(({ name }) => !active.nodes.some((node) => node.name === name))
+  if (missing.length > 0)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `the cluster has no node ${missing.map(({ name }) => name).join(", ")} yet; add each with \`quorumbeat invite\``,
+    )
+}
+
+/** The cluster keeps its other services, its witness, and the ids, links and keys of its nodes. */
+function withDraft(text: string, active: ClusterConfig, draft: TomlEditor): string {
+  let file = new TomlEditor(text)
+  const namesOf = (kind: string): readonly string[] =>
+    [draft.get([kind]) ?? []].flat().map((table) => String(Object(table).name))
+  const copy = (kind: string, name: string, key: string): void => {
+    const [path, value] = [[...pathOf(file, kind, name), key], draft.get([...pathOf(draft, kind, name), key])]
+    if (value !== undefined && !isSameData(file.get(path), value)) file = file.set(path, value)
+  }
+  for (const name of namesOf("node")) for (const key of ["votes", "watchdog"]) copy("node", name, key)
+  if (active.witness === undefined && namesOf("node").length === active.nodes.length)
+    for (const name of namesOf("site").filter((each) => file.find("site", each) !== undefined)) {
+      copy("site", name, "tie_breaker")
+      if (draft.get([...pathOf(draft, "site", name), "tie_breaker"]) === undefined)
+        file = file.remove([...pathOf(file, "site", name), "tie_breaker"])
+    }
+  for (const kind of ["check", "service", "fence"])
+    for (const name of namesOf(kind)) {
+      const [own, there] = [pathOf(draft, kind, name), file.find(kind, name)]
+      if (there === undefined) file = file.put(kind, draft.tableText(own))
+      else if (!isSameData(file.get(there), draft.get(own)))
+        throw usageFailure(
+          `the cluster already has a ${kind} ${name} with other settings: rename it in the draft, or change it with quorumbeat config apply FILE`,
+        )
+    }
+  return file.text
+}

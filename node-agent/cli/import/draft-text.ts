@@ -1,0 +1,65 @@
+/** Writes a draft as the text of a complete `cluster.toml`. Text from the input never becomes syntax. */
+import { oneLine } from "../../../protocol/printable.ts"
+import { referenceComment } from "../config/text/cluster-text.ts"
+import { watchdogSeconds } from "../config/text/service-text.ts"
+import { inline } from "../config/text/toml-editor.ts"
+import { wrap } from "../table.ts"
+import type { Draft, DraftNode, DraftService, Table } from "./draft.ts"
+
+const site = "main"
+
+export function draftText(draft: Draft): string {
+  const { cluster = "main", profile, nodes, checks, services, fences, questions } = draft
+  const tieBreaker = hasEvenVotes(draft) ? (draft.tieBreaker ?? nodes[0]?.name) : undefined
+  const parts = [
+    [
+      "# A draft by `quorumbeat import`, for `quorumbeat init --draft` and `quorumbeat import apply`.",
+      "# The public keys are placeholders. Each node gets its key and its id when it joins.",
+      referenceComment,
+    ].join("\n"),
+    ...questions.map((question) => comment(`To do: ${question}`)),
+    pairs({ cluster, version: 1, profile }),
+    table("site", { name: site, tie_breaker: tieBreaker }),
+    ...nodes.map((node, index) => nodeTable(node, index + 1, services)),
+    ...checks.map((check) => table("check", check)),
+    ...services.flatMap(serviceTables),
+    ...fences.map((fence) => table("fence", fence)),
+  ]
+  return `${parts.join("\n\n")}\n`
+}
+
+export function hasEvenVotes({ nodes }: Draft): boolean {
+  return nodes.reduce((sum, { keys }) => sum + Number(keys?.votes ?? 1), 0) % 2 === 0
+}
+
+function nodeTable({ name, links, keys }: DraftNode, id: number, services: readonly DraftService[]): string {
+  const needsWatchdog = services.some(
+    ({ keys: { proof, nodes } }) => proof === "watchdog" && (!Array.isArray(nodes) || nodes.includes(name)),
+  )
+  const watchdog = needsWatchdog ? { timeout_s: watchdogSeconds, on_demand: true } : undefined
+  const placeholder = `placeholder-${id}-`.padEnd(43, "0")
+  return table("node", { id, name, site, links, public_key: placeholder, watchdog, ...keys })
+}
+
+function serviceTables({ name, keys, resources, notes = [] }: DraftService): readonly string[] {
+  return [
+    [...notes.map(comment), table("service", { name, ...keys })].join("\n"),
+    ...resources.map((resource) => table("service.resource", resource)),
+  ]
+}
+
+function table(header: string, keys: Table): string {
+  return `[[${header}]]\n${pairs(keys)}`
+}
+
+function pairs(keys: Table): string {
+  return Object.entries(keys)
+    .flatMap(([key, value]) => (value === undefined ? [] : `${key} = ${inline(value)}`))
+    .join("\n")
+}
+
+function comment(text: string): string {
+  return wrap(oneLine(text), 110)
+    .map((line) => `# ${line}`)
+    .join("\n")
+}
