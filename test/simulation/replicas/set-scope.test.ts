@@ -118,6 +118,13 @@ describe("[RS35] a service that returns under its name", () => {
     },
   )
 
+  test("after an upgrade, passes over the longer data of an earlier attempt", () => {
+    const cluster = new Cluster().run()
+    cluster.remove(true)
+    cluster.put(own(5), cluster.dataOn(2), undefined)
+    expect(cluster.add("/srv/second")).toEqual([1])
+  })
+
   test("does not go back to an older copy in another directory", () => {
     const cluster = new Cluster().run()
     const old = written(undefined, cluster.dataOn(2)?.epoch ?? "")
