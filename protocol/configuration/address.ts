@@ -137,3 +137,13 @@ function longestZeroRun(groups: readonly number[]): { readonly start: number; re
   })
   return best
 }
+
+/** Whether a canonical address is in fe80::/10. Such an address is unique only on its link. */
+export function isLinkLocal(address: string): boolean {
+  return /^fe[89ab].:/.test(address)
+}
+
+/** Identifies a virtual IP on a machine: the address, with its device as the zone if it is link-local. */
+export function zoned({ address, device }: { address: string; device?: string | undefined }): string {
+  return isLinkLocal(address) && device !== undefined ? `${address}%${device}` : address
+}

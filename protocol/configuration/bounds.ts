@@ -21,6 +21,8 @@ export const bounds = {
   /** One minute, because a clock that is off by more is not synchronised at all. */
   clockLimit: 60_000,
   resources: 16,
+  /** In one `ip` resource. Each has sockets of its own in the control process. */
+  addresses: 64,
   /** Each member reports the result of each check to a new membership. */
   checks: 32,
   fences: 64,

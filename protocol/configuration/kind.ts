@@ -10,7 +10,7 @@
 import { assert } from "../assert.ts"
 import type { Millis } from "../units.ts"
 import type { NodeConfig, ResourceConfig, ServiceConfig, TakeoverProof, VirtualIp } from "./cluster.ts"
-import { isTable } from "./errors.ts"
+import { type ConfigPath, isTable } from "./errors.ts"
 import type { ServicePort } from "./ports.ts"
 import { type DraftOf, type Keys, type Table, type ValidOf, withOmittedDefault } from "./schema.ts"
 import type { Storage } from "./storage.ts"
@@ -71,7 +71,7 @@ export function withPointers({
 export function gatedOf({ resources }: Pick<ServiceConfig, "resources">, kinds: Kinds): readonly Gated[] {
   return resources.flatMap((resource) => {
     const kind = kindIn(kinds, resource)
-    return kind.endsWith === "gate" ? [kind.gated(resource)] : []
+    return kind.endsWith === "gate" ? kind.gated(resource) : []
   })
 }
 
@@ -95,10 +95,10 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   readonly monitorInterval: Millis
   /** `undefined` if it cannot be the first resource of a service with `replicas = true`. */
   readonly replicas: Replicas<Config, Draft> | undefined
-  /** A value that no two resources of this kind may share, and the key that holds it. */
-  identity(
+  /** The values that no two resources of this kind may share, and where each is in the table. */
+  identities(
     draft: Omit<Draft, "table">,
-  ): { readonly key: string; readonly value: string | undefined } | undefined
+  ): readonly { readonly path: ConfigPath; readonly value: string | undefined }[]
   /** A few words that tell an operator in the status which resource this is. Never a secret. */
   label(config: Config): string
   /** The storage that it writes, for warnings about services without fencing. */
@@ -119,7 +119,7 @@ type Ending<Config, Draft> =
   /** It has no effect once the gate is closed (SPEC G). */
   | {
       readonly endsWith: "gate"
-      gated(config: Config): Gated
+      gated(config: Config): readonly Gated[]
       /** The port that the gate closes, for the check that nothing else on a node needs it (SPEC C24). */
       portOf(draft: Draft): ServicePort | undefined
     }

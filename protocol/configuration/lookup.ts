@@ -23,10 +23,14 @@ export function additionsIn(groups: readonly KeyGroup[], found: unknown): readon
   if (!isTable(found)) return []
   return groupsFor(groups, found).flatMap(({ kind, since, keys }) => [
     ...(since === undefined ? [] : [{ name: `kind = "${kind}"`, since }]),
+    ...Object.values(keys).flatMap(({ name, optionalSince: since }) =>
+      since === undefined || Object.hasOwn(found, name) ? [] : [{ name: `${name} left out`, since }],
+    ),
     ...Object.values(keys)
       .filter(({ name }) => Object.hasOwn(found, name))
       .flatMap(({ name, since, value }) => [
         ...(since === undefined ? [] : [{ name, since }]),
+        ...[value.addition?.(found[name]) ?? []].flat(),
         ...(value.tables === undefined ? [] : additionsIn(value.tables.groups, found[name])),
       ]),
   ])

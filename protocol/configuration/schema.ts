@@ -43,6 +43,8 @@ export interface Value<Valid, Draft = Valid | undefined> {
   settle(draft: Draft): Valid
   /** The value as the file spells it. Only needed where that is not the string, number or boolean itself. */
   show?(value: Valid): string
+  /** For an unread value that older agents refuse: what to call it, and the first version that reads it. */
+  addition?(found: unknown): { readonly name: string; readonly since: number } | undefined
 }
 
 /** Properties of a key besides its value, set with `.with({ ... })`. */
@@ -51,6 +53,8 @@ export interface Traits {
   readonly isSecret?: true
   /** First protocol version whose agents can read the key (SPEC LC8.8). Left out for the keys of 0.1.0. */
   readonly since?: number
+  /** First protocol version whose agents accept a table without the key. */
+  readonly optionalSince?: number
   /**
    * First protocol version whose agents apply a new value while they run. Without it, a change restarts the
    * service, clone or fence device that has the key, and is refused in any other table (SPEC LC2). A resource
@@ -67,7 +71,7 @@ export interface Key<Valid, Draft> extends Traits {
   readonly name: string
   /** One line of documentation. */
   readonly about: string
-  readonly value: Pick<Value<Valid, Draft>, "expected" | "type" | "tables" | "show">
+  readonly value: Pick<Value<Valid, Draft>, "expected" | "type" | "tables" | "show" | "addition">
   readonly isRequired: boolean
   /** The default, as shown in the documentation. */
   readonly default: string | undefined
@@ -97,8 +101,9 @@ type SpreadNames<K extends Keys> = {
 }[keyof K]
 
 /** Marks the one key of a table whose value has several fields, which become fields of the table. */
-export function spread<Valid extends object, Draft>(key: Key<Valid, Draft>) {
-  return { ...key, isSpread: true } as const
+export function spread<Valid extends object, Draft>(key: Key<Valid | undefined, Draft>) {
+  const settle = (draft: Draft): Partial<Valid> => key.settle(draft) ?? {}
+  return { ...(key as Key<Partial<Valid>, Draft>), settle, isSpread: true } as const
 }
 
 /** A key that each such table must have. */

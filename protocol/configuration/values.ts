@@ -1,6 +1,13 @@
 /** The kinds of single values in a cluster configuration, with their bounds and the reasons for them. */
 import { type Millis, millis } from "../units.ts"
-import { formatUdpAddress, isGroup, isWildcard, parseAddress, parseUdpAddress } from "./address.ts"
+import {
+  formatUdpAddress,
+  isGroup,
+  isLinkLocal,
+  isWildcard,
+  parseAddress,
+  parseUdpAddress,
+} from "./address.ts"
 import { bounds } from "./bounds.ts"
 import type { SpareLink, UdpAddress } from "./cluster.ts"
 import { either, entries, list, single, type Value } from "./schema.ts"
@@ -170,22 +177,24 @@ export function listenAddress(defaultPort: number): Value<UdpAddress> {
   return { ...value, show: formatUdpAddress }
 }
 
-/** Not a link-local address, which differs on every link, and not a loopback address, which each host has. */
+/** Not a loopback address, which each host has, and not from 169.254/16, where hosts choose their own. */
 export const virtualIp: Value<{ readonly address: string; readonly prefix: number }> = {
   ...single(
-    "an IPv4 or IPv6 address with its prefix, for example 10.0.0.50/24 or fd00::50/64 (not link-local, loopback or multicast)",
+    "an IPv4 or IPv6 address with its prefix, for example 10.0.0.50/24 or fd00::50/64 (not 169.254.0.0/16, loopback or multicast)",
     (found) => {
       const [text = "", digits = "", ...more] = typeof found === "string" ? found.split("/") : []
       const address = parseAddress(text)
       if (address === undefined || more.length > 0 || !/^[1-9]\d{0,2}$/.test(digits)) return undefined
       const host = { host: address, port: 0 }
       const prefix = Number(digits)
-      const isLocal = /^(127\.|169\.254\.|fe[89ab].:|::1$)/.test(address)
+      const isLocal = /^(127\.|169\.254\.|::1$)/.test(address)
       const isWide = prefix > (address.includes(":") ? 128 : 32)
       return isWide || isLocal || isWildcard(host) || isGroup(host) ? undefined : { address, prefix }
     },
   ),
   show: ({ address, prefix }) => `${address}/${prefix}`,
+  addition: (found) =>
+    isLinkLocal(String(found).toLowerCase()) ? { name: `address = "${found}"`, since: 4 } : undefined,
 }
 
 export function integer(min: number, max: number): Value<number> {

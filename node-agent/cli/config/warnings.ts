@@ -150,7 +150,7 @@ function cancelledCommits({ alone }: ServiceConfig): readonly string[] {
 /** Pointers with the same identity, such as a DNS name, take turns. Those without one may all do so. */
 function partialPointers({ nodes, pointers = [] }: ServiceConfig, config: ClusterConfig): readonly string[] {
   const able = config.nodes.filter(({ id }) => nodes.includes(id))
-  const groups = Map.groupBy(pointers, (each) => kindOf(each).identity(each)?.value)
+  const groups = Map.groupBy(pointers, (each) => kindOf(each).identities(each)[0]?.value)
   return [...groups.values()].flatMap((group) => {
     const without = able.filter((node) => !group.some((each) => appliesTo(each, node)))
     if (without.length === 0 || without.length === able.length) return []

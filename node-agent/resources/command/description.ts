@@ -19,11 +19,12 @@ export const command = describeKind({
       commandLine,
       "Required, except in a pointer. Program that stops the resource.",
     ).with({ isSecret: true }),
-    monitor: required(
+    monitor: optional(
       "monitor",
       commandLine,
-      "Program that checks the resource. Exit status 0: running; 7: not running; any other: failed.",
-    ).with({ isSecret: true }),
+      "Program that checks the resource. Exit status 0: running; 7: not running; any other: failed. Required in a pointer and with `replica`.",
+      "the agent remembers that it started the resource",
+    ).with({ isSecret: true, optionalSince: 4 }),
     replica: optional(
       "replica",
       commandLine,
@@ -54,13 +55,15 @@ export const command = describeKind({
       condition: `the action wait-for of ${name} makes the primary wait for the nodes there as well`,
     }),
   },
-  identity: () => undefined,
+  identities: () => [],
   label: ({ name }) => name,
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
   check({ table, pointer }) {
     if (pointer === false && !has(table, "stop"))
       refuse(table, "stop", `missing, expected ${commandLine.expected}`)
+    if ((pointer === true || has(table, "replica")) && !has(table, "monitor"))
+      refuse(table, "monitor", `missing, expected ${commandLine.expected}`)
     if (pointer === true && has(table, "stop"))
       refuse(table, "stop", "[PT1] found in a pointer, expected none, because a pointer is never stopped")
   },

@@ -13,7 +13,7 @@ export const commandDriver: Driver<CommandResource> & PointerDriver<CommandResou
   create: (config, context) => new ProgramResource(config, programsOf(config), context),
   pointer: (config, context) => programPointer(config, programsOf(config), context),
   replica: (config, context) => new CommandReplica(config, context),
-  async checkMachine({ start, stop = start, monitor, replica = start }) {
+  async checkMachine({ start, stop = start, monitor = start, replica = start }) {
     const programs = new Set([start[0], stop[0], monitor[0], replica[0]])
     return { problems: [...programs].flatMap((each) => missingProgram(each)?.detail ?? []), warnings: [] }
   },

@@ -49,7 +49,7 @@ export class CommandReplica implements ReplicaResource {
   }
 
   async monitor(signal?: AbortSignal): Promise<RoleFinding> {
-    const { monitor: program, monitorTimeout: timeLimit, environment } = this.#config
+    const { monitor: program = [], monitorTimeout: timeLimit, environment } = this.#config
     const { status } = await this.#context
       .ask({ verb: "monitor", program, timeLimit, environment, signal, logged: "all" })
       .catch(failedIn("monitor"))
@@ -100,7 +100,7 @@ export class CommandReplica implements ReplicaResource {
   }
 
   async obstacle(): Promise<Obstacle | undefined> {
-    const { start, stop = start, monitor, replica = start } = this.#config
+    const { start, stop = start, monitor = start, replica = start } = this.#config
     const programs = new Set([start[0], stop[0], monitor[0], replica[0], ...this.#needed])
     return [...programs].map(missingProgram).find((problem) => problem !== undefined)
   }

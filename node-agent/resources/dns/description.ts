@@ -90,9 +90,9 @@ export const dns = describeKind({
   monitorInterval: millis(60_000),
   replicas: undefined,
   // An internal and a public server may both have the name.
-  identity({ record, server, cloudflareZone }) {
+  identities({ record, server, cloudflareZone }) {
     const place = server === undefined ? cloudflareZone : `${server.host} port ${server.port}`
-    return { key: "record", value: record === undefined ? undefined : `${record} at ${place}` }
+    return [{ path: ["record"], value: record === undefined ? undefined : `${record} at ${place}` }]
   },
   label: ({ record }) => `DNS ${record}`,
   storage: () => "none",

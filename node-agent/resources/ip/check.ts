@@ -5,7 +5,6 @@ import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { findInterface, interfaceOfNetwork, type PrefixedAddress } from "../../host/kernel/interface.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { canRun } from "../interpreter.ts"
-import type { IpResource } from "./description.ts"
 import { claimantsOf } from "./duplicates.ts"
 import { type ReversePath, reversePathOf } from "./routing.ts"
 
@@ -15,7 +14,7 @@ export function gateProblems(): readonly string[] {
   return canRun(nft) ? [] : [`${nft} cannot be run, so there is no gate on this machine; install nftables`]
 }
 
-export async function ipProblems({ device, address, prefix }: IpResource): Promise<readonly string[]> {
+export async function ipProblems({ device, address, prefix }: VirtualIp): Promise<readonly string[]> {
   const gate = gateProblems()
   const library = await loadNative()
   if (library.kind === "error") return gate

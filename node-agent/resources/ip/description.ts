@@ -1,6 +1,9 @@
-/** A virtual IP, behind the gate. */
+/** One or several virtual IPs, behind the gate. */
+import { isLinkLocal, zoned } from "../../../protocol/configuration/address.ts"
+import { bounds } from "../../../protocol/configuration/bounds.ts"
+import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
-import { optional, required, spread } from "../../../protocol/configuration/schema.ts"
+import { has, list, optional, refuse, spread } from "../../../protocol/configuration/schema.ts"
 import { deviceName, virtualIp } from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
 
@@ -8,17 +11,28 @@ export type IpResource = ConfigOf<typeof ip>
 
 export const ip = describeKind({
   keys: {
-    address: spread(required("address", virtualIp, "Virtual IP with its prefix length.")),
+    address: spread(
+      optional(
+        "address",
+        virtualIp,
+        "Virtual IP with its prefix length. Required, unless there is `addresses`.",
+      ),
+    ),
+    addresses: optional(
+      "addresses",
+      list("addresses with their prefix lengths", { min: 1, max: bounds.addresses }, () => virtualIp),
+      "Several virtual IPs that start and stop together, instead of `address`. IPv4 and IPv6 may be mixed.",
+    ).with({ since: 4 }),
     device: optional(
       "device",
       deviceName,
-      "Interface that gets the address.",
+      "Interface that gets the address. Required for a link-local address.",
       "the one whose network contains the address",
     ),
   },
   since: 2,
   endsWith: "gate",
-  gated: ({ address, prefix, device }) => ({ virtualIp: { address, prefix, device } }),
+  gated: (config) => addressesIn(config).map((virtualIp) => ({ virtualIp })),
   portOf: () => undefined,
   mayBeCloned: false,
   providesFiles: false,
@@ -27,10 +41,35 @@ export const ip = describeKind({
   monitorInterval: millis(1_000),
   replicas: undefined,
   // The gate opens an address for one service.
-  identity: ({ address }) => ({ key: "address", value: address?.address }),
-  label: ({ address, prefix }) => `${address}/${prefix}`,
+  identities: ({ address, addresses = [], device }) => [
+    { path: ["address"], value: address && zoned({ ...address, device }) },
+    ...addresses.map((each, at) => ({ path: ["addresses", at], value: each && zoned({ ...each, device }) })),
+  ],
+  label: (config) =>
+    addressesIn(config)
+      .map((each) => `${zoned(each)}/${each.prefix}`)
+      .join(", "),
   storage: () => "none",
   dataDirectories: () => [],
-  check: () => undefined,
+  check({ table, address, addresses = [] }) {
+    if (!has(table, "address") && !has(table, "addresses"))
+      refuse(table, "address", `missing, expected ${virtualIp.expected}`)
+    if (has(table, "address") && has(table, "addresses"))
+      refuse(table, "addresses", "found together with address, expected only one of the two")
+    const local = [address, ...addresses].find((each) => each !== undefined && isLinkLocal(each.address))
+    if (local !== undefined && !has(table, "device"))
+      refuse(table, "device", `missing, expected the interface of the link-local address ${local.address}`)
+  },
   warnings: () => [],
 })
+
+type Prefixed = Omit<VirtualIp, "device">
+
+/** The virtual IPs of a resource, whichever key has them. */
+export function addressesIn(
+  config: Partial<Prefixed> & { addresses?: readonly Prefixed[] | undefined; device?: string | undefined },
+): readonly VirtualIp[] {
+  const { address, prefix, addresses = [], device } = config
+  const all = address === undefined || prefix === undefined ? addresses : [{ address, prefix }]
+  return all.map((each) => ({ ...each, device }))
+}

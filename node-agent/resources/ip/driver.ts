@@ -1,360 +1,85 @@
 /**
- * A virtual IP (SPEC S14): the agent checks for a duplicate, adds the address and announces it repeatedly. It
- * uses system calls instead of commands, so a start takes a few milliseconds. The gate decides whether
- * traffic passes. An address that no agent added is the machine's own, and is left alone (SPEC G8.4).
+ * An `ip` resource: one `IpResource` for each of its addresses. They start side by side, so that the checks
+ * for duplicates do not add up in a takeover. The resource has failed if one address has.
  */
 
-import { reasonOf } from "../../../protocol/result.ts"
-import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
-import { isRenewed } from "../../host/files/lease.ts"
-import { monotonicNow } from "../../host/kernel/clock.ts"
-import {
-  addAddress,
-  dropWaiting,
-  findInterface,
-  interfaceOfNetwork,
-  interfaceOwning,
-  markedHoldersOf,
-  type NetworkInterface,
-  removeAddress,
-} from "../../host/kernel/interface.ts"
-import { attempt, loadNative, type Native } from "../../host/kernel/native.ts"
-import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
-import { type Driver, type Finding, failureOf, type Resource } from "../resource.ts"
+import type { Driver, Finding, Resource } from "../resource.ts"
+import { IpResource } from "./address.ts"
 import { ipProblems } from "./check.ts"
-import type { IpResource as IpConfig } from "./description.ts"
-import { Duplicates } from "./duplicates.ts"
-import { Neighbours } from "./neighbours.ts"
-import { capturedRoute, filteredClients } from "./routing.ts"
+import { addressesIn, type IpResource as IpConfig } from "./description.ts"
 
 export const ipDriver: Driver<IpConfig> = {
-  create: (config, context) => new IpResource(config, context),
-  checkMachine: async (config) => ({ problems: await ipProblems(config), warnings: [] }),
+  create: (config, context) => new Addresses(config, context),
+  async checkMachine(config) {
+    const problems = await Promise.all(addressesIn(config).map(ipProblems))
+    return { problems: [...new Set(problems.flat())], warnings: [] }
+  },
 }
 
-/**
- * Delays in ms after the start. The first announcement is immediate, the next ones cover packet loss, and the
- * late ones reach machines that were unreachable.
- */
-const announcements = [0, 50, 200, 600, 1_500, 4_000, 10_000]
-/** Interval in ms after those, for routers that missed them and keep their entries for hours. */
-const refreshInterval = 30_000
-/** Interval in ms for detecting other claims while announcements are sent. */
-const rivalPoll = 50
-/** An address that is removed again within this time was removed on purpose, and is treated as stopped. */
-const restoringInterval = millis(60_000)
-/** Interval between checks of the routes while the address runs. */
-const routingInterval = millis(3_000)
-
-export class IpResource implements Resource {
+class Addresses implements Resource {
   readonly config: IpConfig
-  readonly #context: DriverContext
-  readonly #duplicates: Duplicates
-  /** The members and their links that the last status showed as reachable. */
-  #reachable: readonly string[] = []
-  #neighbours: Neighbours | undefined
-  #timers: NodeJS.Timeout[] = []
-  #poll: NodeJS.Timeout | undefined
-  /** Announces the address if the lease allows it. */
-  #announceNow: () => void = () => undefined
-  /** Incremented by each stop. A start in progress sees the change and aborts. */
-  #stops = 0
-  /** Repeats the last start. `undefined` while the address is stopped. */
-  #startAgain: ((isCancelled: () => boolean) => Promise<void>) | undefined
-  #restoredAt: AdjustedInstant | undefined
-  /** The last check of the routes while the address runs. */
-  #routing: { readonly at: AdjustedInstant; readonly problem: Obstacle | undefined } | undefined
+  readonly #all: readonly IpResource[]
 
   constructor(config: IpConfig, context: DriverContext) {
     this.config = config
-    this.#context = context
-    this.#duplicates = new Duplicates(config.address)
+    this.#all = addressesIn(config).map((ip) => new IpResource({ ...config, ...ip }, context))
   }
 
-  start(right: Right, signal: AbortSignal): Promise<void> {
-    return this.#start(right, this.#cancellation(signal))
+  async start(right: Right, signal: AbortSignal): Promise<void> {
+    await this.#each((address) => address.start(right, signal))
   }
 
   async stop(): Promise<void> {
-    this.#stops += 1
-    this.#startAgain = undefined
-    this.#routing = undefined
-    this.#stopAnnouncing()
-    const library = await native()
-    const { address } = this.config
-    for (const { on, prefix } of markedHoldersOf(library, address)) {
-      removeAddress(library, on, { address, prefix })
-      // Packets that wait for a carrier would be sent when the cable is back, when another node may have the
-      // address.
-      dropWaiting(library, on, address)
-    }
-    const [left] = markedHoldersOf(library, address)
-    if (left !== undefined) throw new Error(`${address} is still on ${left.on.name}`)
+    await this.#each((address) => address.stop())
   }
 
   async monitor(epoch: string, signal?: AbortSignal): Promise<Finding> {
-    const isCancelled = this.#cancellation(signal)
-    const library = await native()
-    if (!isCancelled()) this.#resume(library, epoch)
-    this.#defend()
-    const reason = this.#missing(library)
-    if (reason === undefined) attempt(() => this.#checkRouting(library))
-    if (reason === undefined || (reason === absent && (await this.#isRestored(isCancelled))))
-      return { kind: "running" }
-    return reason === absent ? { kind: "stopped" } : { kind: "failed", reason }
+    const findings = await this.#each((address) => address.monitor(epoch, signal))
+    const failed = findings.find(({ kind }) => kind === "failed")
+    if (failed !== undefined) return failed
+    const missing = this.#all.filter((_, index) => findings[index]?.kind === "stopped")
+    if (missing.length === 0) return { kind: "running" }
+    if (missing.length === findings.length) return { kind: "stopped" }
+    return { kind: "failed", reason: `missing: ${missing.map(({ config }) => config.address).join(", ")}` }
+  }
+
+  obstacle(): Promise<Obstacle | undefined> {
+    return this.#first((address) => address.obstacle())
+  }
+
+  standingObstacle(): Promise<Obstacle | undefined> {
+    return this.#first((address) => address.standingObstacle())
+  }
+
+  precheck(): Promise<Obstacle | undefined> {
+    return this.#first((address) => address.precheck())
   }
 
   impairment(): Obstacle | undefined {
-    return this.#routing?.problem
+    return this.#all.map((address) => address.impairment()).find(Boolean)
   }
 
-  #checkRouting(library: Native): void {
-    const at = monotonicNow()
-    if (this.#routing !== undefined && elapsed(this.#routing.at, at) < routingInterval) return
-    const [holder] = markedHoldersOf(library, this.config.address)
-    this.#routing = { at, problem: holder && this.#routingProblem(library, holder.on) }
-  }
-
-  #routingProblem(library: Native, on: NetworkInterface): Obstacle | undefined {
-    return this.#captured(library, on) ?? filteredClients(library, on, this.config)
-  }
-
-  #captured(library: Native, on: NetworkInterface): Obstacle | undefined {
-    return capturedRoute(library, on, this.config, this.#context.clusterHosts?.() ?? [])
-  }
-
-  /** A verb is cancelled by its signal, and by any later stop. */
-  #cancellation(signal: AbortSignal | undefined): () => boolean {
-    const stopsBefore = this.#stops
-    return () => signal?.aborted === true || this.#stops !== stopsBefore
-  }
-
-  /** Continues the announcements of an address that a previous control process has started. */
-  #resume(library: Native, epoch: string): void {
-    const [holder] = this.#neighbours === undefined ? markedHoldersOf(library, this.config.address) : []
-    if (holder === undefined || holder.on.isLoopback) return
-    this.#neighbours = new Neighbours(library, holder.on, this.config.address)
-    this.#announce({ epoch, deadline: adjustedInstant(0) })
-  }
-
-  /**
-   * Announces again when a node or link comes back, because part of the network may have been cut off with
-   * it. Also records the hardware address of another node that runs the service.
-   */
   see(status: NodeStatus): void {
-    const before = this.#reachable
-    this.#reachable = reachableIn(status)
-    if (this.#timers.length > 0 && this.#reachable.some((each) => !before.includes(each)))
-      this.#announceRepeatedly()
-    const {
-      state,
-      owner: node,
-      epoch,
-    } = status.services.find(({ name }) => name === this.#context.service) ?? {}
-    if (state !== "running" || node === undefined || node === status.node.name || epoch === undefined) return
-    if (!this.#duplicates.isProbeDue({ node, epoch })) return
-    // If the probe fails, the owner stays unknown, and a reply on its behalf is treated as a duplicate.
-    void native()
-      .then(async (library) => {
-        const on = this.#interface(library)
-        if (on?.isLoopback === false) await this.#duplicates.noteOwner(library, on, { node, epoch })
-      })
-      .catch(() => undefined)
-  }
-
-  /**
-   * Restores an address that was started here. Network managers remove addresses that they did not add, for
-   * example systemd-networkd when it restarts.
-   */
-  async #isRestored(isCancelled: () => boolean): Promise<boolean> {
-    const startAgain = this.#startAgain
-    const now = monotonicNow()
-    const isRepeated = this.#restoredAt !== undefined && elapsed(this.#restoredAt, now) < restoringInterval
-    if (startAgain === undefined || isRepeated) return false
-    this.#restoredAt = now
-    const failure = await failureOf(startAgain(isCancelled))
-    const result = failure === undefined ? "has been restored" : `could not be restored: ${failure}`
-    this.#context.log(`${this.config.address} was removed by another program and ${result}`)
-    return failure === undefined
-  }
-
-  async obstacle(): Promise<Obstacle | undefined> {
-    const library = await loadNative()
-    if (library.kind === "error") return undefined
-    try {
-      const place = this.#place(library.value)
-      if ("cause" in place) return place
-      if (place.isLoopback) return undefined
-      const neighbours = new Neighbours(library.value, place, this.config.address)
-      const rival = await this.#duplicates.find(neighbours).finally(() => neighbours.close())
-      return rival === undefined ? undefined : this.#heldBy(rival)
-    } catch (cause) {
-      // The kernel refused the probe and will refuse a start for the same reason. That start then fails.
-      this.#context.log(reasonOf(cause))
-      return undefined
-    }
-  }
-
-  /** Does not look for duplicates, because the present owner has the address. */
-  async precheck(): Promise<Obstacle | undefined> {
-    const library = await native()
-    const place = this.#place(library)
-    return "cause" in place ? place : filteredClients(library, place, this.config)
-  }
-
-  async standingObstacle(): Promise<Obstacle | undefined> {
-    // If the kernel does not answer, the check of the resource reports that.
-    return await native()
-      .then((library) => {
-        const on = this.#interface(library)
-        return this.#standing(library) ?? (on && this.#routingProblem(library, on))
-      })
-      .catch(() => undefined)
+    for (const address of this.#all) address.see(status)
   }
 
   close(): void {
-    this.#stopAnnouncing()
+    for (const address of this.#all) address.close()
   }
 
-  async #start(right: Right, isCancelled: () => boolean): Promise<void> {
-    const library = await native()
-    const on = this.#place(library)
-    if ("cause" in on) throw new Error(on.detail)
-    this.#stopAnnouncing()
-    // A loopback interface has no neighbours. A routing daemon announces its addresses.
-    this.#neighbours = on.isLoopback ? undefined : new Neighbours(library, on, this.config.address)
-    const rival = this.#neighbours && (await this.#duplicates.find(this.#neighbours, isCancelled))
-    if (rival !== undefined) throw new Error(this.#heldBy(rival).detail)
-    if (isCancelled()) throw new Error("cancelled")
-    // The duplicate check may have outlasted the original right, but the lease may be renewed.
-    if (!(await isRenewed(() => this.#context.rightUntil(right), isCancelled)))
-      throw new NotBegun("the right to start has expired")
-    if (!markedHoldersOf(library, this.config.address).some((holder) => holder.on.index === on.index))
-      addAddress(library, on, this.config)
-    this.#startAgain = (isOver) => this.#start(right, isOver)
-    this.#announce(right)
+  async #first(ask: (address: IpResource) => Promise<Obstacle | undefined>): Promise<Obstacle | undefined> {
+    return (await this.#each(ask)).find(Boolean)
   }
 
-  /** The interface that gets the address, or why there is none. */
-  #place(library: Native): NetworkInterface | Obstacle {
-    const standing = this.#standing(library)
-    if (standing !== undefined) return standing
-    const on = this.#interface(library)
-    if (on === undefined) return { cause: "no-interface", detail: this.#noDevice() }
-    if (!on.isRunning) return { cause: "no-carrier", detail: `${on.name} has no carrier` }
-    return this.#captured(library, on) ?? on
+  /** Rejects only after all have finished, so that nothing is still under way when the next verb begins. */
+  async #each<T>(verb: (address: IpResource) => Promise<T>): Promise<readonly T[]> {
+    const results = await Promise.allSettled(this.#all.map(verb))
+    return results.map((result) => {
+      if (result.status === "rejected") throw result.reason
+      return result.value
+    })
   }
-
-  #interface(library: Native): NetworkInterface | undefined {
-    const { device } = this.config
-    return device === undefined ? interfaceOfNetwork(library, this.config) : findInterface(library, device)
-  }
-
-  #standing(library: Native): Obstacle | undefined {
-    const owning = interfaceOwning(library, this.config)
-    if (owning !== undefined)
-      return {
-        cause: "own-address",
-        detail: `${this.config.address} is the machine's own address on ${owning.name}`,
-      }
-    const on = this.#interface(library)
-    return on?.isRunning === true ? this.#context.isolation?.(on) : undefined
-  }
-
-  #heldBy(rival: string): Obstacle {
-    return {
-      cause: "address-in-use",
-      detail: `duplicate address: ${this.config.address} is held by ${rival}`,
-    }
-  }
-
-  /** Announces now and several times later, as long as this activation's lease is valid. */
-  #announce(right: Right): void {
-    this.#announceNow = () => {
-      const until = this.#context.rightUntil(right)
-      if (monotonicNow() < until) this.#neighbours?.announce()
-    }
-    this.#announceRepeatedly()
-  }
-
-  #announceRepeatedly(): void {
-    this.#endAnnouncements()
-    for (const delay of announcements) {
-      if (delay === 0) this.#announceNow()
-      else this.#timers.push(setTimeout(() => this.#announceNow(), delay))
-    }
-    this.#timers.push(setInterval(() => this.#announceNow(), refreshInterval))
-    const end = after(monotonicNow(), millis(announcements.at(-1) ?? 0))
-    const poll = setInterval(() => {
-      this.#defend()
-      if (monotonicNow() > end) clearInterval(poll)
-    }, rivalPoll)
-    this.#poll = poll
-  }
-
-  /**
-   * Announces the address again if the interface's hardware address has changed, if it has lost its carrier
-   * meanwhile, or if another machine claims the address. Such a claim is stale, because this node is the only
-   * valid holder.
-   */
-  #defend(): void {
-    if (this.#neighbours?.refresh() === true) this.#announceRepeatedly()
-    const [rival] = this.#neighbours?.claimants() ?? []
-    if (rival === undefined) return
-    this.#announceNow()
-    this.#context.log(`${this.config.address} was claimed by ${rival}, announced again`)
-  }
-
-  #endAnnouncements(): void {
-    for (const timer of this.#timers) clearTimeout(timer)
-    this.#timers = []
-    clearInterval(this.#poll)
-  }
-
-  #stopAnnouncing(): void {
-    this.#endAnnouncements()
-    this.#neighbours?.close()
-    this.#neighbours = undefined
-  }
-
-  /** Returns the reason if the address is not in use here, otherwise `undefined`. */
-  #missing(library: Native): string | undefined {
-    const { address, device } = this.config
-    const holders = markedHoldersOf(library, address).map(({ on }) => on)
-    const [first] = holders
-    if (first === undefined) return absent
-    const wanted = device === undefined ? first : findInterface(library, device)
-    const on = holders.find(({ index }) => index === wanted?.index)
-    if (on === undefined) return `the address is on ${first.name} instead of ${device}`
-    return on.isRunning ? this.#context.isolation?.(on)?.detail : `${on.name} has no carrier`
-  }
-
-  #noDevice(): string {
-    const { device, address, prefix } = this.config
-    const hasSites = new Set(this.#context.nodes().map(({ site }) => site)).size > 1
-    // The advice is part of the detail, because other sites learn nothing else about the obstacle.
-    return device === undefined
-      ? `no interface is in the network of ${address}/${prefix}${hasSites ? " (is the key sites missing?)" : ""}`
-      : `there is no interface ${device}`
-  }
-}
-
-function reachableIn({ peers }: NodeStatus): readonly string[] {
-  return peers
-    .filter(({ state }) => state === "alive")
-    .flatMap(({ name, links }) => [
-      name,
-      ...links.filter(({ state }) => state !== "down").map(({ link }) => `${name} ${link}`),
-    ])
-}
-
-const absent = "the address is not there"
-
-async function native(): Promise<Native> {
-  const loaded = await loadNative()
-  if (loaded.kind === "error") throw new Error(`cannot call the C library: ${loaded.error}`)
-  return loaded.value
 }

@@ -47,7 +47,7 @@ export const ocf = describeKind({
     isDisk: ({ agent }) => agent === replicatedDisk,
     otherSites: ({ agent }) => ({ kind: "unsupported", reason: `${agent} replicates within one site only` }),
   },
-  identity: () => undefined,
+  identities: () => [],
   label: ({ name, agent }) => `${name} (${agent.split(":").at(-1)})`,
   storage({ agent, parameters: { fstype = "" } }) {
     const storage = storageByName(agent.split(":").at(-1) ?? "")

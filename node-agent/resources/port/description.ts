@@ -22,7 +22,7 @@ export const port = describeKind({
   },
   since: 4,
   endsWith: "gate",
-  gated: ({ protocol, port }) => ({ servicePort: { protocol, port } }),
+  gated: ({ protocol, port }) => [{ servicePort: { protocol, port } }],
   portOf: ({ protocol, port }) =>
     protocol === undefined || port === undefined ? undefined : { protocol, port },
   mayBeCloned: false,
@@ -32,7 +32,7 @@ export const port = describeKind({
   monitorInterval: millis(1_000),
   replicas: undefined,
   // Services on different nodes may have the same port.
-  identity: () => undefined,
+  identities: () => [],
   label: ({ protocol, port }) => `${protocol.toUpperCase()} port ${port}`,
   storage: () => "none",
   dataDirectories: () => [],

@@ -61,7 +61,7 @@ export const postgresql = describeKind({
   since: 3,
   // An old primary acknowledges no commit, even if clients still reach it (SPEC PG2).
   endsWith: "gate",
-  gated: ({ port }) => ({ port }),
+  gated: ({ port }) => [{ port }],
   portOf: ({ port }) => (port === undefined ? undefined : { protocol: "tcp", port }),
   mayBeCloned: false,
   providesFiles: true,
@@ -76,7 +76,7 @@ export const postgresql = describeKind({
     isDisk: () => false,
     otherSites: () => ({ kind: "supported" }),
   },
-  identity: () => undefined,
+  identities: () => [],
   label: ({ port }) => `PostgreSQL port ${port}`,
   storage: () => "data",
   dataDirectories: ({ data }) => [data],

@@ -24,7 +24,7 @@ export const systemd = describeKind({
   needsFiles: true,
   monitorInterval: defaults.monitorInterval,
   replicas: undefined,
-  identity: () => undefined,
+  identities: () => [],
   label: ({ unit }) => unit,
   storage: ({ unit }) => storageByName(unit),
   dataDirectories: () => [],

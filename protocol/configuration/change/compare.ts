@@ -199,7 +199,7 @@ function textOf(
 ): string | undefined | typeof hidden {
   const text = texts?.[field]
   if (text !== undefined) return text()
-  const value = "isSpread" in key ? fields : (fields[field] ?? key.omitted)
+  const value = "isSpread" in key && field in fields ? fields : (fields[field] ?? key.omitted)
   if (value === undefined) return undefined
   return key.value.show?.(value) ?? (typeof value === "object" ? hidden : String(value))
 }

@@ -32,6 +32,7 @@ export function checkDraft(draft: Draft, kinds: Kinds): void {
   checkIdentities(draft, kinds)
   checkPortUses(draft, kinds)
   for (const service of draft.services) {
+    checkResources(service)
     checkProof(service, kinds)
     checkScopes(draft, service, kinds)
     checkWatchdogs(draft, service)
@@ -100,9 +101,15 @@ function checkVotes(draft: Draft, site: SiteDraft, nodes: readonly NodeDraft[]):
   }
 }
 
+function checkResources({ table, clone, replicas }: ServiceDraft): void {
+  if (has(table, "resource") || (clone !== true && replicas !== true)) return
+  const key = clone === true ? "clone" : "replicas"
+  refuse(table, "resource", `missing, expected a [[service.resource]] table with ${key} = true`)
+}
+
 function checkProof({ table, proof, resources }: ServiceDraft, kinds: Kinds): void {
   const declared = has(table, "self_lease_margin_ms")
-  if (proof === "self-lease" && !declared) {
+  if (proof === "self-lease" && !declared && has(table, "resource")) {
     refuse(
       table,
       "self_lease_margin_ms",

@@ -1,6 +1,6 @@
 /**
  * Addresses that cannot be virtual IPs (SPEC C21): node addresses, and network or broadcast addresses.
- * Multicast, loopback, link-local and unspecified addresses are rejected by `values.ts`.
+ * Multicast, loopback and unspecified addresses are rejected by `values.ts`.
  */
 
 import { addressBytes } from "../address.ts"

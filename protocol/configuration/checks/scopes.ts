@@ -53,11 +53,12 @@ export function checkIdentities(draft: Draft, kinds: Kinds): void {
   for (const [name, kind] of Object.entries(kinds)) {
     const occurrences = draft.services.flatMap((service) =>
       service.resources.flatMap((resource) => {
-        const identity = resource.kind === name ? kind.identity(resource) : undefined
-        if (identity === undefined) return []
+        if (resource.kind !== name) return []
         const { table } = resource
         const others = hasScopeKey(resource) ? "no other resource at the same site" : "no other resource"
-        return [{ table, path: [identity.key], others, value: identity.value, service, resource }]
+        return kind
+          .identities(resource)
+          .map((identity) => ({ ...identity, table, others, service, resource }))
       }),
     )
     const nodesOf = ({ service, resource }: (typeof occurrences)[number]) =>

@@ -19,7 +19,7 @@ export const lockFile = describeKind({
   needsFiles: true,
   monitorInterval: millis(2_000),
   replicas: undefined,
-  identity: ({ path }) => ({ key: "path", value: path }),
+  identities: ({ path }) => [{ path: ["path"], value: path }],
   label: ({ path }) => path,
   storage: () => "data",
   dataDirectories: () => [],

@@ -1,11 +1,12 @@
 /** Checks that this machine could run the services that may be placed on it. */
+import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { CloneConfig } from "../../../../protocol/configuration/cluster.ts"
 import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { fenceProblemsHere } from "../../../host/control/fence/installed.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
 import { dropsAllClients, type ReversePath } from "../../../resources/ip/routing.ts"
-import { kindOf } from "../../../resources/kinds.ts"
+import { kinds } from "../../../resources/kinds.ts"
 import { asRoot, type Check, type Finding, fail, faultsOr, pass, unknown, warn } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
@@ -78,11 +79,7 @@ export const serviceChecks: readonly Check[] = [
     why: "Strict reverse path filtering drops a client's packets if the route back uses another interface.",
     find: async (machine) => {
       const findings: Finding[] = []
-      for (const resource of servicesOf(machine).flatMap(({ resources }) => resources)) {
-        const kind = kindOf(resource)
-        const gated = kind.endsWith === "gate" ? kind.gated(resource) : undefined
-        const virtualIp = gated !== undefined && "virtualIp" in gated ? gated.virtualIp : undefined
-        if (virtualIp === undefined) continue
+      for (const virtualIp of servicesOf(machine).flatMap((service) => virtualIpsOf(service, kinds))) {
         const path = await machine.reversePath(virtualIp)
         if (path.kind === "error")
           findings.push(unknown(`${virtualIp.address}: the routes cannot be read: ${path.error}`, asRoot))

@@ -169,11 +169,6 @@ const shapes: readonly Refusal[] = [
     message: 'found "watchdog0", expected a watchdog\'s device, for example /dev/watchdog0',
   },
   { path: ["service", 0, "nodes"], value: [], message: "found 0, expected 1 to 64 names of nodes" },
-  {
-    path: ["service", 0, "resource"],
-    value: undefined,
-    message: "missing, expected 1 to 16 [[service.resource]] tables",
-  },
   { path: [...first, "kind"], value: undefined, message: `missing, ${kindExpected}` },
   { path: [...first, "kind"], value: "lsb", message: `found "lsb", ${kindExpected}` },
   { path: [...first, "start"], value: undefined, message: `missing, ${commandExpected}` },
