@@ -96,8 +96,8 @@ async function forManual(folder: string): Promise<void> {
 
 async function forReview(folder: string): Promise<void> {
   mkdirSync(folder, { recursive: true })
-  const [atNode, atWitness] = [await browser.newPage(), await browser.newPage()]
-  const takeAll = async (page: Page, state: string, viewer: Viewer): Promise<void> => {
+  const page = await browser.newPage()
+  const takeAll = async (state: string, viewer: Viewer): Promise<void> => {
     for (const path of viewer === "witness" ? witnessPages : nodePages) {
       await visit(page, dashboards, viewer, path)
       const name = { "": "overview", "..": "clusters" }[path] ?? path
@@ -106,19 +106,20 @@ async function forReview(folder: string): Promise<void> {
   }
   const takeWitness = async (state: string, verdict: string): Promise<void> => {
     await waitFor({ what: `the witness shows ${verdict}`, limit: 400_000, interval: 1_000 }, async () => {
-      await visit(atWitness, dashboards, "witness")
-      return (await shownVerdict(atWitness)).verdict === verdict || undefined
+      await visit(page, dashboards, "witness")
+      return (await shownVerdict(page)).verdict === verdict || undefined
     })
-    await takeAll(atWitness, state, "witness")
+    await takeAll(state, "witness")
   }
-  await atWitness.goto(`${dashboards.originOf("witness")}/dashboard/`)
-  await takeEachLook(atWitness, join(folder, "sign-in"))
+  await page.goto(`${dashboards.originOf("witness")}/dashboard/`)
+  await takeEachLook(page, join(folder, "sign-in"))
   for (const name of stateNames.filter((each) => wanted.includes(each))) {
     const { atWitness: shown }: State = states[name]
     const viewer = await cluster.enter(name)
     // A standby site's view changes nothing at the witness.
     const hasWitness = shown !== undefined && !name.endsWith("standby-site")
-    await Promise.all([takeAll(atNode, name, viewer), hasWitness && takeWitness(name, shown.verdict)])
+    await takeAll(name, viewer)
+    if (hasWitness) await takeWitness(name, shown.verdict)
     process.stdout.write(`${name}\n`)
   }
   if (!wanted.includes("no-contact")) return
