@@ -1,6 +1,7 @@
 /** `quorumbeat import`: makes a draft of `cluster.toml` from the files of another product, and applies it. */
 import { command } from "../command-line/parse.ts"
 import { applyDraft } from "./apply.ts"
+import { fromKeepalived } from "./keepalived/action.ts"
 
 export const importCommand = command("import", {
   summary: "move over from keepalived or Pacemaker",
@@ -20,6 +21,7 @@ Up to here the new cluster has no services, and runs beside the old one. The cut
   exitStatus:
     "0 the draft is complete; 1 it lacks what depends on a refused setting; 2 usage error or unreadable input, and no draft.",
   actions: {
+    keepalived: fromKeepalived,
     apply: applyDraft,
   },
 })

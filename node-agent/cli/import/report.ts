@@ -113,7 +113,7 @@ function checked(text: string, ledger: readonly LedgerEntry[]): ClusterConfig {
   const errors = read.kind === "ok" ? hazardRefusals(undefined, read.value, kinds) : [read.error]
   if (read.kind === "ok" && errors.length === 0) return read.value
   print(ledgerLines(ledger).join("\n"))
-  throw usageFailure(`no draft was written: ${errors.join("\n")}`)
+  throw usageFailure(errors.join("\n").replace("nothing has changed", "no draft was written"))
 }
 
 function write(file: string, text: string, force: boolean): void {

@@ -1,0 +1,125 @@
+/** What one node's `keepalived.conf` says: a role for each sync group, and for each instance outside of one. */
+import { inputFailure, type Table } from "../draft.ts"
+import { Notes } from "./ledger.ts"
+import { type Expanded, expand, type ReadFile } from "./lines.ts"
+import { type Address, addressesOf, commandsOf, routesOf } from "./resources.ts"
+import { linesOf, named, numberOf, parse, type Statement, setting } from "./syntax.ts"
+import { type Track, tracksOf } from "./tracks.ts"
+
+export interface NodeFile extends Expanded {
+  readonly node: string
+  readonly statements: readonly Statement[]
+  /** The blocks that have a name, by keyword and name, for example `vrrp_script proxy`. */
+  readonly definitions: ReadonlyMap<string, Statement>
+  readonly scriptUser: Statement | undefined
+}
+
+/** One node's part in a service. */
+export interface Role {
+  readonly node: string
+  readonly name: string
+  /** The sync group, or the only instance. */
+  readonly block: Statement
+  readonly instances: readonly Statement[]
+  readonly priority: number
+  readonly addresses: readonly Address[]
+  /** The other resources, in the order of their start. Their names may repeat. */
+  readonly resources: readonly Table[]
+  readonly tracks: readonly Track[]
+  readonly notes: Notes
+}
+
+const definedBlocks = [
+  "vrrp_instance",
+  "vrrp_sync_group",
+  "vrrp_script",
+  "vrrp_track_process",
+  "track_file",
+  "vrrp_track_file",
+]
+/** Far more than a cluster can hold. It bounds the time for comparing them. */
+const blocksMax = 1_024
+
+export function readNodeFile(node: string, path: string, read: ReadFile): NodeFile {
+  const { lines, entries, skipped, hosts, secrets } = expand(path, node, read)
+  const statements = parse(lines)
+  const definitions = new Map<string, Statement>()
+  for (const block of named(statements, ...definedBlocks)) {
+    const {
+      keyword,
+      values: [name],
+    } = block
+    const earlier = definitions.get(`${keyword} ${name}`)
+    if (name === undefined) throw inputFailure(block, `${keyword}: expected a name`)
+    if (earlier !== undefined)
+      throw inputFailure(block, `${keyword} ${name} is already defined at ${earlier.file}:${earlier.line}`)
+    if (definitions.set(`${keyword} ${name}`, block).size > blocksMax)
+      throw inputFailure(block, `more than ${blocksMax} instances, groups and scripts`)
+  }
+  const scriptUser = named(statements, "global_defs")
+    .flatMap((block) => setting(block, "script_user") ?? [])
+    .at(-1)
+  return { node, lines, entries, skipped, hosts, secrets, statements, definitions, scriptUser }
+}
+
+export function rolesOf(file: NodeFile): readonly Role[] {
+  const groups = new Map<Statement, Statement>()
+  for (const group of named(file.statements, "vrrp_sync_group"))
+    for (const line of linesOf(group, "group"))
+      for (const name of [line.keyword, ...line.values]) {
+        const instance = file.definitions.get(`vrrp_instance ${name}`)
+        if (instance === undefined) throw inputFailure(line, `there is no vrrp_instance ${name}`)
+        if (groups.has(instance)) throw inputFailure(line, `${name} is already in a sync group`)
+        groups.set(instance, group)
+      }
+  const byBlock = Map.groupBy(named(file.statements, "vrrp_instance"), (each) => groups.get(each) ?? each)
+  return [...byBlock].map(([block, instances]) => roleOf(block, instances, file))
+}
+
+function roleOf(block: Statement, instances: readonly Statement[], file: NodeFile): Role {
+  const notes = new Notes()
+  const blocks = [...new Set([...instances, block])]
+  const priority = Math.max(...instances.map(priorityOf))
+  const addresses = instances.flatMap((instance) => addressesOf(instance, notes))
+  const devices = new Set(addresses.flatMap(({ device }) => device ?? []))
+  const resources = [
+    ...instances.flatMap((instance) => routesOf(instance, notes)),
+    // keepalived gives the script of a group the priority 0.
+    ...blocks.flatMap((each) =>
+      commandsOf(each, instances.includes(each) ? priorityOf(each) : 0, file, notes),
+    ),
+  ]
+  const tracks = blocks.flatMap((each) => tracksOf(each, devices, file, notes))
+  for (const each of [...named(block.children, "group"), ...linesOf(block, "group")])
+    notes.add(each, "kept", "the instances are one service")
+  const everything = blocks.flatMap(descendants)
+  for (const each of [...named(file.statements, "net_namespace"), ...named(everything, "vrf")])
+    notes.refuse(each, "the agent adds addresses only in its own network namespace, and knows no VRF")
+  for (const each of everything.filter(isTemplate)) notes.refuse(each, templateAdvice)
+  return {
+    node: file.node,
+    name: block.values[0] ?? "",
+    block,
+    instances,
+    priority,
+    addresses,
+    resources,
+    tracks,
+    notes,
+  }
+}
+
+function priorityOf(instance: Statement): number {
+  const priority = setting(instance, "priority")
+  return priority === undefined ? 100 : numberOf(priority, 0, 255)
+}
+
+export const templateAdvice = "sequences and lists are not expanded; write out the lines"
+
+export function isTemplate({ keyword }: Statement): boolean {
+  return /^~(SEQ|LST)/.test(keyword)
+}
+
+export function descendants(statement: Statement): readonly Statement[] {
+  return [statement, ...statement.children.flatMap(descendants)]
+}

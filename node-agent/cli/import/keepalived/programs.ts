@@ -1,0 +1,65 @@
+/** Turns the text of a keepalived script into a program with its arguments. */
+import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import type { Notes } from "./ledger.ts"
+import { type Statement, wordsOf } from "./syntax.ts"
+
+export interface Program {
+  readonly words: readonly string[]
+  /** How the words differ from the script's. */
+  readonly change: string | undefined
+}
+
+/** The usual ways to pass a password. One that is a plain argument of the operator's own script is not seen. */
+const passwords = [
+  /(pass(word|wd|phrase)?|pwd|secret|token|api[_-]?key)["']?[=:]/i,
+  /\s--?(\w+-)?(pass(word|wd)?|secret|token|api-?key|auth)\s/i,
+  /:\/\/[^\s/@:]*:[^\s/@]*@/,
+  /\s(-[a-zA-Z]{0,8}[uU]\s*|--(proxy-)?user[ =])["']?[^\s:/]*:/,
+  /authorization:|bearer\s/i,
+]
+/** Options that mean something else to other programs. */
+const passwordOptions = [
+  [/mysql|mariadb|mongo|sshpass/, /\s-p\s*\S/],
+  [/redis|valkey/, /\s-a\s/],
+  [/ipmitool|mosquitto|sqlcmd/, /\s-P\s*\S/],
+  [/ldap/, /\s-w\s*\S/],
+  [/snmp/, /\s-[cAX]\s*\S/],
+] as const
+
+const argumentMax = 4_096
+/** Leaves room for the words that choose a user, negate the result or name the state. */
+const wordsMax = bounds.arguments - 12
+
+/** Undefined if it is refused. `secrets` are values that must not be copied. */
+export function programOf(
+  statement: Statement,
+  secrets: readonly string[],
+  notes: Notes,
+): Program | undefined {
+  const [text = ""] = statement.values
+  const words = text.length > argumentMax ? undefined : wordsOf(text)
+  const [first] = words ?? []
+  if (words === undefined || first === undefined || words.length > wordsMax)
+    return notes.refuse(statement, "the command is empty, too long, or has a quote that is not closed")
+  if (hasPassword(text) || secrets.some((secret) => text.includes(secret)))
+    return notes.refuse(
+      statement,
+      "the command seems to have a password; move it into a script that only root can read",
+    )
+  const bare = text.replaceAll(/'[^']*'|"[^"]*"/g, "''")
+  if (/[|;<>`]|&&|\$\(|\s&|^(exit|if|!|\[\[)\s/.test(bare)) {
+    const shell = /\/dev\/(tcp|udp)\/|\[\[/.test(text) ? "/bin/bash" : "/bin/sh"
+    return { words: [shell, "-c", text, "sh"], change: `run by ${shell}, because it has shell syntax` }
+  }
+  if (first.startsWith("/")) return { words, change: undefined }
+  if (first.includes("/") && !first.includes("="))
+    return notes.refuse(statement, "the program has a relative path; give its absolute path")
+  return { words: ["/usr/bin/env", ...words], change: "the program is looked up in the agent's PATH" }
+}
+
+function hasPassword(text: string): boolean {
+  return (
+    passwords.some((shape) => shape.test(text)) ||
+    passwordOptions.some(([program, option]) => program.test(text) && option.test(text))
+  )
+}

@@ -1,0 +1,143 @@
+/**
+ * The second pass over `keepalived.conf`: words and blocks. A statement ends with its line or at a brace, and a
+ * block belongs to the statement before it, also to one on an earlier line.
+ */
+import { inputFailure, type Place } from "../draft.ts"
+import type { Line } from "./lines.ts"
+
+const nestingMax = 16
+
+export interface Statement extends Place {
+  readonly keyword: string
+  /** Without their quotes. */
+  readonly values: readonly string[]
+  readonly children: readonly Statement[]
+  readonly parent: Statement | undefined
+}
+
+interface Growing extends Statement {
+  readonly values: string[]
+  readonly children: Statement[]
+}
+
+export function parse(lines: readonly Line[]): readonly Statement[] {
+  const top: Statement[] = []
+  const open: Growing[] = []
+  /** The statement that a `{` would belong to. */
+  let last: Growing | undefined
+  for (const line of lines) {
+    let current: Growing | undefined
+    for (const token of tokensOf(line)) {
+      if (typeof token === "string" && current !== undefined) current.values.push(token)
+      else if (typeof token === "string") {
+        const parent = open.at(-1)
+        current = { file: line.file, line: line.line, keyword: token, values: [], children: [], parent }
+        ;(parent?.children ?? top).push(current)
+        last = current
+      } else {
+        if (token.brace === "}") {
+          if (open.pop() === undefined) throw inputFailure(line, "found a } that closes no block")
+        } else if (last === undefined) throw inputFailure(line, "found a { without a keyword before it")
+        else if (open.push(last) > nestingMax) throw inputFailure(line, `blocks more than ${nestingMax} deep`)
+        current = undefined
+        last = undefined
+      }
+    }
+  }
+  const unclosed = open.at(-1)
+  if (unclosed !== undefined) throw inputFailure(unclosed, "the block that begins here has no }")
+  return top
+}
+
+type Token = string | { readonly brace: "{" | "}" }
+
+function* tokensOf(line: Line): Generator<Token> {
+  const { text } = line
+  for (let at = 0; at < text.length; ) {
+    const character = text[at] ?? ""
+    if (text.startsWith("{{", at) || text.startsWith("{%", at) || text.startsWith("<%", at))
+      throw inputFailure(line, "found a template, expected the file that it makes on a node")
+    if (character === "{" || character === "}") yield { brace: character }
+    if (/[\s{}]/.test(character)) {
+      at += 1
+      continue
+    }
+    const { word, end } = wordAt(text, at, /[\s{}]/)
+    if (end === undefined) throw inputFailure(line, "found a quote that is not closed")
+    yield word
+    // A password may have any character, and the lists of `~LST` have braces.
+    if (word === "auth_pass" || /^~(SEQ|LST)/.test(word)) {
+      if (word === "auth_pass" && /\s\}$/.test(text)) yield* closingBraces(text.slice(end))
+      return
+    }
+    at = end
+  }
+}
+
+function closingBraces(text: string): readonly Token[] {
+  const words = text.split(/\s+/)
+  return words.slice(words.findLastIndex((word) => word !== "}") + 1).map(() => ({ brace: "}" }))
+}
+
+const variable = /\$\{[\w ]{1,64}\}/y
+
+/** `end` is undefined if a quote is not closed. */
+function wordAt(text: string, from: number, separator: RegExp): { word: string; end: number | undefined } {
+  let word = ""
+  let quote: string | undefined
+  let at = from
+  for (; at < text.length; at += 1) {
+    const character = text[at] ?? ""
+    variable.lastIndex = at
+    const [unknown] = (character === "$" && variable.exec(text)) || []
+    if (unknown !== undefined) {
+      word += unknown
+      at += unknown.length - 1
+    } else if (character === "\\" && /["'\\#! ]/.test(text[at + 1] ?? "")) {
+      at += 1
+      word += text[at]
+    } else if (character === quote) quote = undefined
+    else if (quote !== undefined) word += character
+    else if (character === '"' || (character === "'" && text.includes("'", at + 1))) quote = character
+    else if (separator.test(character)) break
+    else word += character
+  }
+  return { word, end: quote === undefined ? at : undefined }
+}
+
+/** Splits the text of a script into the program and its arguments. Undefined if a quote is not closed. */
+export function wordsOf(text: string): readonly string[] | undefined {
+  const words: string[] = []
+  for (let at = 0; at < text.length; at += 1) {
+    if (/\s/.test(text[at] ?? "")) continue
+    const { word, end } = wordAt(text, at, /\s/)
+    if (end === undefined) return undefined
+    words.push(word)
+    at = end
+  }
+  return words
+}
+
+export function named(
+  statements: readonly Statement[],
+  ...keywords: readonly string[]
+): readonly Statement[] {
+  return statements.filter(({ keyword }) => keywords.includes(keyword))
+}
+
+/** The lines of the blocks with these keywords. */
+export function linesOf({ children }: Statement, ...keywords: readonly string[]): readonly Statement[] {
+  return named(children, ...keywords).flatMap((block) => block.children)
+}
+
+/** Of a repeated setting, the last one counts. */
+export function setting({ children }: Statement, keyword: string): Statement | undefined {
+  return children.findLast((each) => each.keyword === keyword)
+}
+
+/** The value of a setting as a number. Throws if it is none, or is out of range. */
+export function numberOf(statement: Statement, min: number, max: number, text = statement.values[0]): number {
+  const number = /^[-+]?\d{1,10}(\.\d{1,10})?$/.test(text ?? "") ? Number(text) : Number.NaN
+  if (number >= min && number <= max) return number
+  throw inputFailure(statement, `${statement.keyword}: expected a number from ${min} to ${max}`)
+}

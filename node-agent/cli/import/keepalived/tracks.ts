@@ -1,0 +1,194 @@
+/** Turns what an instance or a sync group tracks into checks: scripts, interfaces, processes and files. */
+import { deviceName } from "../../../../protocol/configuration/values.ts"
+import { inputFailure, type Table } from "../draft.ts"
+import type { Notes } from "./ledger.ts"
+import type { NodeFile } from "./node-file.ts"
+import { programOf } from "./programs.ts"
+import { linesOf, named, numberOf, type Statement, setting } from "./syntax.ts"
+
+export interface Track {
+  /** The line in the `track_` block. */
+  readonly statement: Statement
+  /** The name that the check would like. */
+  readonly name: string
+  readonly run: readonly string[]
+  /** The other keys of the check. */
+  readonly keys: Table
+  /** 0 if the check is required. */
+  readonly weight: number
+}
+
+type Probe = Pick<Track, "run" | "keys">
+type ProbeOf = (definition: Statement, file: NodeFile, notes: Notes) => Probe | undefined
+
+/** For what keepalived learns from the kernel at once. */
+const polled = { interval_ms: 1_000, fall: 1, rise: 1 }
+
+const definedKinds: Readonly<Record<string, readonly [ProbeOf, ...keywords: string[]]>> = {
+  track_script: [scriptProbe, "vrrp_script"],
+  track_process: [processProbe, "vrrp_track_process"],
+  track_file: [fileProbe, "track_file", "vrrp_track_file"],
+}
+
+/** `devices` have an address of the service, so their carrier is watched anyway. */
+export function tracksOf(
+  block: Statement,
+  devices: ReadonlySet<string>,
+  file: NodeFile,
+  notes: Notes,
+): readonly Track[] {
+  for (const each of named(block.children, "track_interface", ...Object.keys(definedKinds)))
+    notes.add(each, "kept", "checks of the service")
+  for (const each of named(block.children, "track_bfd"))
+    notes.refuse(each, "Quorumbeat has no BFD; track a script that pings the neighbour")
+  return [
+    ...linesOf(block, "track_interface").map((line) => interfaceTrack(line, devices, notes)),
+    ...linesOf(block, ...Object.keys(definedKinds)).map((line) => definedTrack(line, file, notes)),
+  ].filter((track) => track !== undefined)
+}
+
+function interfaceTrack(line: Statement, devices: ReadonlySet<string>, notes: Notes): Track | undefined {
+  const device = deviceOf(line, line.keyword)
+  const { weight = 0, isReversed = false } = weightIn(line, line.values)
+  if (devices.has(device) && !isReversed) {
+    notes.add(line, weight === 0 ? "kept" : "changed", "needs no check: its address requires a carrier")
+    return undefined
+  }
+  const run = ["/bin/grep", "-qsx", "1", `/sys/class/net/${device}/carrier`]
+  return trackOf(line, `${device}-carrier`, { run, keys: polled }, weight, isReversed)
+}
+
+export function deviceOf(statement: Statement, text = statement.values[0] ?? ""): string {
+  if (/^[A-Za-z0-9][\w.-]{0,14}$/.test(text)) return text
+  throw inputFailure(statement, `expected ${deviceName.expected}`)
+}
+
+function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | undefined {
+  const [probeOf, ...keywords] = definedKinds[line.parent?.keyword ?? ""] ?? []
+  const definition = keywords
+    .map((keyword) => file.definitions.get(`${keyword} ${line.keyword}`))
+    .find(Boolean)
+  if (probeOf === undefined || definition === undefined)
+    return notes.refuse(line, `there is no ${keywords[0]} of this name; is an included file missing?`)
+  const given = setting(definition, "weight")
+  const usual = given === undefined ? {} : weightIn(given, ["weight", ...given.values])
+  const own = weightIn(line, line.values)
+  const weight = own.weight ?? usual.weight ?? (probeOf === fileProbe ? 1 : 0)
+  const isReversed = own.isReversed ?? usual.isReversed ?? false
+  if (probeOf === fileProbe && (weight > 0 || isReversed))
+    return notes.refuse(line, "adds the file's number to the priority, but a check only passes or fails")
+  const probe = probeOf(definition, file, notes)
+  notes.add(definition, "kept", "a check")
+  notes.add(given, "kept", "0 makes the check required; other weights order the preferred checks")
+  return probe && trackOf(line, line.keyword, probe, weight, isReversed)
+}
+
+function trackOf(
+  statement: Statement,
+  name: string,
+  probe: Probe,
+  weight: number,
+  isReversed: boolean,
+): Track {
+  const run = isReversed ? ["/bin/sh", "-c", '! "$@"', "sh", ...probe.run] : probe.run
+  return {
+    statement,
+    name: isReversed ? `not-${name}` : name,
+    run,
+    keys: probe.keys,
+    weight: Math.abs(weight),
+  }
+}
+
+function weightIn(statement: Statement, words: readonly string[]): { weight?: number; isReversed?: boolean } {
+  const at = words.indexOf("weight")
+  const direction = words.find((word) => /^(no_?)?reverse$/.test(word))
+  return {
+    ...(at !== -1 && {
+      weight: numberOf({ ...statement, keyword: "weight" }, -254, 254, words[at + 1] ?? ""),
+    }),
+    ...(direction !== undefined && { isReversed: direction === "reverse" }),
+  }
+}
+
+function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe | undefined {
+  const script = setting(definition, "script")
+  if (script === undefined) return notes.refuse(definition, "has no script")
+  const program = programOf(script, file.secrets, notes)
+  if (program === undefined) return undefined
+  notes.add(script, program.change === undefined ? "kept" : "changed", program.change ?? "run")
+  if (script.values.length > 1)
+    notes.add(script, "lost", "keepalived ignores the words after the first; put the whole command in quotes")
+  const number = (
+    keyword: string,
+    key: string,
+    unit: number,
+    min: number,
+    max: number,
+  ): number | undefined => {
+    const statement = setting(definition, keyword)
+    const wanted = statement && Math.round(numberOf(statement, 0, 2 ** 31) * unit)
+    // 0 stands for the default.
+    const value = wanted ? Math.min(Math.max(wanted, min), max) : undefined
+    notes.add(
+      statement,
+      !wanted || value === wanted ? "kept" : "changed",
+      `${key} = ${value ?? "the default"}`,
+    )
+    return value
+  }
+  const user = setting(definition, "user") ?? file.scriptUser
+  const [name, group = name] = user?.values ?? []
+  notes.add(
+    user,
+    group === name ? "kept" : "changed",
+    `user of a check${group === name ? "" : ", with its own group"}`,
+  )
+  notes.add(setting(definition, "init_fail"), "kept", "a check fails until it has passed")
+  const keys = {
+    interval_ms: number("interval", "interval_ms", 1_000, 100, 3_600_000) ?? 1_000,
+    timeout_ms: number("timeout", "timeout_ms", 1_000, 1, 3_600_000),
+    fall: number("fall", "fall", 1, 1, 1_000) ?? 1,
+    rise: number("rise", "rise", 1, 1, 1_000) ?? 1,
+    user: name === "root" ? undefined : name,
+  }
+  if (user === undefined) notes.questions.push(asRoot)
+  return { run: program.words, keys }
+}
+
+export const asRoot =
+  "scripts without a user will run as root. keepalived ran them as keepalived_script if that user exists."
+
+function processProbe(definition: Statement, file: NodeFile, notes: Notes): Probe | undefined {
+  const process = setting(definition, "process")
+  if (process === undefined || process.values.length === 0) return notes.refuse(definition, "has no process")
+  const command = process.values.join(" ")
+  if (programOf({ ...process, values: [`/ ${command}`] }, file.secrets, notes) === undefined)
+    return notes.refuse(process, "cannot be copied")
+  for (const each of named(definition.children, "quorum", "quorum_max"))
+    if (each.keyword === "quorum" && each.values[0] === "1") notes.add(each, "kept", "one process is enough")
+    else notes.refuse(each, "counts processes; track a script that does so")
+  for (const each of named(definition.children, "delay", "fork_delay", "terminate_delay"))
+    notes.add(each, "lost", "set fall and rise of the check instead")
+  const [match, full] = [setting(definition, "param_match"), setting(definition, "full_command")]
+  for (const each of [process, match, full])
+    notes.add(each, "changed", "pgrep looks for the process every second")
+  const escaped = (text: string): string => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")
+  const isExact = process.values.length > 1 ? match?.values[0] === undefined : match !== undefined
+  const end = isExact ? "$" : match?.values[0] === "initial" ? "" : "( |$)"
+  // The kernel keeps 15 characters of a process's name.
+  const pattern =
+    process.values.length > 1 || full !== undefined || match !== undefined
+      ? ["-f", `^${full === undefined ? "([^ ]*/)?" : ""}${escaped(command)}${end}`]
+      : ["-x", "--", escaped(command.slice(0, 15))]
+  return { run: ["/usr/bin/pgrep", ...pattern], keys: polled }
+}
+
+function fileProbe(definition: Statement, _: NodeFile, notes: Notes): Probe | undefined {
+  const file = setting(definition, "file")
+  const [path = ""] = file?.values ?? []
+  if (!path.startsWith("/")) return notes.refuse(definition, "has no file with an absolute path")
+  notes.add(file, "changed", "read every second; the check fails while it has a number other than 0")
+  notes.add(setting(definition, "init_file"), "lost", "the file is not written; a missing one counts as 0")
+  return { run: ["/bin/sh", "-c", `! grep -Eqs '^[[:space:]]*[-+]?0*[1-9]' "$1"`, "sh", path], keys: polled }
+}
