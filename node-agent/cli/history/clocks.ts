@@ -12,6 +12,8 @@ import type { Source } from "./gather.ts"
 const offsetMin = 500
 /** In ms. A post may take this long to arrive, so a witness that seems to be ahead by less is not. */
 const witnessAheadMin = 5_000
+/** In ms. A node that stalls records late, which distorts all measurements within about this time. */
+const stallMax = 3_000
 
 interface Offset {
   /** By the clock that is corrected. */
@@ -26,10 +28,11 @@ export function alignClocks(all: readonly Source[]): {
   const known = new Map<string, number>()
   const clocks: string[] = []
   const sources = all.map(({ name, entries, ahead }): Source => {
-    const offsets = [...landmarks(entries)].flatMap(([key, at]): Offset[] => {
+    const measured = [...landmarks(entries)].flatMap(([key, at]): Offset[] => {
       const there = known.get(key)
       return there === undefined ? [] : [{ at, ahead: at - there }]
     })
+    const offsets = measured.filter((offset) => isConfirmed(offset, measured, ahead))
     const last = entries.at(-1)?.at_ms ?? 0
     if (ahead !== undefined && offsets.length === 0) offsets.push({ at: last, ahead })
     const aheadMin = name === "witness" ? witnessAheadMin : offsetMin
@@ -46,6 +49,14 @@ export function alignClocks(all: readonly Source[]): {
     return { name, entries: aligned }
   })
   return { sources, clocks }
+}
+
+/** A clock stays wrong and a stall passes, so a small offset must also show at another time, if there is one. */
+function isConfirmed({ at, ahead }: Offset, all: readonly Offset[], aheadNow: number | undefined): boolean {
+  if (Math.abs(ahead) < offsetMin || Math.abs(ahead) > stallMax) return true
+  const others = all.filter((each) => Math.abs(each.at - at) > stallMax).map((each) => each.ahead)
+  if (aheadNow !== undefined) others.push(aheadNow)
+  return others.length === 0 || others.some((other) => Math.abs(other - ahead) < offsetMin / 2)
 }
 
 function clockNote(name: string, ahead: number, reference: string): string {

@@ -37,6 +37,16 @@ it("corrects a node of another site by the offset of its clock when it answered"
   expect(clocks).toEqual(["the clock of b1 was up to 20 s behind that of a1; its times are corrected"])
 })
 
+it.each([
+  { ahead: 0, notes: 0 },
+  { ahead: 800, notes: 1 },
+])("tells a late entry from a clock that is now $ahead ms ahead", ({ ahead, notes }) => {
+  const sources = sourcesOf({ a1: [runs(1_000_000, "a2")], a2: [runs(1_000_800, "a2")] })
+  expect(
+    alignClocks(sources.map((each) => (each.name === "a2" ? { ...each, ahead } : each))).clocks,
+  ).toHaveLength(notes)
+})
+
 it("does not give the effects of one move to the next", () => {
   const sources = sourcesOf({
     a1: [command(1_000, "service-move web a2"), command(1_300, "service-move web a2")],
