@@ -1,4 +1,5 @@
 /** Writes a draft as the text of a complete `cluster.toml`. Text from the input never becomes syntax. */
+import { profiles } from "../../../protocol/configuration/profiles.ts"
 import { oneLine } from "../../../protocol/printable.ts"
 import { referenceComment } from "../config/text/cluster-text.ts"
 import { watchdogSeconds } from "../config/text/service-text.ts"
@@ -20,7 +21,7 @@ export function draftText(draft: Draft): string {
     ...questions.map((question) => comment(`To do: ${question}`)),
     pairs({ cluster, version: 1, profile }),
     table("site", { name: site, tie_breaker: tieBreaker }),
-    ...nodes.map((node, index) => nodeTable(node, index + 1, services)),
+    ...nodes.map((node, index) => nodeTable(node, index + 1, draft)),
     ...checks.map((check) => table("check", check)),
     ...services.flatMap(serviceTables),
     ...fences.map((fence) => table("fence", fence)),
@@ -32,11 +33,13 @@ export function hasEvenVotes({ nodes }: Draft): boolean {
   return nodes.reduce((sum, { keys }) => sum + Number(keys?.votes ?? 1), 0) % 2 === 0
 }
 
-function nodeTable({ name, links, keys }: DraftNode, id: number, services: readonly DraftService[]): string {
+function nodeTable({ name, links, keys }: DraftNode, id: number, { services, profile }: Draft): string {
   const needsWatchdog = services.some(
     ({ keys: { proof, nodes } }) => proof === "watchdog" && (!Array.isArray(nodes) || nodes.includes(name)),
   )
-  const watchdog = needsWatchdog ? { timeout_s: watchdogSeconds, on_demand: true } : undefined
+  // The timeout must be at least three ring leases (SPEC WD1).
+  const seconds = Math.max(watchdogSeconds, profile === "relaxed" ? (3 * profiles.relaxed.lease) / 1_000 : 0)
+  const watchdog = needsWatchdog ? { timeout_s: seconds, on_demand: true } : undefined
   const placeholder = `placeholder-${id}-`.padEnd(43, "0")
   return table("node", { id, name, site, links, public_key: placeholder, watchdog, ...keys })
 }

@@ -2,6 +2,7 @@
 import { command } from "../command-line/parse.ts"
 import { applyDraft } from "./apply.ts"
 import { fromKeepalived } from "./keepalived/action.ts"
+import { fromPacemaker } from "./pacemaker/action.ts"
 
 export const importCommand = command("import", {
   summary: "move over from keepalived or Pacemaker",
@@ -22,6 +23,7 @@ Up to here the new cluster has no services, and runs beside the old one. The cut
     "0 the draft is complete; 1 it lacks what depends on a refused setting; 2 usage error or unreadable input, and no draft.",
   actions: {
     keepalived: fromKeepalived,
+    pacemaker: fromPacemaker,
     apply: applyDraft,
   },
 })

@@ -44,20 +44,40 @@ export interface ConfiguredDevice {
   readonly witness: string | undefined
 }
 
+/** A line that is neither empty nor a comment. */
+export type CorosyncLine = {
+  /** Starts at 1. */
+  readonly line: number
+  /** The open sections, joined by dots, including one that this line opens or closes. */
+  readonly path: string
+} & (
+  | { readonly kind: "open" | "close" | "unreadable" }
+  | { readonly kind: "setting"; readonly key: string; readonly value: string }
+)
+
+export function* corosyncLines(text: string): Generator<CorosyncLine> {
+  const paths: string[] = []
+  for (const [index, untrimmed] of text.split("\n").entries()) {
+    const content = untrimmed.trim()
+    if (content === "" || content.startsWith("#")) continue
+    const [, opened] = /^(\w+)\s*\{$/.exec(content) ?? []
+    const [, key, value = ""] = /^([\w.]+)\s*:\s*(.*)$/s.exec(content) ?? []
+    if (opened !== undefined) paths.push(paths.length === 0 ? opened : `${paths.at(-1)}.${opened}`)
+    const place = { line: index + 1, path: paths.at(-1) ?? "" }
+    if (opened !== undefined) yield { ...place, kind: "open" }
+    else if (key !== undefined) yield { ...place, kind: "setting", key, value }
+    else yield { ...place, kind: content === "}" && paths.pop() !== undefined ? "close" : "unreadable" }
+  }
+}
+
 export function readCorosyncConf(text: string): Result<CorosyncConfiguration, string> {
-  const sections: string[] = []
   const nodes: Map<string, string>[] = []
   const values = new Map<string, string>()
-  for (const line of text.split("\n").map((each) => each.trim())) {
-    const [, opened] = /^(\w+)\s*\{$/.exec(line) ?? []
-    const [, key = "", value = ""] = /^([\w.]+)\s*:\s*(.*)$/.exec(line) ?? []
-    const path = sections.join(".")
-    if (opened !== undefined) {
-      sections.push(opened)
-      if (sections.join(".") === "nodelist.node") nodes.push(new Map())
-    } else if (line === "}") sections.pop()
-    else if (path === "nodelist.node") nodes.at(-1)?.set(key, value)
-    else values.set(`${path}.${key}`, value)
+  for (const line of corosyncLines(text)) {
+    if (line.kind === "open" && line.path === "nodelist.node") nodes.push(new Map())
+    if (line.kind !== "setting") continue
+    if (line.path === "nodelist.node") nodes.at(-1)?.set(line.key, line.value)
+    else values.set(`${line.path}.${line.key}`, line.value)
   }
   return configurationOf(values, nodes)
 }

@@ -1,0 +1,162 @@
+/** Chooses the kind of resource for a primitive, and translates its parameters. */
+import { dirname } from "node:path"
+import { parseAddress } from "../../../../protocol/configuration/address.ts"
+import { replicatedDisk } from "../../../resources/ocf/description.ts"
+import type { Table } from "../draft.ts"
+import type { Cib, Setting } from "./cib.ts"
+import { timingKeys } from "./operations.ts"
+import type { Primitive } from "./resources.ts"
+import { looksSecret, truthOf } from "./values.ts"
+
+const addressAgents = /^ocf:heartbeat:(IPaddr2?|IPv6addr)$/
+const postgresqlAgents = /^ocf:heartbeat:pgsql(ms)?$/
+
+const refusedTypes: readonly (readonly [RegExp, string])[] = [
+  [
+    /^(controld|dlm|o2cb|lvmlockd|clvmd?|cmirrord|ctdb)(\.service)?$/i,
+    "cluster file systems and their lock managers need Corosync",
+  ],
+  [/^remote$/, "remote nodes are not supported"],
+  [/^(sg_persist|mpathpersist)$/, "SCSI reservations are not supported"],
+]
+
+/** These call Pacemaker's tools, for example to set node attributes. */
+const needingPacemaker =
+  /^ocf:(pacemaker:(?!Dummy$).*|\w+:(galera|mariadb|rabbitmq-(cluster|server-ha)|SAPHana.*|ethmonitor|pingd|booth-site))$/
+
+export function agentOf({ standard, provider, type }: Primitive): string {
+  return standard === "ocf" ? `ocf:${provider}:${type}` : `${standard}:${type}`
+}
+
+/** The keys of the resource besides its name. Meaningless if the primitive is refused afterwards. */
+export function resourceKeys(cib: Cib, primitive: Primitive, defaultTimeout: Setting | undefined): Table {
+  const reason = whyRefused(primitive)
+  if (reason !== undefined && primitive.element.tag === "primitive")
+    cib.ledger.refuse(primitive.element, reason, [primitive])
+  if (reason !== undefined) return {}
+  const agent = agentOf(primitive)
+  const timings = (...names: string[]) => timingKeys(cib, primitive, names, defaultTimeout)
+  if (addressAgents.test(agent)) return { kind: "ip", ...addressKeys(cib, primitive), ...timings() }
+  if (primitive.form === "promotable" && postgresqlAgents.test(agent))
+    return { kind: "postgresql", ...postgresqlKeys(cib, primitive), ...timings("start", "stop") }
+  const keys =
+    primitive.standard === "ocf"
+      ? { kind: "ocf", agent, parameters: ocfParameters(cib, primitive) }
+      : { kind: "systemd", unit: unitOf(primitive.type) }
+  return { ...keys, ...timings("start", "stop", "monitor") }
+}
+
+function whyRefused(primitive: Primitive): string | undefined {
+  const { standard, type, form, group, parameters } = primitive
+  const agent = agentOf(primitive)
+  if (!["ocf", "systemd", "service", "lsb"].includes(standard))
+    return "expected the class ocf, systemd, service, lsb or stonith"
+  const [, reason] = refusedTypes.find(([pattern]) => pattern.test(type)) ?? []
+  if (reason !== undefined) return reason
+  if (needingPacemaker.test(agent)) return `${agent} works only under Pacemaker`
+  if (type === "Filesystem" && /^(gfs2?|ocfs2)$/.test(parameters.get("fstype")?.value ?? ""))
+    return "cluster file systems need Corosync"
+  if (form === "clone" && addressAgents.test(agent))
+    return "a virtual IP is on one node, and cannot be cloned"
+  const needsPromotion = agent === replicatedDisk || type === "pgsqlms" || type === "conntrackd"
+  if (form !== "promotable")
+    return needsPromotion && standard === "ocf" ? `${agent} needs promotion` : undefined
+  if (group !== undefined) return "a service has one replicated resource, so a group cannot be promotable"
+  const replicates = [replicatedDisk, "ocf:heartbeat:redis"].includes(agent) || postgresqlAgents.test(agent)
+  return replicates ? undefined : `only DRBD, Redis and PostgreSQL can be promoted, and this is ${agent}`
+}
+
+function unitOf(type: string): string {
+  return /\.(service|target|mount|socket|timer|path|swap|automount)$/.test(type) ? type : `${type}.service`
+}
+
+/** Notes the parameter as kept, and returns its value. */
+function take(cib: Cib, primitive: Primitive, name: string, key: string): string | undefined {
+  const setting = primitive.parameters.get(name)
+  if (setting === undefined || setting.value === "") return undefined
+  cib.ledger.note(setting.element, "kept", `\`${key}\``, [primitive])
+  return setting.value
+}
+
+function addressKeys(cib: Cib, primitive: Primitive): Table {
+  const { ledger } = cib
+  for (const [name, { value, element }] of primitive.parameters) {
+    const isOn = name === "network_namespace" ? value !== "" : truthOf(value)
+    if (/^(network_namespace|lvs_support|unique_clone_address)$/.test(name) && isOn)
+      ledger.refuse(element, "a virtual IP has no such mode", [primitive])
+    else if (/arp|^flush_routes$/.test(name))
+      ledger.otherwiseLost(element, "not needed: the agent announces the address itself")
+  }
+  const given = take(cib, primitive, primitive.type === "IPv6addr" ? "ipv6addr" : "ip", "address")
+  const address = parseAddress(given ?? "")
+  const mask = take(cib, primitive, "cidr_netmask", "address") ?? take(cib, primitive, "netmask", "address")
+  const full = address?.includes(":") ? 128 : 32
+  const prefix = mask === undefined ? full : prefixOf(mask)
+  if (address === undefined || prefix === undefined)
+    ledger.refuse(primitive.element, "expected a literal IP address and a valid netmask", [primitive])
+  else if (mask === undefined)
+    ledger.note(primitive.element, "changed", `${address}/${full}, because it has no netmask`, [primitive])
+  const [device, label] = take(cib, primitive, "nic", "device")?.split(":") ?? []
+  const nic = primitive.parameters.get("nic")
+  if (nic !== undefined && label !== undefined)
+    ledger.note(nic.element, "changed", "`device`, without the label", [primitive])
+  return { address: `${address}/${prefix}`, device }
+}
+
+/** Reads `24` and `255.255.255.0`. */
+function prefixOf(mask: string): number | undefined {
+  if (/^\d{1,3}$/.test(mask)) return Number(mask)
+  if (!/^\d{1,3}(\.\d{1,3}){3}$/.test(mask)) return undefined
+  const bits = mask.replaceAll(/\d+\.?/g, (byte) => Number.parseInt(byte, 10).toString(2).padStart(8, "0"))
+  return bits.length === 32 ? /^(1*)0*$/.exec(bits)?.[1]?.length : undefined
+}
+
+function postgresqlKeys(cib: Cib, primitive: Primitive): Table {
+  const { ledger } = cib
+  for (const { element } of primitive.parameters.values())
+    ledger.otherwiseLost(
+      element,
+      "the agent configures the server and its replication itself; see `settings`",
+    )
+  ledger.note(primitive.element, "changed", 'kind = "postgresql", which replaces the OCF agent', [primitive])
+  // With pgsqlms on Debian, `pgdata` has only the configuration files.
+  const data = take(cib, primitive, "datadir", "data") ?? take(cib, primitive, "pgdata", "data")
+  const port = take(cib, primitive, "pgport", "port")
+  const control = take(cib, primitive, "pgctl", "bin_dir")
+  return {
+    data: data ?? "/var/lib/pgsql/data",
+    port: port === undefined ? undefined : Number(port) || 0,
+    bin_dir: take(cib, primitive, "bindir", "bin_dir") ?? (control && dirname(control)),
+  }
+}
+
+function ocfParameters(cib: Cib, primitive: Primitive): Table | undefined {
+  const kept = [...primitive.parameters].flatMap(([name, { value, element }]) => {
+    const isSecret = looksSecret(name, value)
+    if (isSecret) cib.ledger.note(element, "lost", "may hold a password, so it is not copied", [primitive])
+    else cib.ledger.note(element, "kept", "in `parameters`", [primitive])
+    return isSecret ? [] : [[name, value]]
+  })
+  return kept.length === 0 ? undefined : Object.fromEntries(kept)
+}
+
+/** What the operator has to do for this resource before the cut-over. */
+export function questionsOf(primitive: Primitive, { kind, agent, unit }: Table): readonly string[] {
+  const { id, parameters, standard, form } = primitive
+  const secrets = [...parameters].flatMap(([name, { value }]) => (looksSecret(name, value) ? name : []))
+  const questions = [
+    kind === "ocf" &&
+      secrets.length > 0 &&
+      `add ${secrets.join(", ")} to the parameters of ${id}. They may hold passwords, so they were not copied.`,
+    agent === replicatedDisk &&
+      `the DRBD file of ${id} needs \`fencing resource-and-stonith\` and no fence-peer handlers. The import ` +
+        "cannot see that file. DRBD 9 is not supported. The programs on the disk are fenced only by DRBD " +
+        "and the gate, so they must not write anywhere else.",
+    agent === "ocf:heartbeat:redis" &&
+      form === "promotable" &&
+      `prepare Redis for ${id} as docs/services.md describes; it needs \`appendonly yes\`.`,
+    kind === "postgresql" && `prepare the existing database of ${id} as docs/postgresql.md describes.`,
+    standard === "lsb" && `${id} was an init script. Check that systemd knows it as ${unit}.`,
+  ]
+  return questions.filter((question) => question !== false)
+}

@@ -1,0 +1,83 @@
+/** The parts of the CIB that concern the whole cluster: its properties, nodes, alerts and access rules. */
+import type { Verdict } from "../draft.ts"
+import type { Cib, Settings } from "./cib.ts"
+import type { Node } from "./corosync.ts"
+import type { Owner } from "./ledger.ts"
+import { truthOf } from "./values.ts"
+import { childrenOf } from "./xml.ts"
+
+export const noUtilization = "placement does not consider capacity"
+
+const outcomes: readonly (readonly [RegExp, Verdict, string])[] = [
+  [
+    /^(dc-version|cluster-infrastructure|cluster-name|last-lrm-refresh|expected-quorum-votes)$/,
+    "lost",
+    "not needed: Pacemaker's own record",
+  ],
+  [
+    /^(pe-.*|cluster-(recheck-interval|delay|ipc-limit)|batch-limit|dc-deadtime|.*-(escalation|threshold))$/,
+    "lost",
+    "not needed: tunes Pacemaker itself",
+  ],
+  [/^(have-watchdog|(stonith|fencing)-watchdog-timeout)$/, "changed", "the agent feeds the watchdog itself"],
+  [/^(stonith|fencing)-enabled$/, "changed", "each service has a fencing method, its `proof`"],
+  [/^no-quorum-policy$/, "changed", "nodes without quorum stop their services; two nodes need a witness"],
+  [/^symmetric-cluster$/, "kept", "decides the `nodes` of each service"],
+  [/^priority-fencing-delay$/, "lost", "not needed: only the side with quorum fences"],
+  [/^placement-strategy$/, "lost", noUtilization],
+  [/^maintenance-mode$/, "lost", "a state and no setting; see `quorumbeat maintenance`"],
+]
+
+/** `owners` are all resources, which a property under a rule may affect. */
+export function readProperties(cib: Cib, owners: readonly Owner[]): Settings {
+  const { ledger } = cib
+  const properties = cib.settings(childrenOf(cib.configuration, "crm_config"), "cluster_property_set", owners)
+  for (const [name, { element }] of properties) {
+    const [, verdict, reason = ""] = outcomes.find(([pattern]) => pattern.test(name)) ?? []
+    if (verdict !== undefined) ledger.note(element, verdict, reason)
+  }
+  if (truthOf(properties.get("maintenance-mode")?.value))
+    ledger.questions.add(
+      "Pacemaker is in maintenance mode, so it leaves its resources running when it stops. End that mode " +
+        "before the cut-over.",
+    )
+  if (truthOf(properties.get("have-watchdog")?.value)) ledger.questions.add(sbdQuestion)
+  return properties
+}
+
+export const sbdQuestion =
+  "SBD holds the watchdog device, which the agent needs. Disable sbd.service at the cut-over."
+
+export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
+  const { ledger } = cib
+  for (const element of cib.section("nodes")) {
+    const node = nodes.find((each) => each.element === element)
+    if (element.attributes.type === "remote") ledger.refuse(element, "remote nodes are not supported", [])
+    else if (node === undefined) ledger.note(element, "lost", "corosync.conf does not have this node")
+    else ledger.note(element, node.name === node.uname ? "kept" : "changed", `node ${node.name}`)
+    if (node === undefined) continue
+    for (const set of childrenOf(element, "utilization")) ledger.note(set, "lost", noUtilization)
+    for (const [name, pair] of cib.settings([element], "instance_attributes", [])) {
+      const isState = name === "standby" || name === "maintenance"
+      const reason = isState ? "not needed: it is off" : "nodes have no attributes"
+      if (!isState || !truthOf(pair.value)) ledger.note(pair.element, "lost", reason)
+      else {
+        ledger.note(pair.element, "lost", "a state and no setting; see `quorumbeat node standby`")
+        ledger.questions.add(`${node.name} is in ${name}, but the new cluster will run services on it.`)
+      }
+    }
+  }
+}
+
+export function noteOtherSections({ ledger, configuration }: Cib): void {
+  const reasons = new Map([
+    ["alerts", "alert agents are not run; see `quorumbeat alerts`"],
+    ["acls", "only root can change the cluster"],
+    ["tags", "not needed: constraints that name a tag apply to its resources"],
+  ])
+  for (const section of configuration.children) {
+    const reason = reasons.get(section.tag)
+    if (reason !== undefined)
+      ledger.note(section, "lost", section.children.length === 0 ? "not needed: it is empty" : reason)
+  }
+}

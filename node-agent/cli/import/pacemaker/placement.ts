@@ -1,0 +1,173 @@
+/** The keys that say where and when a service runs, from locations and meta attributes. */
+import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import type { Table, Verdict } from "../draft.ts"
+import type { Cib, Settings } from "./cib.ts"
+import type { Location } from "./constraints.ts"
+import type { Node } from "./corosync.ts"
+import type { Primitive } from "./resources.ts"
+import { clamp, durationOf, infinity, roleOf, scoreOf, sumOfScores, truthOf } from "./values.ts"
+
+export interface Surroundings {
+  readonly cib: Cib
+  readonly nodes: readonly Node[]
+  readonly properties: Settings
+}
+
+export interface Placement {
+  /** In order of preference. */
+  readonly nodes: readonly string[]
+  readonly keys: Table
+  readonly questions: readonly string[]
+}
+
+/** `locations` are those of the members. */
+export function placementOf(
+  surroundings: Surroundings,
+  members: readonly Primitive[],
+  locations: readonly Location[],
+): Placement {
+  const { cib, properties } = surroundings
+  const scores = nodeScores(surroundings, members, locations)
+  const nodes = [...scores.keys()]
+  const spread = Math.max(...scores.values()) - Math.min(...scores.values())
+  const isClone = members[0]?.form === "clone"
+  const isDefault = nodes.length === surroundings.nodes.length && (spread === 0 || isClone)
+  for (const { element, check } of locations)
+    if (check === undefined) cib.ledger.note(element, "changed", `nodes = ${nodes.join(", ")}`, members)
+  const meta = new Meta(cib, members)
+  checkClones(meta, nodes.length)
+  const listed = { nodes: isDefault ? undefined : nodes }
+  const idle = idleMembers(meta, properties)
+  if (isClone) {
+    for (const { element } of idle)
+      cib.ledger.refuse(element, "is stopped or unmanaged, but a clone always runs", members)
+    return { nodes, keys: { clone: true, ...listed }, questions: [] }
+  }
+  const stickiness = members.map((member) => {
+    const setting = member.meta.get("resource-stickiness") ?? properties.get("default-resource-stickiness")
+    const reason = "a service fails back only if its location scores outweigh this; see `failback_after_s`"
+    if (setting !== undefined) cib.ledger.note(setting.element, "changed", reason, [member])
+    return scoreOf(setting?.value) ?? 0
+  })
+  const failsBack = spread > 0 && Math.min(spread, infinity) > sumOfScores(stickiness)
+  const keys = {
+    ...listed,
+    mode: idle.length > 0 ? "manual" : undefined,
+    failback_after_s: failsBack ? 1 : undefined,
+    ...failureKeys(meta),
+  }
+  const ids = idle.map(({ id }) => id).join(", ")
+  const question = `${ids}: stopped or unmanaged in Pacemaker, so the whole service waits for \`quorumbeat service start\`.`
+  return { nodes, keys, questions: idle.length > 0 ? [question] : [] }
+}
+
+/** The nodes that may run all members, the best first. As in Pacemaker, a negative score excludes a node. */
+function nodeScores(
+  { nodes, properties }: Surroundings,
+  members: readonly Primitive[],
+  locations: readonly Location[],
+): ReadonlyMap<string, number> {
+  const isOptIn = truthOf(properties.get("symmetric-cluster")?.value) === false
+  const resources = Map.groupBy(locations, ({ members: [first] }) => first && outermost(first))
+  const allows = (member: Primitive, node: string): boolean => {
+    const scores = (resources.get(outermost(member)) ?? []).flatMap(({ scores }) => scores.get(node) ?? [])
+    return scores.length === 0 ? !isOptIn : sumOfScores(scores) >= 0
+  }
+  const representatives = [...new Map(members.map((member) => [outermost(member), member])).values()]
+  const scored = nodes
+    .filter(({ name }) => representatives.every((member) => allows(member, name)))
+    .map(({ name }) => [name, sumOfScores(locations.map(({ scores }) => scores.get(name) ?? 0))] as const)
+  return new Map(scored.sort(([, a], [, b]) => b - a))
+}
+
+function outermost({ clone, group, element }: Primitive) {
+  return clone ?? group ?? element
+}
+
+/** The meta attributes of one service's members. */
+class Meta {
+  readonly #cib: Cib
+  readonly members: readonly Primitive[]
+
+  constructor(cib: Cib, members: readonly Primitive[]) {
+    this.#cib = cib
+    this.members = members
+  }
+
+  /** Notes the outcome for each member that has the attribute. */
+  judge(name: string, outcomeOf: (value: string, member: Primitive) => readonly [Verdict, string]): void {
+    for (const member of this.members) {
+      const setting = member.meta.get(name)
+      if (setting === undefined) continue
+      const [verdict, reason] = outcomeOf(setting.value, member)
+      if (verdict === "refused") this.#cib.ledger.refuse(setting.element, reason, [member])
+      else this.#cib.ledger.note(setting.element, verdict, reason, [member])
+    }
+  }
+
+  values(name: string): readonly string[] {
+    return this.members.flatMap(({ meta }) => meta.get(name)?.value ?? [])
+  }
+}
+
+function checkClones(meta: Meta, nodeCount: number): void {
+  const demand = (name: string, holds: (value: string) => boolean, refusal: string): void =>
+    meta.judge(name, (value, { form }) => {
+      if (form === "single") return ["lost", "not needed: applies only to clones"]
+      return holds(value) ? ["kept", "as in Pacemaker"] : ["refused", refusal]
+    })
+  const isOne = (value: string): boolean => Number(value) === 1
+  for (const name of ["promoted-max", "master-max", "promoted-node-max", "master-node-max"])
+    demand(name, isOne, "a service has exactly one primary")
+  demand("promotable", (value) => truthOf(value) !== undefined, "expected true or false")
+  demand("clone-node-max", isOne, "a node runs one instance")
+  demand("globally-unique", (value) => !truthOf(value), "the instances of a clone are all alike")
+  demand(
+    "clone-max",
+    (value) => Number(value) >= nodeCount,
+    `an instance runs on each of the ${nodeCount} nodes; exclude the others with location constraints`,
+  )
+  meta.judge("remote-node", () => ["refused", "guest nodes are not supported"])
+  meta.judge("collocated", (value) =>
+    truthOf(value) === false ? ["refused", "a service runs on one node"] : ["kept", "as in Pacemaker"],
+  )
+}
+
+/** The members that Pacemaker would not start. */
+function idleMembers(meta: Meta, properties: Settings): readonly Primitive[] {
+  const idle = new Set<Primitive>()
+  const judge = (isIdle: boolean, member: Primitive): readonly [Verdict, string] => {
+    if (isIdle) idle.add(member)
+    return isIdle ? ["changed", 'mode = "manual"'] : ["kept", "the cluster starts it"]
+  }
+  meta.judge("target-role", (value, member) => {
+    const role = roleOf(value)
+    if (role === undefined || role === "unpromoted")
+      return ["refused", "expected Started, Promoted or Stopped"]
+    return judge(role === "stopped", member)
+  })
+  meta.judge("is-managed", (value, member) => judge(truthOf(value) === false, member))
+  meta.judge("maintenance", (value, member) => judge(truthOf(value) === true, member))
+  const isAllIdle =
+    truthOf(properties.get("stop-all-resources")?.value) ||
+    truthOf(properties.get("is-managed-default")?.value) === false
+  return isAllIdle ? meta.members : [...idle]
+}
+
+/** A service has one count of failures, so the strictest member decides. For both keys, 0 means never. */
+function failureKeys(meta: Meta): Table {
+  const thresholds = meta.values("migration-threshold").map((value) => scoreOf(value) || infinity)
+  const threshold = thresholds.length === 0 ? undefined : clamp(Math.min(...thresholds), 1, bounds.failures)
+  meta.judge("migration-threshold", () => [
+    "changed",
+    "`migration_threshold` of the whole service, which moves at the first failure unless `restart_limit` is set",
+  ])
+  const secondsOf = (value: string): number => Math.ceil((durationOf(value) || Number.MAX_VALUE) / 1_000)
+  const timeouts = meta.values("failure-timeout").map(secondsOf)
+  const timeout = timeouts.length === 0 ? undefined : Math.min(Math.max(...timeouts), bounds.placementSeconds)
+  meta.judge("failure-timeout", (value) => [
+    secondsOf(value) === timeout ? "kept" : "changed",
+    "`failure_timeout_s` of the whole service",
+  ])
+  return { migration_threshold: threshold, failure_timeout_s: timeout }
+}

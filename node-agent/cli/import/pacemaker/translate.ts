@@ -1,0 +1,66 @@
+/** Makes the draft and the ledger from the texts of corosync.conf and the CIB. Does no I/O. */
+import { hazardRefusals } from "../../../../protocol/configuration/checks/hazards.ts"
+import { readConfigText, sha256Hex } from "../../../host/files/toml-file.ts"
+import { kinds } from "../../../resources/kinds.ts"
+import { usageFailure } from "../../command.ts"
+import type { Draft, GivenLinks, Imported } from "../draft.ts"
+import { draftText } from "../draft-text.ts"
+import { Cib } from "./cib.ts"
+import { Constraints } from "./constraints.ts"
+import { readMembership } from "./corosync.ts"
+import { readFencing } from "./fencing.ts"
+import { noteNodes, noteOtherSections, readProperties } from "./options.ts"
+import { readResources } from "./resources.ts"
+import { isSensor } from "./rules.ts"
+import { buildServices } from "./services.ts"
+import { childrenOf } from "./xml.ts"
+
+export interface Input {
+  readonly file: string
+  readonly text: string
+}
+
+export function translatePacemaker(corosync: Input, cibInput: Input, links: GivenLinks): Imported {
+  const cib = new Cib(cibInput.file, cibInput.text)
+  const { ledger, ...membership } = readMembership(corosync.file, corosync.text, cib, links)
+  const { nodes } = membership
+  const empty: Draft = { ...membership, checks: [], services: [], fences: [], questions: [] }
+  const whyInvalid = (parts: Partial<Draft>): string | undefined => {
+    const text = draftText({ ...empty, ...parts })
+    cib.spend(text.length >> 7, cib.configuration)
+    return errorOf(text)
+  }
+  const missing = nodes.filter((node) => node.links.length === 0).map(({ name }) => `--link ${name}=ADDRESS`)
+  if (missing.length > 0)
+    throw usageFailure(`${corosync.file} lacks addresses of nodes; add ${missing.join(" ")}`)
+  const error = whyInvalid({})
+  if (error !== undefined) throw usageFailure(`${corosync.file}: the nodes cannot be imported: ${error}`)
+  noteNodes(cib, nodes)
+  noteOtherSections(cib)
+
+  const resources = readResources(cib)
+  const { primitives } = resources
+  const properties = readProperties(cib, primitives)
+  const surroundings = { cib, nodes, properties }
+  const devices = primitives.filter(({ standard }) => standard === "stonith")
+  const { fences, fenced } = readFencing(surroundings, devices, (fences) => whyInvalid({ fences }))
+  for (const sensor of primitives.filter(isSensor))
+    cib.ledger.otherwiseLost(sensor.element, "not needed: no rule that was imported uses it")
+  const defaults = cib.settings(childrenOf(cib.configuration, "op_defaults"), "meta_attributes", [])
+  const defaultTimeout = defaults.get("timeout") ?? properties.get("default-action-timeout")
+  const constraints = new Constraints(cib, resources, nodes)
+  const parts = buildServices(
+    { ...surroundings, constraints, defaultTimeout, fenced, whyInvalid },
+    primitives.filter((primitive) => primitive.standard !== "stonith" && !isSensor(primitive)),
+  )
+  return {
+    draft: { ...empty, ...parts, fences, questions: [...cib.ledger.questions] },
+    ledger: [...ledger, ...cib.ledger.entries(cib.file, cib.configuration)],
+  }
+}
+
+function errorOf(text: string): string | undefined {
+  const read = readConfigText(text, sha256Hex)
+  if (read.kind === "ok") return hazardRefusals(undefined, read.value, kinds)[0]
+  return read.error.map(({ key, message }) => `${key.replace(/^\w+\[\d+\]\./, "")}: ${message}`)[0]
+}
