@@ -79,6 +79,7 @@ const withNamespaces = [
   ...[
     "ip-resource",
     "joining",
+    "import-draft",
     "joining-watchdog",
     "flapping",
     "links",
@@ -274,6 +275,7 @@ export const needs: readonly Need[] = [
   program("corosync", "corosync", withCorosync),
   program("corosync-qdevice", "corosync-qdevice", withCorosync),
   program("sshd", "openssh-server", [...corosyncPages, "ansible"]),
+  program("keepalived", "keepalived", ["import-draft"]),
   program("pcs", "pcs", ["pcs-page"]),
   program("pacemakerd", "pacemaker", ["pcs-page"]),
   program("cibadmin", "pacemaker-cli-utils", ["pcs-page"]),
@@ -295,7 +297,13 @@ export const needs: readonly Need[] = [
   program("zypper", "zypper", ["repository"]),
   program("gpg", "gpg", ["repository"]),
   program("gpg-agent", "gpg-agent", ["repository"]),
-  program("openssl", "openssl", [...withContainers, "own-witness", "rpm-package", "witness-package"]),
+  program("openssl", "openssl", [
+    "import-draft",
+    ...withContainers,
+    "own-witness",
+    "rpm-package",
+    "witness-package",
+  ]),
   program("zsh", "zsh", ["completions"]),
   program("fish", "fish", ["completions"]),
   program("systemctl", "systemd", [

@@ -2,7 +2,8 @@
 import { isSameData } from "../../../protocol/canonical.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
-import { agentOption } from "../agent-client.ts"
+import { otherManagers } from "../../host/kernel/other-managers.ts"
+import { agentOption, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -16,6 +17,7 @@ import { disableAtBoot, enabledUnits, withoutEnabled } from "../operator/enabled
 import { awaitStart } from "../operator/first-start.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { watchdogRisk } from "../operator/watchdog-risk.ts"
+import { askNode } from "../questions.ts"
 import { shellWord } from "./first-node.ts"
 
 export const applyDraft = action({
@@ -23,11 +25,15 @@ export const applyDraft = action({
   changes: true,
   about: `Without --yes, checks that every node can run the services of DRAFT, and changes nothing. Do this while the old cluster
 still runs. With --yes, adds the services, checks and fence devices, and waits until the services run. Stop the old cluster on
-all nodes first: the command refuses while a node has one of the virtual IPs. Repeating it changes nothing.`,
+all nodes first: the command refuses while a node runs VRRP or Pacemaker, or has one of the virtual IPs.
+Repeating it changes nothing.`,
   words: ["DRAFT"],
   options: {
     yes: { about: "add the services, with the watchdog that they need, and disable their units at boot" },
-    force: { about: "with --yes: add them although a node cannot run one" },
+    force: {
+      about:
+        "with --yes: add them although a node cannot run one, or the old cluster still runs for other services",
+    },
     ...agentOption,
   },
   exitStatus:
@@ -69,6 +75,7 @@ all nodes first: the command refuses while a node has one of the virtual IPs. Re
         print(`stop the old cluster on all nodes, then run: quorumbeat import apply ${shellWord(file)} --yes`)
       return exitStatus.done
     }
+    if (!isApplied && !force) await refuseOldCluster(runtimeDirectory)
     if (!isApplied)
       await applyText({ text, file, runtimeDirectory, findings: withoutEnabled(findings) }, { yes })
     const enabled = enabledUnits(findings)
@@ -79,6 +86,23 @@ all nodes first: the command refuses while a node has one of the virtual IPs. Re
     return exitStatus.done
   },
 })
+
+/** A backup has no address that would show it, but it would take the services over. */
+async function refuseOldCluster(runtimeDirectory: string): Promise<void> {
+  const { node, peers } = (await fetchStatus(runtimeDirectory)).status
+  const asked = peers.map((peer) => askNode<readonly string[]>(runtimeDirectory, peer, { kind: "managers" }))
+  const answers = [otherManagers(), ...(await Promise.all(asked))]
+  const reasons = [node, ...peers].flatMap(({ name }, index) => {
+    const answer = answers[index]
+    if (answer?.kind === "ok") return answer.value.map((manager) => `${manager} still runs on ${name}`)
+    return [`${name} could not be checked (${answer?.error})`]
+  })
+  if (reasons.length > 0)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `nothing was changed, because ${reasons.join(", and ")}. Stop the old cluster on all nodes. If it no longer has these services, add --force`,
+    )
+}
 
 function refuseOtherCluster(draft: ClusterConfig, active: ClusterConfig, file: string): void {
   if (draft.name !== active.name)

@@ -7,6 +7,7 @@ import { asciiJson } from "../../../core/step/json.ts"
 import { type ProbeQuestion, probeFromHere, probeQuestion } from "../../joining/far-end.ts"
 import { wallNow } from "../../kernel/clock.ts"
 import { conflictsHere, type VirtualIp } from "../../kernel/machine-addresses.ts"
+import { otherManagers } from "../../kernel/other-managers.ts"
 import { type InstanceAnswer, type InstanceRequest, instanceRequestSchema } from "../api/instance-requests.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
 import { placementsIn } from "../api/rehearsal.ts"
@@ -26,6 +27,8 @@ export type Question =
   | { readonly kind: "reach"; readonly link: number }
   /** Which of these virtual IPs the machine uses for itself, one sentence each. */
   | { readonly kind: "addresses"; readonly ips: readonly VirtualIp[] }
+  /** The other cluster managers that run on the machine, for `quorumbeat import apply`. */
+  | { readonly kind: "managers" }
   /** Tests the path to a machine that is joining. */
   | ProbeQuestion
   /** This node's status, as a `NodeReport`. */
@@ -86,6 +89,7 @@ const questionSchema = v.variant("kind", [
   v.object({ kind: v.literal("placements") }),
   v.object({ kind: v.literal("ticket-return"), ticket: v.string(), by: v.string() }),
   v.object({ kind: v.literal("leave") }),
+  v.object({ kind: v.literal("managers") }),
   probeQuestion,
   instanceRequestSchema,
   ...preflightQuestions,
@@ -126,6 +130,10 @@ export async function answerTo(text: string, answerer: Answerer): Promise<string
   if (question.output.kind === "probe") {
     const foreign = async () => answerer.status()?.host.foreign_datagrams ?? 0
     return asciiJson(await probeFromHere(question.output, foreign))
+  }
+  if (question.output.kind === "managers") {
+    const managers = otherManagers()
+    return asciiJson(managers.kind === "ok" ? managers.value : { error: managers.error })
   }
   if (question.output.kind === "addresses") {
     const conflicts = await conflictsHere(question.output.ips)

@@ -1,0 +1,30 @@
+/**
+ * Finds other cluster managers by their sockets in this network namespace. A keepalived that only balances
+ * load has no VRRP socket, and so does not count.
+ */
+import { readFileSync } from "node:fs"
+import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
+
+/** A raw socket shows its protocol as its port: 112 is VRRP, and 51 the AH that may wrap it. */
+const vrrpSocket = /^ *\d+: [0-9A-F]+:00(70|33) /m
+const pacemakerSocket = /[@/](pacemakerd|crmd)@*$/m
+
+export function otherManagers(): Result<readonly string[], string> {
+  try {
+    return ok([
+      ...(vrrpSocket.test(sockets("raw") + sockets("raw6")) ? ["keepalived (VRRP)"] : []),
+      ...(pacemakerSocket.test(sockets("unix")) ? ["Pacemaker"] : []),
+    ])
+  } catch (cause) {
+    return err(`its sockets cannot be read: ${reasonOf(cause)}`)
+  }
+}
+
+function sockets(family: "raw" | "raw6" | "unix"): string {
+  try {
+    return readFileSync(`/proc/self/net/${family}`, "latin1")
+  } catch (cause) {
+    if (family === "raw6" && codeOf(cause) === "ENOENT") return ""
+    throw cause
+  }
+}

@@ -1,0 +1,68 @@
+import { existsSync, readFileSync, writeFileSync } from "node:fs"
+import { join } from "node:path"
+import { expect, it, vi } from "vitest"
+import { loadCommand } from "../../../../node-agent/cli/commands.ts"
+import { loadConfigFile } from "../../../../node-agent/host/files/toml-file.ts"
+import { instance } from "../../../support/import/keepalived-files.ts"
+import { temporaryDirectory } from "../../host/fixtures.ts"
+
+const links = ["--link", "a=10.0.0.1", "--link", "b=10.0.0.2"]
+
+function importing(text: string) {
+  const folder = temporaryDirectory()
+  const [input, draft] = [join(folder, "keepalived.conf"), join(folder, "draft.toml")]
+  writeFileSync(input, text)
+  const run = (...words: readonly string[]) => outcomeOf("import", "keepalived", `a=${input}`, `b=${input}`, "-o", draft, ...words)
+  return { draft, run }
+}
+
+async function outcomeOf(name: string, ...words: readonly string[]) {
+  let stdout = ""
+  const spies = [
+    vi.spyOn(process.stdout, "write").mockImplementation((text) => Boolean((stdout += text))),
+    vi.spyOn(process.stderr, "write").mockImplementation(() => true),
+  ]
+  const tool = await loadCommand(name)
+  const outcome = await tool.run(words).then(
+    (status) => ({ status, message: "" }),
+    ({ status, message }) => ({ status, message }),
+  )
+  for (const spy of spies) spy.mockRestore()
+  return { ...outcome, stdout }
+}
+
+it("asks for the addresses that the files do not give, and writes nothing", async () => {
+  const { run, draft } = importing(instance())
+  expect(await run()).toMatchObject({ status: 2, message: expect.stringContaining("add --link a=ADDRESS --link b=ADDRESS") })
+  expect(existsSync(draft)).toBe(false)
+})
+
+it("writes a valid draft, and overwrites another file only with --force", async () => {
+  const { run, draft } = importing(instance())
+  const first = JSON.parse((await run(...links, "--json")).stdout)
+  expect(first).toMatchObject({ changed: true, draft, cluster: "main", questions: [expect.stringContaining("witness")] })
+  expect(Object.keys(first.ledger[0])).toEqual(["verdict", "file", "line", "setting", "reason"])
+  expect(JSON.parse((await run(...links, "--json")).stdout).changed).toBe(false)
+  const before = readFileSync(draft, "utf8")
+  expect(await run(...links, "--cluster", "edge")).toMatchObject({ status: 2, message: expect.stringContaining("--force") })
+  expect(readFileSync(draft, "utf8")).toBe(before)
+  expect((await run(...links, "--cluster", "edge", "--force")).status).toBe(0)
+  expect(loadConfigFile(draft)).toMatchObject({ kind: "ok", value: { name: "edge" } })
+})
+
+it("exits with 1 if a setting is refused", async () => {
+  const { status, stdout } = await importing(instance("vrf red")).run(...links)
+  expect(status).toBe(1)
+  expect(stdout).toMatch(/^refused .*keepalived.conf:8 +vrrp_instance web: vrf -> .*INCOMPLETE/ms)
+})
+
+it("init takes no draft on a machine that lacks the node's address", async () => {
+  const { run, draft } = importing(instance())
+  await run("--link", "a=203.0.113.201", "--link", "b=203.0.113.202")
+  const folder = temporaryDirectory()
+  const files = ["--config", join(folder, "cluster.toml"), "--key", join(folder, "key"), "--state-dir", folder]
+  expect(await outcomeOf("init", "--draft", draft, "--node", "a", ...files)).toMatchObject({
+    status: 2,
+    message: expect.stringContaining("node a has 203.0.113.201, but this machine does not"),
+  })
+})
