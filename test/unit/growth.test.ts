@@ -3,6 +3,8 @@
  * a witness that many clusters share, or one answer of a program an agent.
  */
 import { describe, expect, it } from "vitest"
+import { CommandFailure } from "../../node-agent/cli/command.ts"
+import { importKeepalived } from "../../node-agent/cli/import/keepalived/keepalived.ts"
 import { shown } from "../../node-agent/host/control/fence/agent.ts"
 import { LineReader } from "../../node-agent/host/control/line-reader.ts"
 import { parseTimesyncStatus } from "../../node-agent/host/control/time-sync.ts"
@@ -82,6 +84,48 @@ const rules: Readonly<Record<string, Input>> = {
 describe("a check of alert rules grows no faster than their text, if they have", () => {
   it.each(Object.entries(rules))("%s", (_, input) => {
     expect(growthOf(input, 64_000, (text) => parseRules(text, "public"))).toBeLessThan(growthMax)
+  })
+})
+
+const vrrp = "vrrp_instance a {\n"
+/** The length of a line has a limit, so the text is 16 lines. */
+const longLines =
+  (unit: string, before = "", after = ""): Input =>
+  (length) =>
+    `${vrrp}${`${repeated(unit, before, after)(length / 16)}\n`.repeat(16)}}`
+const keepalived: Readonly<Record<string, Input>> = {
+  "unknown keywords": numbered("k# 1\n", vrrp, "}"),
+  "one keyword many times": repeated("priority 1\n", vrrp, "}"),
+  "blocks in each other": repeated("a {\n"),
+  "many instances": numbered(
+    "vrrp_instance a# {\ninterface eth0\nvirtual_router_id 1\npriority 100\nadvert_int 1\n}\n",
+  ),
+  "many addresses": numbered("fd00::#\n", `${vrrp}virtual_ipaddress {\n`, "}}"),
+  "many peers": numbered("fd00::#\n", `${vrrp}unicast_peer {\n`, "}}"),
+  "many routes": numbered("fd00::# dev a\n", `${vrrp}virtual_routes {\n`, "}}"),
+  "many tracked interfaces": numbered("eth#\n", `${vrrp}track_interface {\n`, "}}"),
+  "many variables": numbered("$A#=1\n", "", `${vrrp}}`),
+  "a variable of many lines": repeated("a \\\n", "$A=", "\n$A"),
+  "lines for other hosts": numbered("@h# a\n", vrrp, "}"),
+  "long words": longLines("a"),
+  "many words": longLines("a "),
+  "many spaces": longLines(" ", "a", "b"),
+  "many quotes": longLines("'\"a\"'"),
+  "many dollar signs": longLines("$"),
+  "variables that do not end": longLines("${a"),
+}
+
+describe("the import of a keepalived.conf grows no faster than its text, if it has", () => {
+  it.each(Object.entries(keepalived))("%s", (_, input) => {
+    const read = (text: string): unknown => {
+      try {
+        return importKeepalived(new Map([["a", "a"]]), new Map(), () => text)
+      } catch (cause) {
+        if (cause instanceof CommandFailure) return cause
+        throw cause
+      }
+    }
+    expect(growthOf(input, 64_000, read)).toBeLessThan(growthMax)
   })
 })
 

@@ -31,14 +31,14 @@ Repeating it changes nothing.`,
   options: {
     yes: { about: "add the services, with the watchdog that they need, and disable their units at boot" },
     force: {
-      about:
-        "with --yes: add them although a node cannot run one, or the old cluster still runs for other services",
+      about: "with --yes: add them although a node cannot run one",
     },
+    partial: { about: "with --yes: the old cluster keeps running, and no longer has these services" },
     ...agentOption,
   },
   exitStatus:
     "0 the services run, or without --yes: every node can run them; 1 refused or failed, with the reason; 2 invalid; 3 agent unreachable.",
-  async run({ words: [file], values: { yes, force, "runtime-dir": runtimeDirectory } }) {
+  async run({ words: [file], values: { yes, force, partial, "runtime-dir": runtimeDirectory } }) {
     const draft = readConfiguration(file)
     const { text: current, active } = await currentFile(runtimeDirectory)
     refuseUnfinished(active)
@@ -75,7 +75,7 @@ Repeating it changes nothing.`,
         print(`stop the old cluster on all nodes, then run: quorumbeat import apply ${shellWord(file)} --yes`)
       return exitStatus.done
     }
-    if (!isApplied && !force) await refuseOldCluster(runtimeDirectory)
+    if (!isApplied && !partial) await refuseOldCluster(runtimeDirectory)
     if (!isApplied)
       await applyText({ text, file, runtimeDirectory, findings: withoutEnabled(findings) }, { yes })
     const enabled = enabledUnits(findings)
@@ -100,7 +100,7 @@ async function refuseOldCluster(runtimeDirectory: string): Promise<void> {
   if (reasons.length > 0)
     throw new CommandFailure(
       exitStatus.failed,
-      `nothing was changed, because ${reasons.join(", and ")}. Stop the old cluster on all nodes. If it no longer has these services, add --force`,
+      `nothing was changed, because ${reasons.join(", and ")}. Stop the old cluster on all nodes. If it no longer has these services, add --partial`,
     )
 }
 

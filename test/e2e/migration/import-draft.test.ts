@@ -88,7 +88,7 @@ it("the cluster runs beside keepalived, and takes the address only when keepaliv
 
   const cutOver = "quorumbeat import apply draft.toml --yes"
   const stop = "pid=$(cat main.pid); kill $pid; while kill -0 $pid 2>/dev/null; do sleep 0.05; done"
-  expect(await machines.on("a2", `${cutOver} --force`)).toMatchObject({
+  expect(await machines.on("a2", `${cutOver} --partial --force`)).toMatchObject({
     status: 1,
     output: expect.stringContaining("10.0.0.57 is an address of eth0"),
   })

@@ -109,7 +109,8 @@ class Expansion implements Expanded {
 
   #define(name: string, value: string, place: Place): void {
     this.#variables.set(name, value)
-    if (/pass|pw|secret|token|key/i.test(name) && value !== "") this.secrets.push(value.replaceAll('"', ""))
+    if (/pass|pw|secret|token|key/i.test(name) && /^"?[^"/]/.test(value))
+      this.secrets.push(value.replaceAll('"', ""))
     this.entries.push({ ...place, verdict: "kept", setting: `$${name}`, reason: "replaced by its value" })
   }
 

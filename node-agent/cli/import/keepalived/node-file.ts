@@ -111,7 +111,8 @@ function roleOf(block: Statement, instances: readonly Statement[], file: NodeFil
 
 function priorityOf(instance: Statement): number {
   const priority = setting(instance, "priority")
-  return priority === undefined ? 100 : numberOf(priority, 0, 255)
+  if (priority !== undefined) return numberOf(priority, 0, 255)
+  return setting(instance, "state")?.values[0] === "MASTER" ? 255 : 100
 }
 
 export const templateAdvice = "sequences and lists are not expanded; write out the lines"

@@ -199,7 +199,7 @@ function checksOf(roles: readonly Role[], checks: Checks): Table {
             ? track.weight === 0
               ? undefined
               : "because another line gives it no weight"
-            : whyWeightless(roles, weight)
+            : whyWeightless(roles, role, track)
       const result = `${weight === 0 ? "require" : "prefer"} ${name}`
       if (JSON.stringify(track.run) !== JSON.stringify(first.track.run))
         role.notes.refuse(
@@ -222,11 +222,18 @@ function checksOf(roles: readonly Role[], checks: Checks): Table {
 }
 
 /** Why a failure did not move the addresses under keepalived, although it will move the service. */
-function whyWeightless([first, second]: readonly Role[], weight: number): string | undefined {
+function whyWeightless(
+  [first, second]: readonly Role[],
+  role: Role,
+  { statement, weight }: Track,
+): string | undefined {
   if (first === undefined) return undefined
   const moves = "which now moves the service"
-  if (first.instances.length > 1 && setting(first.block, "sync_group_tracking_weight") === undefined)
-    return `${moves}; keepalived ignores weights in a sync group`
+  if (
+    statement.parent?.parent !== role.block &&
+    setting(role.block, "sync_group_tracking_weight") === undefined
+  )
+    return `${moves}; keepalived ignores weights in the instances of a sync group`
   if (second === undefined) return undefined
   if (preemptDelay(second) === undefined) return `${moves}; with nopreempt, a weight moved nothing`
   const difference = first.priority - second.priority

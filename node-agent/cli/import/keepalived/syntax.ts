@@ -8,6 +8,8 @@ import type { Line } from "./lines.ts"
 const nestingMax = 16
 
 export interface Statement extends Place {
+  /** Its position among all statements, also those of included files. */
+  readonly index: number
   readonly keyword: string
   /** Without their quotes. */
   readonly values: readonly string[]
@@ -25,13 +27,23 @@ export function parse(lines: readonly Line[]): readonly Statement[] {
   const open: Growing[] = []
   /** The statement that a `{` would belong to. */
   let last: Growing | undefined
+  let index = 0
   for (const line of lines) {
     let current: Growing | undefined
     for (const token of tokensOf(line)) {
       if (typeof token === "string" && current !== undefined) current.values.push(token)
       else if (typeof token === "string") {
         const parent = open.at(-1)
-        current = { file: line.file, line: line.line, keyword: token, values: [], children: [], parent }
+        index += 1
+        current = {
+          file: line.file,
+          line: line.line,
+          index,
+          keyword: token,
+          values: [],
+          children: [],
+          parent,
+        }
         ;(parent?.children ?? top).push(current)
         last = current
       } else {

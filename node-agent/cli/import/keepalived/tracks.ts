@@ -78,7 +78,9 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
   if (probeOf === fileProbe && (weight > 0 || isReversed))
     return notes.refuse(line, "adds the file's number to the priority, but a check only passes or fails")
   const probe = probeOf(definition, file, notes)
-  notes.add(definition, "kept", "a check")
+  if (definition.index < line.index) notes.add(definition, "kept", "a check")
+  else
+    notes.add(definition, "changed", "a check, although keepalived ignores one that is defined after its use")
   notes.add(given, "kept", "0 makes the check required; other weights order the preferred checks")
   return probe && trackOf(line, line.keyword, probe, weight, isReversed)
 }

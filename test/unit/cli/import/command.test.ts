@@ -12,14 +12,18 @@ function importing(text: string) {
   const folder = temporaryDirectory()
   const [input, draft] = [join(folder, "keepalived.conf"), join(folder, "draft.toml")]
   writeFileSync(input, text)
-  const run = (...words: readonly string[]) => outcomeOf("import", "keepalived", `a=${input}`, `b=${input}`, "-o", draft, ...words)
+  const run = (...words: readonly string[]) =>
+    outcomeOf("import", "keepalived", `a=${input}`, `b=${input}`, "-o", draft, ...words)
   return { draft, run }
 }
 
 async function outcomeOf(name: string, ...words: readonly string[]) {
   let stdout = ""
   const spies = [
-    vi.spyOn(process.stdout, "write").mockImplementation((text) => Boolean((stdout += text))),
+    vi.spyOn(process.stdout, "write").mockImplementation((text) => {
+      stdout += text
+      return true
+    }),
     vi.spyOn(process.stderr, "write").mockImplementation(() => true),
   ]
   const tool = await loadCommand(name)
@@ -33,18 +37,29 @@ async function outcomeOf(name: string, ...words: readonly string[]) {
 
 it("asks for the addresses that the files do not give, and writes nothing", async () => {
   const { run, draft } = importing(instance())
-  expect(await run()).toMatchObject({ status: 2, message: expect.stringContaining("add --link a=ADDRESS --link b=ADDRESS") })
+  expect(await run()).toMatchObject({
+    status: 2,
+    message: expect.stringContaining("add --link a=ADDRESS --link b=ADDRESS"),
+  })
   expect(existsSync(draft)).toBe(false)
 })
 
 it("writes a valid draft, and overwrites another file only with --force", async () => {
   const { run, draft } = importing(instance())
   const first = JSON.parse((await run(...links, "--json")).stdout)
-  expect(first).toMatchObject({ changed: true, draft, cluster: "main", questions: [expect.stringContaining("witness")] })
+  expect(first).toMatchObject({
+    changed: true,
+    draft,
+    cluster: "main",
+    questions: [expect.stringContaining("witness")],
+  })
   expect(Object.keys(first.ledger[0])).toEqual(["verdict", "file", "line", "setting", "reason"])
   expect(JSON.parse((await run(...links, "--json")).stdout).changed).toBe(false)
   const before = readFileSync(draft, "utf8")
-  expect(await run(...links, "--cluster", "edge")).toMatchObject({ status: 2, message: expect.stringContaining("--force") })
+  expect(await run(...links, "--cluster", "edge")).toMatchObject({
+    status: 2,
+    message: expect.stringContaining("--force"),
+  })
   expect(readFileSync(draft, "utf8")).toBe(before)
   expect((await run(...links, "--cluster", "edge", "--force")).status).toBe(0)
   expect(loadConfigFile(draft)).toMatchObject({ kind: "ok", value: { name: "edge" } })
@@ -60,7 +75,14 @@ it("init takes no draft on a machine that lacks the node's address", async () =>
   const { run, draft } = importing(instance())
   await run("--link", "a=203.0.113.201", "--link", "b=203.0.113.202")
   const folder = temporaryDirectory()
-  const files = ["--config", join(folder, "cluster.toml"), "--key", join(folder, "key"), "--state-dir", folder]
+  const files = [
+    "--config",
+    join(folder, "cluster.toml"),
+    "--key",
+    join(folder, "key"),
+    "--state-dir",
+    folder,
+  ]
   expect(await outcomeOf("init", "--draft", draft, "--node", "a", ...files)).toMatchObject({
     status: 2,
     message: expect.stringContaining("node a has 203.0.113.201, but this machine does not"),

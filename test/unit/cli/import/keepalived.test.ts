@@ -45,7 +45,10 @@ const tracking = (script: string, keys = "", options = {}): string =>
 
 describe("the samples", () => {
   it("a proxy prefers its check, and its nodes come from the unicast addresses", () => {
-    const first = sample("proxy").replace("priority 100", "priority 110").replace("src_ip 192.0.2.12", "src_ip 192.0.2.11").replace("  192.0.2.11", "  192.0.2.12")
+    const first = sample("proxy")
+      .replace("priority 100", "priority 110")
+      .replace("src_ip 192.0.2.12", "src_ip 192.0.2.11")
+      .replace("  192.0.2.11", "  192.0.2.12")
     const result = imported([sample("proxy"), first], new Map())
     expect(result.draft).toMatchObject({
       nodes: [
@@ -67,7 +70,9 @@ describe("the samples", () => {
         },
       ],
     })
-    expect(result.ledger).toContainEqual(expect.objectContaining({ verdict: "lost", line: 33, reason: expect.stringContaining("label") }))
+    expect(result.ledger).toContainEqual(
+      expect.objectContaining({ verdict: "lost", line: 33, reason: expect.stringContaining("label") }),
+    )
     expect(JSON.stringify(result)).not.toContain("example")
   })
 
@@ -86,7 +91,10 @@ describe("the samples", () => {
         resources: [
           { addresses: ["198.51.100.2/29", "198.51.100.3/32", "2001:db8:1::2/64"], device: "eth0" },
           { address: "192.0.2.1/24", device: "eth1" },
-          { agent: "ocf:heartbeat:Route", parameters: { destination: "0.0.0.0/0", gateway: "198.51.100.1", device: "eth0" } },
+          {
+            agent: "ocf:heartbeat:Route",
+            parameters: { destination: "0.0.0.0/0", gateway: "198.51.100.1", device: "eth0" },
+          },
           { start: ["/usr/local/sbin/sessions", "take"], stop: ["/usr/local/sbin/sessions", "give"] },
         ],
       },
@@ -101,9 +109,17 @@ describe("the samples", () => {
     const { services, checks, todo } = draftOf(sample("dns"), opposite)
     const keys = { failback_after_s: 1, require: ["resolves"], proof: "gate" }
     expect(services).toMatchObject([
-      { name: "dns_one", keys: { ...keys, nodes: ["a1", "a2"] }, resources: [{ address: "192.0.2.53/24", device: "eth0" }] },
+      {
+        name: "dns_one",
+        keys: { ...keys, nodes: ["a1", "a2"] },
+        resources: [{ address: "192.0.2.53/24", device: "eth0" }],
+      },
       { name: "dns_two", keys: { ...keys, nodes: ["a2", "a1"] } },
-      { name: "rented_address", keys: { proof: "watchdog" }, resources: [{ kind: "command", stop: ["/bin/true"] }] },
+      {
+        name: "rented_address",
+        keys: { proof: "watchdog" },
+        resources: [{ kind: "command", stop: ["/bin/true"] }],
+      },
     ])
     expect(checks).toMatchObject([{ name: "resolves", interval_ms: 5000, fall: 1, rise: 1 }])
     expect(todo).toMatch(/virtual_server is not imported.*no script that undoes/s)
@@ -124,7 +140,10 @@ describe("files as people write them", () => {
   it.each(["/etc/keepalived/conf.d/*.conf", "/usr/local/etc/keepalived/conf.d/web.conf"])(
     "include %s in a copy from another machine",
     (pattern) => {
-      const { draft, ledger } = fromFolder({ "main.conf": `include ${pattern}`, "conf.d/web.conf": instance() })
+      const { draft, ledger } = fromFolder({
+        "main.conf": `include ${pattern}`,
+        "conf.d/web.conf": instance(),
+      })
       expect(draft).toEqual(expected)
       expect(ledger.at(-1)?.file).toMatch(/conf\.d\/web\.conf$/)
     },
@@ -160,7 +179,7 @@ describe("files as people write them", () => {
     [{ "main.conf": "$A=$B\n$B=$A\n$A" }, "main.conf:3: variables or conditions more than 16 deep"],
     [{ "main.conf": `${doubling}\n$V0` }, "main.conf:15: more than 4194304 characters"],
     [{ "main.conf": "global_defs {\n}" }, "found no vrrp_instance"],
-  ])("error %#: %j", (files, message) => {
+  ])("error %#", (files, message) => {
     expect(() => fromFolder(files)).toThrow(message)
   })
 })
@@ -172,7 +191,9 @@ describe("meanings", () => {
     ["preempt_delay 2.5", 3],
     ["priority 100", undefined],
   ])("the failback with %j is %s", (lines, seconds) => {
-    expect(draftOf(instance(lines, { priority: 150 }), instance()).service?.keys.failback_after_s).toBe(seconds)
+    expect(draftOf(instance(lines, { priority: 150 }), instance()).service?.keys.failback_after_s).toBe(
+      seconds,
+    )
   })
 
   it.each([
@@ -186,14 +207,30 @@ describe("meanings", () => {
   })
 
   it("says that a weight was too small to move anything", () => {
-    const { ledger, service } = draftOf(tracking("/bin/x", "weight 2", { priority: 150 }), tracking("/bin/x", "weight 2"))
+    const { ledger, service } = draftOf(
+      tracking("/bin/x", "weight 2", { priority: 150 }),
+      tracking("/bin/x", "weight 2"),
+    )
     expect(service?.keys.prefer).toEqual(["well"])
     expect(ledger).toMatch(/changed .*well -> prefer well, .*too small for priorities that differ by 50/)
   })
 
+  it("a master without a priority has the highest", () => {
+    const master = instance("state MASTER").replace("priority 100", "")
+    expect(draftOf(instance("", { priority: 200 }), master).service?.keys.nodes).toEqual(["a2", "a1"])
+  })
+
+  it("says that keepalived ignored a script that is defined after its use", () => {
+    const { ledger } = draftOf(`${instance("track_script { late }")}vrrp_script late { script /bin/x }`)
+    expect(ledger).toMatch(/^changed vrrp_script late -> .*defined after its use/m)
+  })
+
   it("the largest weight comes first", () => {
     const { service } = draftOf(instance("track_interface {\neth1 weight 5\neth2 weight -50\neth3\neth0\n}"))
-    expect(service?.keys).toMatchObject({ prefer: ["eth2-carrier", "eth1-carrier"], require: ["eth3-carrier"] })
+    expect(service?.keys).toMatchObject({
+      prefer: ["eth2-carrier", "eth1-carrier"],
+      require: ["eth3-carrier"],
+    })
   })
 
   const passes = (text: string): boolean => {
@@ -202,7 +239,10 @@ describe("meanings", () => {
   }
 
   it("reverse negates the check", () => {
-    expect(["/bin/true", "/bin/false"].map((each) => passes(tracking(each, "weight 0 reverse")))).toEqual([false, true])
+    expect(["/bin/true", "/bin/false"].map((each) => passes(tracking(each, "weight 0 reverse")))).toEqual([
+      false,
+      true,
+    ])
   })
 
   it.each([
@@ -213,26 +253,42 @@ describe("meanings", () => {
   ])("a tracked file with %j passes: %s", (content, expected) => {
     const file = join(temporaryDirectory(), "it's; here")
     writeFileSync(file, content)
-    expect(passes(`track_file f {\nfile "${file}"\nweight 0\n}\n${instance("track_file {\nf\n}")}`)).toBe(expected)
+    expect(passes(`track_file f {\nfile "${file}"\nweight 0\n}\n${instance("track_file {\nf\n}")}`)).toBe(
+      expected,
+    )
   })
 
   it("a notify script gets keepalived's arguments, and keeps its user", () => {
     const { service } = draftOf(instance('notify "/bin/tell all" nobody'))
     const words = ["/sbin/runuser", "-u", "nobody", "--", "/bin/tell", "all", "INSTANCE", "web"]
-    expect(service?.resources[1]).toMatchObject({ start: [...words, "MASTER", "100"], stop: [...words, "BACKUP", "100"] })
+    expect(service?.resources[1]).toMatchObject({
+      start: [...words, "MASTER", "100"],
+      stop: [...words, "BACKUP", "100"],
+    })
     expect(service?.keys.proof).toBe("watchdog")
   })
 
   it("nodes may name an instance and its interface differently, and have scripts of their own", () => {
-    const { services } = draftOf(instance(), instance("notify_master /bin/x", { name: "other" }).replace("eth0", "ens3"))
+    const { services } = draftOf(
+      instance(),
+      instance("notify_master /bin/x", { name: "other" }).replace("eth0", "ens3"),
+    )
     expect(services).toMatchObject([
-      { resources: [{ address: "10.0.0.57/24", device: undefined }, { kind: "command", nodes: ["a2"] }] },
+      {
+        resources: [
+          { address: "10.0.0.57/24", device: undefined },
+          { kind: "command", nodes: ["a2"] },
+        ],
+      },
     ])
   })
 
   it("a node without unicast_src_ip has the address that its peers send to", () => {
     const files = ["10.0.0.2", "10.0.0.1"].map((peer) => instance(`unicast_peer {\n${peer}\n}`))
-    expect(imported(files, new Map()).draft.nodes.map((node) => node.links)).toEqual([["10.0.0.1"], ["10.0.0.2"]])
+    expect(imported(files, new Map()).draft.nodes.map((node) => node.links)).toEqual([
+      ["10.0.0.1"],
+      ["10.0.0.2"],
+    ])
   })
 
   it("an instance without address and script is a service without resources", () => {
@@ -255,7 +311,9 @@ describe("meanings", () => {
   })
 
   it("refuses a check that differs between the nodes, and the 33rd service", () => {
-    expect(draftOf(tracking("/bin/x 1"), tracking("/bin/x 2")).ledger).toMatch(/^refused .*runs another command on a1/m)
+    expect(draftOf(tracking("/bin/x 1"), tracking("/bin/x 2")).ledger).toMatch(
+      /^refused .*runs another command on a1/m,
+    )
     const many = draftOf(Array.from({ length: 33 }, (_, id) => instance("", { name: `v${id}`, id })).join(""))
     expect(many.services).toHaveLength(32)
     expect(many.ledger).toContain("refused vrrp_instance v32")
@@ -288,7 +346,9 @@ describe("properties", () => {
   const settings = lines.map((line) => line.trim()).filter((line) => /^[a-z][^{}]*$/.test(line))
 
   it("no keyword of the input is missing from the ledger", () => {
-    const additions = fc.array(fc.tuple(fc.nat(), fc.oneof(word, fc.constantFrom(...settings))), { maxLength: 6 })
+    const additions = fc.array(fc.tuple(fc.nat(), fc.oneof(word, fc.constantFrom(...settings))), {
+      maxLength: 6,
+    })
     fc.assert(
       fc.property(fc.constantFrom("proxy", "router", "dns" as const), additions, (name, more) => {
         const input = sample(name).split("\n")
@@ -298,8 +358,13 @@ describe("properties", () => {
         for (const [index, line] of input.entries()) {
           const [keyword] = /^[^\s#!{}=]+/.exec(line.trim()) ?? []
           if (keyword === undefined) continue
-          const listed = result.ledger.filter((entry) => entry.line === index + 1).map(({ setting }) => setting)
-          expect(listed.some((each) => each.includes(keyword) || each.endsWith("authentication: (hidden)")), line).toBe(true)
+          const listed = result.ledger
+            .filter((entry) => entry.line === index + 1)
+            .map(({ setting }) => setting)
+          expect(
+            listed.some((each) => each.includes(keyword) || each.endsWith("authentication: (hidden)")),
+            line,
+          ).toBe(true)
         }
       }),
       { numRuns: 300 },
@@ -313,8 +378,14 @@ describe("properties", () => {
       fc.property(fc.constantFrom("proxy", "router", "dns" as const), edits, (name, all) => {
         const [before = "", after] = sample(name).split("auth_pass example")
         const damaged = (text: string): string =>
-          all.reduce((rest, [at, length, put]) => rest.slice(0, at % rest.length) + put + rest.slice((at % rest.length) + length), text)
-        const result = attempt(after === undefined ? damaged(before) : `${damaged(before)}\nauth_pass hunter2\n${damaged(after)}`)
+          all.reduce(
+            (rest, [at, length, put]) =>
+              rest.slice(0, at % rest.length) + put + rest.slice((at % rest.length) + length),
+            text,
+          )
+        const result = attempt(
+          after === undefined ? damaged(before) : `${damaged(before)}\nauth_pass hunter2\n${damaged(after)}`,
+        )
         if (result === undefined) return
         expect(JSON.stringify(result)).not.toContain("hunter2")
         expect(readEditedText(draftText(result.draft))).toMatchObject({ kind: "ok" })
@@ -325,12 +396,23 @@ describe("properties", () => {
 
   it("any text stays text in the draft, also in its comments", () => {
     fc.assert(
-      fc.property(fc.string({ unit: "binary" }), fc.constantFrom("", "\n[x]", "\r", '"', "\x7f"), (start, end) => {
-        const text = start + end
-        const services = [{ name: "s", keys: {}, notes: [text], resources: [{ start: [text] }] }]
-        const plain = plainOfText(draftText({ cluster: "c", nodes: [], checks: [], fences: [], services, questions: [text] }))
-        expect(plain).toEqual({ cluster: "c", version: 1, site: [{ name: "main" }], service: [{ name: "s", resource: [{ start: [text] }] }] })
-      }),
+      fc.property(
+        fc.string({ unit: "binary" }),
+        fc.constantFrom("", "\n[x]", "\r", '"', "\x7f"),
+        (start, end) => {
+          const text = start + end
+          const services = [{ name: "s", keys: {}, notes: [text], resources: [{ start: [text] }] }]
+          const plain = plainOfText(
+            draftText({ cluster: "c", nodes: [], checks: [], fences: [], services, questions: [text] }),
+          )
+          expect(plain).toEqual({
+            cluster: "c",
+            version: 1,
+            site: [{ name: "main" }],
+            service: [{ name: "s", resource: [{ start: [text] }] }],
+          })
+        },
+      ),
     )
   })
 
