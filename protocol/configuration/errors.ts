@@ -71,3 +71,8 @@ function editDistance(a: string, b: string): number {
   }
   return row[b.length] ?? 0
 }
+
+/** Thousandths of a millisecond are enough to see why an inequality fails. */
+export function figure(value: number): string {
+  return String(Math.round(value * 1000) / 1000)
+}

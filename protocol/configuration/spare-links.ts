@@ -7,8 +7,8 @@
  */
 import { type Millis, millis } from "../units.ts"
 import { formatUdpAddress } from "./address.ts"
-import { figure } from "./checks/timings.ts"
 import type { LinkThresholds, NodeConfig, SpareLink, Timings, UdpAddress } from "./cluster.ts"
+import { figure } from "./errors.ts"
 
 /** Slots on a shared disk. A node writes to the slot given by its id modulo this number. */
 export const diskSlots = 64

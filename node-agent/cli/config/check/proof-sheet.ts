@@ -4,8 +4,9 @@
  * the witness costs.
  */
 
-import { figure, timingProofs } from "../../../../protocol/configuration/checks/timings.ts"
+import { timingProofs } from "../../../../protocol/configuration/checks/timings.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { figure } from "../../../../protocol/configuration/errors.ts"
 import {
   expectedVotes,
   siteLayout,
