@@ -64,6 +64,7 @@ const table: readonly Row[] = [
   serviceDue.phases,
   serviceDue.clones,
   serviceDue.pointers,
+  serviceDue.checks,
   { run: coordinate, next: nextCoordination },
   { run: postAsMember, next: nextMemberPost },
   recoveryDue.recordComplete,

@@ -153,6 +153,7 @@ export class Simulator {
   protected controlConnects(host: Host): void {
     this.event(host.id, { kind: "control-connected", found: this.services.found(host) })
     this.replicas.connected(host)
+    this.services.checks.start(host)
   }
 
   /** Both directions between two nodes, two sites, or a site and `@witness`. */

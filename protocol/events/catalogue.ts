@@ -151,6 +151,14 @@ export const catalogue = catalogueOf({
     manual: "clients.md#pointers",
   }),
   "pointer-able": noted("service", "has pointers that the node can set again"),
+  "check-failing": opens("warning", "check", "is failing", {
+    advice:
+      "Repair what the check looks at. `quorumbeat status` shows its output, and where its services run.",
+    manual: "services.md#health-checks",
+    forMs: millis(10_000),
+    explainedBy: ["node-down"],
+  }),
+  "check-passing": ends(["check-failing"], "check", "no longer fails", { history: "omit-after-start" }),
 
   // Replication.
   "service-alone": opens("warning", "service", "has no in-sync replica and cannot fail over", {

@@ -18,6 +18,7 @@ export type Noun =
   | "service"
   | "ticket"
   | "lease"
+  | "check"
   | "link"
   | "receiver"
   | "witness"

@@ -49,6 +49,7 @@ const withNamespaces = [
   ...withNewSites,
   ...withHealthPorts,
   "gated-port",
+  "haproxy-checks",
   ...databaseUpgrades,
   ...["old-addresses", "gate-podman", "many-addresses"],
   ...["address-changes", "dashboard", "docs", "failover", "gate", "gate-forwarding", "haproxy", "hosts"],
@@ -218,7 +219,7 @@ export const needs: readonly Need[] = [
   program("bird", "bird2", ["ways"]),
   program("strace", "strace", ["disk-faults"]),
   program("hcloud", "hcloud-cli", ["pointers"]),
-  program("haproxy", "haproxy", ["load-balancer", "patroni-haproxy", "haproxy", "ways"]),
+  program("haproxy", "haproxy", ["load-balancer", "patroni-haproxy", "haproxy", "haproxy-checks", "ways"]),
   program("socat", "socat", [
     ...withLiveDemo,
     "witness-path",

@@ -51,6 +51,8 @@ export function placed(
     const seenFrom = reporter !== undefined && reporter !== event.subject
     return seenFrom ? { ...event, site: reporter, peer: event.subject } : { ...event, site: event.subject }
   }
+  // The subject is `NODE/CHECK`.
+  if (noun === "check") return { ...event, site: reporter, node: event.subject.split("/")[0] }
   if (noun !== "node" && noun !== "link") return { ...event, site: reporter }
   const [first, second] = namedNodes(event.subject, configuration)
   const { name, site } = first ?? { name: undefined, site: reporter }

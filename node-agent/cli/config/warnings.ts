@@ -15,6 +15,7 @@ import type {
 import { gatedOf, withPointers } from "../../../protocol/configuration/kind.ts"
 import { appliesTo, serviceOn } from "../../../protocol/configuration/scope.ts"
 import type { Storage } from "../../../protocol/configuration/storage.ts"
+import { checksOf } from "../../core/step/check.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { siteLossWarnings } from "./site-loss.ts"
 
@@ -34,6 +35,9 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
     ),
     ...[...services, ...clones].flatMap((service) => unusedResources(service, config)),
     ...clones.flatMap((clone) => clonedDisks(clone).map((text) => `service ${clone.name}: ${text}`)),
+    ...(config.checks ?? [])
+      .filter(({ name }) => !services.some((service) => checksOf(service).includes(name)))
+      .map(({ name }) => `check ${name}: no service names it in prefer or require, so it never runs`),
     ...fences.flatMap((device) =>
       [...falseConfirmations(device), ...sharedPlugs(device, config), ...copiedDevices(device, config)].map(
         (text) => `fence device ${device.name}: ${text}`,

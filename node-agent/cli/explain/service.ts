@@ -1,4 +1,5 @@
 /** `quorumbeat explain SERVICE`: why a service runs where it runs, or why it does not. */
+
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { elapsed, type Instant, instant, wallTime } from "../../../protocol/units.ts"
@@ -8,6 +9,7 @@ import { type FlightRecord, parseFlightRecord } from "../../host/flight/record.t
 import { lastTakeover, type Takeover } from "../../host/flight/takeover.ts"
 import { keepRecordAt } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
+import { checkLines } from "../status/checks.ts"
 import { doubtBetweenSites } from "../status/links.ts"
 import { idleAtHolder, standbyLines } from "../status/whereabouts.ts"
 import { duration } from "../status/words.ts"
@@ -63,6 +65,7 @@ export function currentLines(status: NodeStatus, service: Service): readonly str
   return [
     `${where}${reason === undefined ? "" : `, because: ${reason}`}.`,
     ...preferenceLines(preferred, owner),
+    ...checkLines(status, name).map((line) => `Its ${line}.`),
     ...unable.map(({ node, detail }) => `${node} cannot run it: ${detail}.`),
     ...(next?.next_node === undefined ? [] : [`If ${owner} is lost, ${next.next_node} ${then}.`]),
   ]

@@ -109,6 +109,15 @@ export const placements: Readonly<Record<PlacementWord, Explanation>> = {
     means: "The service is moving to a node that runs the services in its `only_with`.",
     advice: "`quorumbeat status` shows which one is not running, and why.",
   },
+  "owner-fails-check": {
+    means:
+      "The service is leaving a node that fails a check in its `require`, or in its `prefer` that another node passes.",
+    advice: "`quorumbeat status` shows the check and its output.",
+  },
+  "awaiting-checks": {
+    means: "The service starts in a moment. The health checks of another node may be about to pass.",
+    advice: nothing,
+  },
   "owner-is-turned-off": {
     means: "The service is moving because its node failed to stop another service and is being powered off.",
     advice: "Find out why that other service did not stop.",

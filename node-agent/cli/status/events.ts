@@ -40,6 +40,7 @@ const shownAsState: readonly string[] = [
     "service-down",
     "service-unable",
     "service-blocked",
+    "check-failing",
   ] as const),
   ...(["service-alone", "service-waits", "service-exposed", "service-stalled", "replica-fault"] as const),
   ...(["pointer-wrong", "pointer-unable", "fence-needed", "gate-missing", "configuration-mismatch"] as const),

@@ -6,6 +6,7 @@ import { primaryDown } from "../../core/step/replica.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "../explain/advice.ts"
 import { defaultPaths } from "../paths.ts"
+import { checkProblems } from "./checks.ts"
 import { linkFaults } from "./links.ts"
 import { pointerProblems } from "./pointers.ts"
 import { stalledWrites } from "./site-loss.ts"
@@ -44,6 +45,7 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
         `Stop the program that \`ss -ltnp sport = ${port}\` shows, or change health_port.`,
       ),
     ),
+    ...checkProblems(status),
     ...services.flatMap(unableNodes),
     ...services.flatMap(instanceFaults),
     ...services.flatMap(waitingWrites),

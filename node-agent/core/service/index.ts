@@ -7,6 +7,7 @@ import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
 import { checkObstacles, nextObstacleCheck, onObstacleChecked, onPrechecked } from "./ability.ts"
 import { renewServices } from "./activations.ts"
+import { onCheckRan, sendChecks } from "./checks/reports.ts"
 import { driveClones, onCloneReport } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
 import { onDeviceChecked, onFenceConfirmed, onFenceFailed } from "./coordinator/fencing.ts"
@@ -90,6 +91,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onPrechecked(step, event.service, event.expected)
     case "pointers-checked":
       return onPointersChecked(step, event)
+    case "check-ran":
+      return onCheckRan(step, event)
     case "clone-told":
       return onCloneReport(step, event)
     case "replica-told":
@@ -146,6 +149,7 @@ export const serviceDue = {
   /** Orders reports of what changed on this node, so that all members know it. */
   phases: { run: sendPhases, next: noWakeUp },
   pointers: { run: sendPointerFaults, next: noWakeUp },
+  checks: { run: sendChecks, next: noWakeUp },
   leaving: { run: leaveOn, next: nextLeaveWork },
   watchdog: { run: driveWatchdog, next: nextWatchdogWork },
 } satisfies Record<string, Due<ServiceStep>>

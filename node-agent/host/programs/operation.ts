@@ -29,8 +29,8 @@ export interface OperationRecord {
   readonly id: string
   readonly service: string
   readonly resource: string
-  /** `change`, and `point` for a pointer: the outcome does not affect whether the service is running. */
-  readonly action: "start" | "stop" | "change" | "point"
+  /** `change`, `point` for a pointer, `check` for a health check: these neither start nor stop a service. */
+  readonly action: "start" | "stop" | "change" | "point" | "check"
   /** Process ids and start times are only meaningful within the same boot. */
   readonly boot: string
 }
@@ -42,6 +42,8 @@ export interface OperationOptions extends Limits {
   readonly environment: Readonly<Record<string, string>>
   /** For standard input. */
   readonly input?: string
+  /** For programs of another user: inherits only PATH from this process, and runs in `/`. */
+  readonly isBare?: boolean
   /** The program must not begin after this instant. `undefined` if there is no limit. */
   readonly deadline: AdjustedInstant | undefined
   /** A pipe would break programs that outlive this process. */
@@ -54,12 +56,15 @@ export const recordPath = (directory: string, id: string): string => join(direct
 export const pidPath = (directory: string, id: string): string => join(directory, `${id}.pid`)
 export const bootId = (): string => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim()
 
+/** A full disk must neither keep a service running nor make a health check fail. */
+const runsUnrecorded: readonly OperationRecord["action"][] = ["stop", "check"]
+
 const revokedStatus = 213
 const lateStatus = 214
 const unwrittenStatus = 215
 /**
- * $1 is the PID file, $2 the deadline in milliseconds of uptime, or 0, and $3 the action. Only a stop runs
- * if the file cannot be written, because the next control process could not find the program.
+ * $1 is the PID file, $2 the deadline in milliseconds of uptime, or 0, and $3 the action. Only a stop or a
+ * check runs if the file cannot be written, because the next control process could not find the program.
  */
 const wrapper = `
 set -C
@@ -67,7 +72,7 @@ read -r stat < /proc/self/stat
 if true > "$1"; then printf '%s\\n' "$stat" >| "$1"
 elif [ -e "$1" ]; then exit ${revokedStatus}
 else false
-fi || [ "$3" = stop ] || exit ${unwrittenStatus}
+fi || [ "$3" = stop ] || [ "$3" = check ] || exit ${unwrittenStatus}
 read -r up idle < /proc/uptime
 [ "$2" -eq 0 ] || [ "\${up%.*}\${up#*.}0" -lt "$2" ] || exit ${lateStatus}
 shift 3
@@ -80,19 +85,22 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
   if (options.signal?.aborted === true) return { kind: "cancelled" }
   if (name === undefined) return notBegun("no program configured")
   const failure = writeRecord(directory, record)
-  if (failure !== undefined && record.action !== "stop") return notBegun(failure)
-  // A stop runs even if the record cannot be written, because a full disk must not keep a service running.
+  if (failure !== undefined && !runsUnrecorded.includes(record.action)) return notBegun(failure)
+  const inherited = options.isBare === true ? { PATH: process.env.PATH } : process.env
   const command = failure === undefined ? wrapped(options) : program
   const child = spawn(command[0] ?? name, command.slice(1), {
     detached: true,
     stdio: [options.input === undefined ? "ignore" : "pipe", options.output, options.output],
-    env: { ...process.env, ...environment, QUORUMBEAT_OPERATION: record.id },
+    env: { ...inherited, ...environment, QUORUMBEAT_OPERATION: record.id },
+    cwd: options.isBare === true ? "/" : undefined,
   })
   feed(child, options.input)
   const outcome = await outcomeOf(child, options).then(unwrapped, (cause) => notBegun(reasonOf(cause)))
+  // A health check has nothing to clean up, and its next run is waiting.
+  const grace = record.action === "check" ? 0 : undefined
   // An operation whose processes survive keeps its record, and "stopped" is only reported once they have
   // exited (SPEC H6).
-  if (child.pid !== undefined && endsGroup(record, outcome) && !(await endGroup(child.pid)))
+  if (child.pid !== undefined && endsGroup(record, outcome) && !(await endGroup(child.pid, grace)))
     return { kind: "not-ended" }
   forgetOperation(directory, record.id)
   return outcome

@@ -68,6 +68,7 @@ export class Faults {
     const { failing, hanging, stopFailing, stopHanging } = world.services
     for (const set of [failing, hanging, stopFailing, stopHanging]) set.clear()
     world.services.clearObstacles()
+    world.services.checks.troubles.clear()
     const { cuts, unstartable, unpromotable } = world.replicas
     for (const set of [cuts, unstartable, unpromotable]) set.clear()
     this.#edits?.finish(world)

@@ -9,6 +9,7 @@ import { millis, type NodeId, type ServiceName, stretched } from "../../../proto
 import { World } from "../world/world.ts"
 import { Changes } from "./changes.ts"
 import { overviewOf } from "./chaos.ts"
+import { misplacedByChecks, upsetChecks, withChecks } from "./checks.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
@@ -31,6 +32,8 @@ export interface RunOptions {
   readonly table?: FaultTable
   /** Whether the first service has replicas; false by default. */
   readonly ledger?: Ledger
+  /** Whether services have health checks, whose results change at random; false by default. */
+  readonly hasChecks?: boolean
   /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
 }
@@ -60,11 +63,16 @@ export interface RunResult {
 /** Every third fresh seed has a database. */
 export const ledgerOf = (seed: number): Ledger => (seed % 3 === 0 ? "replicas" : "plain")
 
+/** Two of five fresh seeds have health checks. */
+export const hasChecksIn = (seed: number): boolean => seed % 5 < 2
+
 export function runSeed(options: RunOptions): RunResult {
-  const { seed, duration, ledger = "plain" } = options
+  const { seed, duration, ledger = "plain", hasChecks = false } = options
   const random = createRandom(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b)
   const further = seed % 8 === 7 ? "in-order" : seed % 4 === 3 ? "independent" : "none"
-  const { config, tables } = drawTopology(random, further, ledger)
+  const ofChecks = createRandom(Math.imul(seed, 0x2545f491) ^ 0x3c6ef372)
+  const drawn = drawTopology(random, further, ledger)
+  const { config, tables } = hasChecks ? withChecks(ofChecks, drawn.tables) : drawn
   const known = new Map<string, Tables>()
   const world = drawWorld(config, random, options, known)
   const changes = new Changes(createRandom(Math.imul(seed, 0x85ebca6b) ^ 0x27d4eb2f), tables, known)
@@ -79,6 +87,7 @@ export function runSeed(options: RunOptions): RunResult {
     while (world.now < duration && world.violations.length === 0) {
       world.run(Math.min(duration, 20 + 2 * pace * draw(random)))
       faults.next()
+      if (hasChecks && draw(ofChecks) < 0.4) upsetChecks(world, ofChecks)
     }
   })
   const bound = Math.max(...[...changes.offered, ...edits.written].map(recoveryBound))
@@ -90,6 +99,14 @@ export function runSeed(options: RunOptions): RunResult {
   const lacksWitness = files.some(({ witness }) => witness === undefined)
   if (recovered.stuck !== undefined && lacksWitness && changes.reunite(world))
     recovered = recover(world, faults, bound, files)
+  if (hasChecks && recovered.stuck === undefined && options.until !== "violation" && broken.length === 0) {
+    const misplaced = misplacedByChecks(world, ofChecks)
+    const stuck =
+      misplaced === undefined
+        ? recover(world, faults, bound, files).stuck
+        : `${misplaced}: ${overviewOf(world)}`
+    recovered = { ...recovered, stuck }
+  }
   return {
     seed,
     topology: describeTopology(config),

@@ -1,6 +1,6 @@
 /** What the real-time process computes from the configuration, for the largest valid ones. */
 
-import { failbacks, placementOf } from "../../../node-agent/core/service/coordinator/placement.ts"
+import { pendingMoves, placementOf } from "../../../node-agent/core/service/coordinator/placement.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { documentOf, readDocument } from "../../../node-agent/host/files/configuration-document.ts"
 import { kinds } from "../../../node-agent/resources/kinds.ts"
@@ -21,7 +21,7 @@ export function realTimeWork(relation: Relation, nodes?: number): Readonly<Recor
   const [idle, busy] = [coordinator(config), running(coordinator(config), relation)]
   const place = (node: TestNode) => [
     config.services.map((service) => placementOf(node, service, at(1100))),
-    failbacks(node, at(1100)),
+    pendingMoves(node, at(1100)),
   ]
   return {
     "read the file": () => readDocument(document),

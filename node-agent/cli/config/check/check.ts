@@ -9,6 +9,8 @@ import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { hasScopes, viewOf } from "../../../../protocol/configuration/scope.ts"
 import { type FaultBound, faultBounds } from "../../../../protocol/proof-sheet/failover.ts"
 import { type Survival, survivalOf } from "../../../../protocol/proof-sheet/survival.ts"
+import { checksOn } from "../../../core/step/check.ts"
+import { checkProblems } from "../../../host/control/checks/command.ts"
 import { readSecrets } from "../../../host/control/fence/agent.ts"
 import { fenceProblemsHere } from "../../../host/control/fence/installed.ts"
 import { checkService, type MachineFinding } from "../../../host/control/preflight/check.ts"
@@ -94,6 +96,10 @@ async function findingsHere(whole: ClusterConfig, node: string | undefined): Pro
     readSecrets(device, (text) => findings.push({ level: "warning", subject, text }))
     for (const text of await fenceProblemsHere(device)) findings.push({ level: "problem", subject, text })
   }
+  const checks = node === undefined ? (whole.checks ?? []) : checksOn(whole, findSelf(whole, node).id)
+  for (const check of checks)
+    for (const text of await checkProblems(check))
+      findings.push({ level: "problem", subject: `check ${check.name}`, text })
   for (const service of [...services, ...clones])
     for (const { level, subject, text } of (await checkService(config, service)).filter(
       ({ dataId }) => dataId === undefined,

@@ -1,9 +1,11 @@
 /** Asks every node that a change affects whether it could do its part (SPEC LC25). Changes nothing. */
+
 import { isSameData } from "../../../../protocol/canonical.ts"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { ok, type Result } from "../../../../protocol/result.ts"
 import type { NodeId } from "../../../../protocol/units.ts"
+import { checksOn } from "../../../core/step/check.ts"
 import type { NodeReport } from "../../../host/control/history/answers.ts"
 import { type Checklist, checkMachine, type MachineFinding } from "../../../host/control/preflight/check.ts"
 import { questionsFor } from "../../../host/control/preflight/questions.ts"
@@ -40,7 +42,8 @@ export async function preflight(
     .filter(({ id }) => active.nodes.some((node) => node.id === id))
     .map((node) => ({ node, checklist: checklistOf(proposal, node) }))
     .filter(
-      ({ checklist: { services, fences, watchdog } }) => watchdog || services.length + fences.length > 0,
+      ({ checklist: { services, fences, checks = [], watchdog } }) =>
+        watchdog || services.length + fences.length + checks.length > 0,
     )
     .map(async ({ node, checklist }): Promise<NodeFindings> => {
       if (node.id === own.id)
@@ -113,10 +116,19 @@ function checklistOf({ active, next, also = [], copies }: Proposal, { id, watchd
   const fences = (next.fences ?? []).filter(
     (device) => !active.fences?.some((old) => isSameData(old, device)),
   )
+  const usesOf = (config: ClusterConfig) =>
+    checksOn(config, id).map((check) => ({
+      check,
+      requiredBy: config.services
+        .filter((each) => each.require?.includes(check.name))
+        .map(({ name }) => name),
+    }))
+  const checks = usesOf(next).filter((use) => !usesOf(active).some((old) => isSameData(old, use)))
   const device = active.nodes.find((node) => node.id === id)?.watchdog?.device
   return {
     services: changed.map(([name]) => name),
     fences: fences.map(({ name }) => name),
+    ...(checks.length > 0 && { checks: checks.map(({ check }) => check.name) }),
     watchdog: watchdog !== undefined && watchdog.device !== device,
     ...(copies && { copies }),
   }

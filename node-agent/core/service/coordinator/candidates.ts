@@ -11,6 +11,7 @@ import type { ReportedPhase, View } from "../../quorum/state.ts"
 import { failuresOn } from "../../replicated/apply.ts"
 import { expectedObstacleIn, obstacleIn } from "../../replicated/cause.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
+import { bestOf, flawOn, unpassedOn } from "../checks/results.ts"
 import { missingOn } from "../clones.ts"
 import { furthestOf, replicaObstacle } from "../replicas/candidates.ts"
 import type { Lasting } from "../since.ts"
@@ -30,16 +31,18 @@ export interface Candidacy {
 }
 
 /**
- * The operator's choice comes first, then the node on which the service is restarted.
+ * Among the nodes that do best in the preferred checks, the operator's choice comes first, then the node
+ * on which the service is restarted.
  *
  * Next is the node with the fewest failures; ties go to the first in the configuration. Nodes that have
  * reached the migration threshold, or that expect an obstacle, are tried only if no other node is eligible.
  */
 export function targetOf(node: ServiceState, candidacy: Candidacy): NodeId | undefined {
-  const { service, record } = candidacy
+  const { service, record, view } = candidacy
   const possible = service.nodes.filter((member) => obstacleOf(node, candidacy, member) === undefined)
   const preferable = possible.filter((member) => !isPassedOver(candidacy, member))
-  const able = furthestOf(node, candidacy, preferable.length > 0 ? preferable : possible)
+  const furthest = furthestOf(node, candidacy, preferable.length > 0 ? preferable : possible)
+  const able = bestOf(service, view, furthest)
   if (record.preferred !== undefined && able.includes(record.preferred)) return record.preferred
   const again = restartedOn(service, record)
   if (again !== undefined && able.includes(again)) return again
@@ -56,6 +59,11 @@ function restartedOn(service: ServiceConfig, record: ServiceRecord): NodeId | un
 
 export function isAble(node: ServiceState, candidacy: Candidacy, member: NodeId): boolean {
   return obstacleOf(node, candidacy, member) === undefined && !isPassedOver(candidacy, member)
+}
+
+/** A service that may stay where it is moves only to a node that passes all its checks (SPEC CK8). */
+export function isFit(node: ServiceState, candidacy: Candidacy, member: NodeId): boolean {
+  return isAble(node, candidacy, member) && flawOn(candidacy.service, candidacy.view, member) === undefined
 }
 
 function isPassedOver({ service, record, view }: Candidacy, member: NodeId): boolean {
@@ -102,7 +110,8 @@ export function obstacleBesideData(
   const missing = missingOn(service, view, member)
   if (missing !== undefined) return { code: "colocation", service: missing }
   const obstacle = obstacleIn(reported)
-  return obstacle && { code: "unable", detail: obstacle.detail }
+  if (obstacle !== undefined) return { code: "unable", detail: obstacle.detail }
+  return service.require && unpassedOn(view, member, service.require)
 }
 
 /**
@@ -170,7 +179,7 @@ export function failbackOf(
   const { failbackAfter: wait, nodes, name } = service
   if (wait === undefined || record.preferred === owner || record.mode !== "automatic") return undefined
   const earlier = nodes.slice(0, Math.max(0, nodes.indexOf(owner)))
-  const to = earlier.find((each) => isAble(node, candidacy, each) && failuresOn(record, each) === 0)
+  const to = earlier.find((each) => isFit(node, candidacy, each) && failuresOn(record, each) === 0)
   return to === undefined ? undefined : { to, wait, what: `failback:${name}:${to}` }
 }
 

@@ -6,6 +6,7 @@
  * prerequisites are running start together, in the order of the configuration, and are assumed to take
  * equally long.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import {
   type Instant,
@@ -19,6 +20,7 @@ import { versionWith } from "../../link/session.ts"
 import type { View } from "../../quorum/state.ts"
 import { failuresOn } from "../../replicated/apply.ts"
 import { nameOf, withEntry } from "../../step/step.ts"
+import { flawText } from "../checks/status.ts"
 import { currentAssignment } from "../replicas/sets.ts"
 import type { ServiceState } from "../state.ts"
 import { withExpectedObstacles } from "./candidates.ts"
@@ -78,6 +80,8 @@ function doubtAboutPrerequisites(forecast: Forecast, service: ServiceConfig): st
 function doubtAbout(node: Hypothesis, { name }: ServiceConfig, id: NodeId): string | undefined {
   const { expected } = node.view.phases.get(id)?.get(name) ?? {}
   if (expected !== undefined) return `${nameOf(node, id)} may be unable to run ${name}: ${expected.detail}`
+  const flaw = flawText(node, name, id)
+  if (flaw !== undefined) return flaw
   const record = node.ordered.services.find(({ service }) => service === name)
   if (record !== undefined && failuresOn(record, id) > 0)
     return `${name} has failed on ${nameOf(node, id)} and may fail again (once repaired, run there: quorumbeat service cleanup ${name})`

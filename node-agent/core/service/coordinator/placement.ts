@@ -30,6 +30,8 @@ import { isTermsOpen, oldTermsOf } from "../../ticket/open-terms.ts"
 import type { TicketState } from "../../ticket/state.ts"
 import { holdsTicket, isForeignTicket, needsTicket } from "../../ticket/votes.ts"
 import { unheardSites } from "../../ticket/words.ts"
+import { hasChecks } from "../checks/results.ts"
+import { awaitsChecks, mustLeaveForChecks, settlingChecks } from "../checks/settling.ts"
 import { awaitedCompanion, missingOn } from "../clones.ts"
 import { outrankingSite } from "../dual-active.ts"
 import { dataElsewhere } from "../replicas/accept-loss.ts"
@@ -39,7 +41,7 @@ import { preparationOf } from "../replicas/preparation.ts"
 import { currentAssignment, isOvertaken } from "../replicas/sets.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState } from "../state.ts"
-import { type Candidacy, failbackOf, isAble, noNodeAble, targetOf } from "./candidates.ts"
+import { type Candidacy, failbackOf, isAble, isFit, noNodeAble, targetOf } from "./candidates.ts"
 import { isOperatorNeeded } from "./fencing.ts"
 import type { Reason, RevokeReason } from "./reasons.ts"
 import { prerequisitesOf, startsAfter } from "./sequence.ts"
@@ -112,15 +114,16 @@ function situationOf(
 
 const noPlan: Candidacy["planned"] = new Map()
 
-/** Services that will fail back, each with how long its preferred node must be eligible first. */
-export function failbacks(node: ServiceState, now: Instant): readonly Lasting[] {
+/** Conditions that move a service once they have lasted: a failback, or the results of health checks. */
+export function pendingMoves(node: ServiceState, now: Instant): readonly Lasting[] {
   const { view } = node
   if (view === undefined) return []
   return node.config.services.flatMap((service) => {
     const record = node.ordered.services.find((each) => each.service === service.name)
-    if (service.failbackAfter === undefined || record?.assignment === undefined) return []
+    if (record === undefined || (service.failbackAfter === undefined && !hasChecks(service))) return []
     const candidacy = { service, record, view, planned: view.assigning, now, condemned: undefined }
-    return failbackOf(node, candidacy, record.assignment.owner) ?? []
+    const failback = record.assignment && failbackOf(node, candidacy, record.assignment.owner)
+    return [...(failback === undefined ? [] : [failback]), ...settlingChecks(node, candidacy)]
   })
 }
 
@@ -143,6 +146,7 @@ function isUrgent(reason: RevokeReason): boolean {
 
 const switchovers: readonly RevokeReason[] = [
   "move-ordered",
+  "owner-fails-check",
   "ticket-moves",
   "owner-standby",
   "owner-departs",
@@ -205,8 +209,9 @@ function reasonToRevoke(
   const isIncomplete = missingOn(service, view, owner) !== undefined
   const isBetter = (member: NodeId) => member !== owner && isAble(node, situation, member)
   if (isIncomplete && service.nodes.some(isBetter)) return "owner-lacks-companion"
+  if (mustLeaveForChecks(node, situation)) return "owner-fails-check"
   const { preferred } = record
-  const better = preferred !== undefined && preferred !== owner && isAble(node, situation, preferred)
+  const better = preferred !== undefined && preferred !== owner && isFit(node, situation, preferred)
   if (better) return "move-ordered"
   const failback = failbackOf(node, situation, owner)
   return failback !== undefined && hasLasted(node, failback, now) ? "failback" : undefined
@@ -248,7 +253,8 @@ function takeover(node: ServiceState, situation: Situation, assign: typeof assig
     const companion = awaitedCompanion(node, service)
     const isEarly = companion !== undefined && !hasLasted(node, companion, now)
     const reason = noNodeAble(node, situation)
-    return isEarly ? hold(reason) : { kind: "nowhere", reason }
+    const isPending = "excluded" in reason && reason.excluded.some(({ code }) => code === "check-pending")
+    return isEarly || isPending ? hold(reason) : { kind: "nowhere", reason }
   }
   const placement = assign(node, situation, target)
   const first = placement.kind === "assign" ? startsAfter(node, service, view, now) : undefined
@@ -280,7 +286,10 @@ function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean 
 function assignWhenFenced(node: ServiceState, situation: Situation, target: NodeId): Placement {
   const { service, now } = situation
   const suspects = suspectsOf(node, situation)
-  if (suspects.length === 0) return { kind: "assign", node: target }
+  if (suspects.length === 0)
+    return awaitsChecks(node, situation, target)
+      ? hold({ code: "awaiting-checks" })
+      : { kind: "assign", node: target }
   const margin = marginOf(node, service, suspects)
   if (margin !== undefined) {
     const at = after(endOfRights(node, situation), margin)

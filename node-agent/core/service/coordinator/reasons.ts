@@ -34,6 +34,7 @@ export type RevokeReason =
   | "configuration-changes"
   | "owner-standby"
   | "owner-lacks-companion"
+  | "owner-fails-check"
   | "owner-is-turned-off"
   | "owner-cannot-start"
   | "move-ordered"
@@ -45,8 +46,14 @@ export type Exclusion =
   | { readonly code: "backing-off"; readonly failures: number; readonly seconds: number }
   | { readonly code: "anti-affinity" | "colocation"; readonly service: ServiceName }
   | { readonly code: "unable"; readonly detail: string }
+  | CheckExclusion
   | { readonly code: "awaiting-sites"; readonly sites: readonly SiteId[] }
   | { readonly code: "awaiting-nodes"; readonly nodes: readonly string[] }
+
+export interface CheckExclusion {
+  readonly code: "check-fails" | "check-pending"
+  readonly check: string
+}
 
 export type ExcludedNode = Exclusion & { readonly node: string }
 
@@ -62,6 +69,7 @@ const fixedReasons = {
   "no-ticket": "this site does not hold the ticket",
   "ticket-moving": "the ticket is moving to another site",
   "preparing-switchover": "its primary is preparing for a switchover",
+  "awaiting-checks": "waiting for the health checks of its nodes",
   "awaiting-positions": "waiting for its replicas to report their positions",
 }
 
@@ -153,6 +161,10 @@ function exclusionText(exclusion: Exclusion): string {
       return `has ${exclusion.service} (anti-affinity)`
     case "colocation":
       return `does not run ${exclusion.service}`
+    case "check-fails":
+      return `fails check ${exclusion.check}`
+    case "check-pending":
+      return `has not passed check ${exclusion.check} yet`
     case "unable":
       return `is unable: ${exclusion.detail}`
     case "awaiting-sites":

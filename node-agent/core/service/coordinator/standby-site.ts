@@ -73,7 +73,8 @@ function takeoverOf(
 
 function causeOf(excluded: readonly ExcludedNode[]): NotReadyCause {
   const codes = excluded.map(({ code }) => code)
-  if (codes.includes("unable")) return "unable"
+  if (codes.includes("unable") || codes.includes("check-fails") || codes.includes("check-pending"))
+    return "unable"
   if (codes.includes("standby")) return "standby"
   if (codes.includes("colocation")) return "prerequisite"
   return codes.every((code) => code === "anti-affinity") ? "placement-rule" : "no-node"

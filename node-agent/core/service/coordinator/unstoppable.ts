@@ -4,6 +4,7 @@
  * The coordinator fences that member if it has a fence device and the others keep quorum without it. The
  * member's other services are moved first. Otherwise operators are alerted.
  */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { millis, type NodeId } from "../../../../protocol/units.ts"
 import { giveRoleTo, uplinkOf } from "../../quorum/posts.ts"
@@ -11,6 +12,7 @@ import { layoutsOf, siteStanding } from "../../quorum/rights.ts"
 import type { View } from "../../quorum/state.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { obstacleIn } from "../../replicated/cause.ts"
+import { unpassedOn } from "../checks/results.ts"
 import { hasLasted, type Lasting } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { fenceNodes, hasDevice } from "./fencing.ts"
@@ -44,10 +46,11 @@ export function condemned(node: ServiceState): NodeId | undefined {
 }
 
 /** Whether the service should run, and some member could start it. */
-function couldMove(node: ServiceState, view: View, { name, nodes }: ServiceConfig): boolean {
+function couldMove(node: ServiceState, view: View, { name, nodes, require }: ServiceConfig): boolean {
   const record = node.ordered.services.find(({ service }) => service === name)
   if (record?.wanted !== "running" || isInMaintenance(node.ordered, name)) return false
   return nodes.some((member) => {
+    if (unpassedOn(view, member, require) !== undefined) return false
     const reported = view.phases.get(member)?.get(name)
     const isFree = reported?.phase === "stopped" && obstacleIn(reported) === undefined
     return isFree && !view.departing.includes(member) && node.ordered.standby?.includes(member) !== true

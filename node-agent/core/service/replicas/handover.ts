@@ -109,7 +109,10 @@ function isBlocked(node: ServiceState, state: TicketState, { record, view, now }
 }
 
 function ableNodes(node: ServiceState, situation: Candidacy): readonly NodeId[] {
-  return situation.service.nodes.filter((id) => obstacleBesideData(node, situation, id) === undefined)
+  // A check that has no result yet is no reason to give a ticket away.
+  return situation.service.nodes.filter((id) =>
+    [undefined, "check-pending"].includes(obstacleBesideData(node, situation, id)?.code),
+  )
 }
 
 /** Able nodes that are not known to lack acknowledged writes. */

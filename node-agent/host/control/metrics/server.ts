@@ -7,6 +7,7 @@ import type { VerdictSummary } from "../../../../protocol/verdict.ts"
 import { createHttpServer } from "../../http/http-server.ts"
 import type { SuccessorRun } from "../history/last-runs.ts"
 import type { StatusReport } from "../messages.ts"
+import { checkMetrics } from "./check-metrics.ts"
 import { corosyncMetrics } from "./corosync-metrics.ts"
 import { Counters } from "./counters.ts"
 import { nodeMetrics } from "./node-metrics.ts"
@@ -91,6 +92,7 @@ export class MetricsServer {
       ...verdictMetrics(this.#judge(report)),
       successorMetric(this.successorRuns(status)),
       ...pointerMetrics(status),
+      ...checkMetrics(status),
       ...corosyncMetrics(known),
     ])
   }

@@ -1,11 +1,14 @@
 /** Checks whether this machine could do its part of a configuration. Changes nothing. */
+
 import type { CloneConfig, ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
+import { checksOn } from "../../../core/step/check.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
 import type { DataCopy, MachineCheck } from "../../../resources/resource.ts"
 import { isUnstoppable, watchdogProblem } from "../../kernel/watchdog-device.ts"
+import { checkProblems } from "../checks/command.ts"
 import { fenceProblemsHere } from "../fence/installed.ts"
 
 /** The parts of a configuration that a node is asked to check. */
@@ -13,6 +16,8 @@ export interface Checklist {
   /** Services and clones. */
   readonly services: readonly string[]
   readonly fences: readonly string[]
+  /** Health checks. */
+  readonly checks?: readonly string[] | undefined
   /** The node's watchdog is new, so the agent does not have it open. */
   readonly watchdog: boolean
   /** Also report what the data directories hold. */
@@ -49,6 +54,15 @@ export async function checkMachine(
   const fences = (config.fences ?? []).filter(({ name }) => checklist.fences.includes(name))
   const found = await Promise.all([
     ...wanted.map((service) => checkService(config, service, checklist.copies)),
+    ...checksOn(config, self.id)
+      .filter(({ name }) => checklist.checks?.includes(name))
+      .map(async (check) => {
+        const prevents = services.filter((each) => each.require?.includes(check.name)).map(({ name }) => name)
+        const subject = `check ${check.name}`
+        return (await checkProblems(check)).map(
+          (text): MachineFinding => ({ level: "problem", subject, text, prevents }),
+        )
+      }),
     ...fences.map(async (device) =>
       (await fenceProblemsHere(device)).map(
         (text): MachineFinding => ({

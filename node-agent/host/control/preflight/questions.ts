@@ -32,6 +32,7 @@ const requestSchema = v.object({
   checklist: v.object({
     services: names,
     fences: names,
+    checks: v.optional(names),
     watchdog: v.boolean(),
     copies: v.optional(v.boolean()),
   }),

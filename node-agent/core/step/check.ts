@@ -1,0 +1,40 @@
+/** The result of a health check on one node, and how single runs add up to it (SPEC CK2). */
+import type { CheckConfig, ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
+import type { NodeId } from "../../../protocol/units.ts"
+
+export interface CheckResult {
+  readonly passes: boolean
+  /** Why the last run failed, with the last line that it printed. Empty if the check passes. */
+  readonly output: string
+}
+
+export interface Tally {
+  /** Undefined while the check is pending. */
+  readonly passes: boolean | undefined
+  /** Consecutive runs that contradict `passes`. */
+  readonly against: number
+}
+
+export const noRuns: Tally = { passes: undefined, against: 0 }
+
+/** The first success needs no `rise`, because there is no failure to recover from. */
+export function withRun(
+  { passes, against }: Tally,
+  succeeded: boolean,
+  { rise, fall }: Pick<CheckConfig, "rise" | "fall">,
+): Tally {
+  if (succeeded === passes) return { passes, against: 0 }
+  const needed = succeeded ? (passes === undefined ? 1 : rise) : fall
+  return against + 1 >= needed ? { passes: succeeded, against: 0 } : { passes, against: against + 1 }
+}
+
+export function checksOf({ require = [], prefer = [] }: ServiceConfig): readonly string[] {
+  return [...require, ...prefer]
+}
+
+/** The checks that a node runs: those of the services that it may run. */
+export function checksOn({ checks = [], services }: ClusterConfig, node: NodeId): readonly CheckConfig[] {
+  return checks.filter(({ name }) =>
+    services.some((service) => service.nodes.includes(node) && checksOf(service).includes(name)),
+  )
+}
