@@ -27,7 +27,7 @@ export function unpassedOn(
   return pending === undefined ? undefined : { code: "check-pending", check: pending }
 }
 
-/** The members that do best in the preferred checks. Each check decides among those that the last one left. */
+/** The members that do best in the preferred checks. Each check selects among those that are left. */
 export function bestOf({ prefer = [] }: ServiceConfig, view: View, members: readonly NodeId[]) {
   return prefer.reduce((left, check) => {
     const passing = left.filter((member) => passesOn(view, member, check) === true)

@@ -286,10 +286,8 @@ function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean 
 function assignWhenFenced(node: ServiceState, situation: Situation, target: NodeId): Placement {
   const { service, now } = situation
   const suspects = suspectsOf(node, situation)
-  if (suspects.length === 0)
-    return awaitsChecks(node, situation, target)
-      ? hold({ code: "awaiting-checks" })
-      : { kind: "assign", node: target }
+  if (suspects.length === 0 && awaitsChecks(node, situation, target)) return hold({ code: "awaiting-checks" })
+  if (suspects.length === 0) return { kind: "assign", node: target }
   const margin = marginOf(node, service, suspects)
   if (margin !== undefined) {
     const at = after(endOfRights(node, situation), margin)
