@@ -70,7 +70,7 @@ const variableName = pattern(
   "a variable's name: 1 to 64 of A-Z, a-z, 0-9 and _, not beginning with a digit",
 )
 
-export const programPath = absolutePath("a program's absolute path, for example /usr/bin/ledgerctl")
+const programPath = absolutePath("a program's absolute path, for example /usr/bin/ledgerctl")
 export const commandLine = list(
   "strings, the program and its arguments",
   { min: 1, max: bounds.arguments },

@@ -4,12 +4,15 @@
  *
  * The file is read only after a change, and parsed only if its text differs.
  */
+
 import { readFileSync, statSync } from "node:fs"
 import { fileDifferences } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { codeOf, reasonOf } from "../../../protocol/result.ts"
 import { kinds } from "../../resources/kinds.ts"
+import { readDocument } from "../files/configuration-document.ts"
 import { loadConfigFile } from "../files/toml-file.ts"
+import type { Configured } from "./active-configuration.ts"
 
 export interface RunningConfiguration {
   readonly config: ClusterConfig
@@ -79,4 +82,8 @@ export class OwnFile {
       ? fileDifferences(own.value, config, kinds)
       : [`the agent would not start with it: ${own.error[0]}`]
   }
+}
+
+export function runningConfiguration({ config, document }: Configured): RunningConfiguration {
+  return { config, text: readDocument(document)?.text ?? "" }
 }

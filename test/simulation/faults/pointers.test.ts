@@ -1,6 +1,6 @@
 /** What the sites make of the faults of pointers (SPEC PT7, PT8). */
 import { expect, test } from "vitest"
-import { pointerProblems } from "../../../node-agent/cli/status/pointers.ts"
+import { pointerProblems } from "../../../node-agent/cli/status/services/pointers.ts"
 import { heartbeatWith } from "../../../node-agent/core/link/site-messages.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { asciiJson } from "../../../node-agent/core/step/json.ts"

@@ -1,6 +1,6 @@
 /** Pointers that are wrong, or that a node could not set after a takeover (SPEC PT7, PT8). */
-import type { NodeStatus } from "../../core/status.ts"
-import type { Problem } from "./verdict.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { Problem } from "../verdict.ts"
 
 export function pointerProblems({
   name,

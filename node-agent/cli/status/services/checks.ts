@@ -1,7 +1,7 @@
 /** Health checks that do not pass (SPEC CK9). */
-import type { CheckStatus } from "../../core/service/checks/status.ts"
-import type { NodeStatus } from "../../core/status.ts"
-import type { Problem } from "./verdict.ts"
+import type { CheckStatus } from "../../../core/service/checks/status.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import type { Problem } from "../verdict.ts"
 
 export function checkProblems({ checks = [] }: NodeStatus): readonly Problem[] {
   return checks.flatMap(({ name, results }) =>

@@ -1,9 +1,9 @@
 /** The health checks of the world's machines (SPEC CK). Mirrors host/control/checks/. */
-import { isSameData } from "../../protocol/canonical.ts"
-import type { CheckConfig } from "../../protocol/configuration/cluster.ts"
-import { checksOn, noRuns, type Tally, withRun } from "../core/step/check.ts"
-import type { Environment } from "./environment.ts"
-import type { Host } from "./machine.ts"
+import { isSameData } from "../../../protocol/canonical.ts"
+import type { CheckConfig } from "../../../protocol/configuration/cluster.ts"
+import { checksOn, noRuns, type Tally, withRun } from "../../core/step/check.ts"
+import type { Environment } from "../environment.ts"
+import type { Host } from "../machine.ts"
 
 /** Duration in ms of a run that does not hang. */
 const runTime = 10

@@ -1,8 +1,8 @@
 /** The clones of the world's machines (SPEC S29), and the control process that keeps them running. */
-import type { ServiceName } from "../../protocol/units.ts"
-import type { CloneOrder, NodeEffect } from "../core/step/effects.ts"
-import type { Environment } from "./environment.ts"
-import type { Host } from "./machine.ts"
+import type { ServiceName } from "../../../protocol/units.ts"
+import type { CloneOrder, NodeEffect } from "../../core/step/effects.ts"
+import type { Environment } from "../environment.ts"
+import type { Host } from "../machine.ts"
 
 /** Duration of a start in ms, and the delay before a retry. */
 const startTime = 100
