@@ -33,9 +33,9 @@ const lab = useLab({
   machines: {},
   services: () => {
     const address = { kind: "ip", name: "address", address: `${virtualIp}/24` }
-    return [{ name: "web", keys: { prefer: ["proxy"] }, resources: [address] }]
+    return [{ name: "web", resources: [address] }]
   },
-  configure: (toml) => toml + check,
+  configure: (toml) => toml.replace('name = "web"', '$&\nprefer = ["proxy"]') + check,
   companions: ({ machines }) => {
     machines.addGuest("client")
     for (const name of names) startProxy(name)
