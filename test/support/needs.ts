@@ -28,7 +28,9 @@ const withNewSites = ["adding-sites", "new-site", "two-sites-page"]
 
 const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quorum"]
 
-const withContainers = ["readme", "readme-own-witness", "service-add"]
+const cutOvers = ["from-keepalived", "from-pacemaker"]
+
+const withContainers = ["readme", "readme-own-witness", "service-add", ...cutOvers]
 
 const withCorosync = [
   "qnetd",
@@ -144,7 +146,7 @@ export const needs: readonly Need[] = [
     what: "the OCF resource agents",
     isThere: () => existsSync("/usr/lib/ocf/resource.d/heartbeat"),
     package: "resource-agents",
-    tests: ["chaos", "driver-contract", "ocf-agents", "prechecks", "redis"],
+    tests: ["chaos", "driver-contract", "from-pacemaker", "ocf-agents", "prechecks", "redis"],
   },
   // The OCF agent for file systems calls it.
   program("modprobe", "kmod", ["ocf-agents"]),
@@ -273,13 +275,14 @@ export const needs: readonly Need[] = [
     package: undefined,
     tests: ["npm-install"],
   },
-  program("corosync", "corosync", withCorosync),
+  program("keepalived", "keepalived", ["import-draft", "from-keepalived"]),
+  program("dbus-daemon", "dbus", ["from-pacemaker"]),
+  program("corosync", "corosync", [...withCorosync, "from-pacemaker"]),
   program("corosync-qdevice", "corosync-qdevice", withCorosync),
-  program("sshd", "openssh-server", [...corosyncPages, "ansible"]),
-  program("keepalived", "keepalived", ["import-draft"]),
+  program("sshd", "openssh-server", [...corosyncPages, "ansible", "from-keepalived"]),
   program("pcs", "pcs", ["pcs-page"]),
-  program("pacemakerd", "pacemaker", ["pcs-page"]),
-  program("cibadmin", "pacemaker-cli-utils", ["pcs-page"]),
+  program("pacemakerd", "pacemaker", ["pcs-page", "from-pacemaker"]),
+  program("cibadmin", "pacemaker-cli-utils", ["pcs-page", "from-pacemaker"]),
   program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-setup", "qnetd-tls"]),
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),
   program("lintian", "lintian", ["debian-package", "witness-package"]),
@@ -315,7 +318,7 @@ export const needs: readonly Need[] = [
     "debian-package",
     ...corosyncPages,
   ]),
-  program("runlevel", "systemd-sysv", ["service-add"]),
+  program("runlevel", "systemd-sysv", ["service-add", ...cutOvers]),
   program("systemd-nspawn", "systemd-container", [
     ...withContainers,
     "ansible",

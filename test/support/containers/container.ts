@@ -139,6 +139,15 @@ export class Container {
     writeFileSync(file, text)
   }
 
+  /** A file below /proc/1, such as `net/route`. Undefined if it is missing or the machine is off. */
+  peek(path: string): string | undefined {
+    try {
+      return readFileSync(`/proc/${this.#systemd}/${path}`, "utf8")
+    } catch {
+      return undefined
+    }
+  }
+
   /** The commands lack the capabilities for the clock and for modules, because the kernel is this machine's. */
   #spawn(program: readonly string[]): ChildProcessWithoutNullStreams {
     const systemd = this.#systemd

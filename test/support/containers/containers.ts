@@ -76,7 +76,7 @@ export class Containers {
     const mock = new Child({
       name: "the mock of Cloudflare",
       logFile: this.#file("cloudflare.log"),
-      program: [...this.#outside, ...serve, ...files, outsideAddress, this.#file("hosts")],
+      program: [...this.outside, ...serve, ...files, outsideAddress, this.#file("hosts")],
     })
     this.#cloudflare = mock
     const timeout = { what: `${mock.name} starts`, limit: 60_000, instead: () => mock.lastWords() }
@@ -85,7 +85,7 @@ export class Containers {
 
   /** The page that a client gets, or undefined if it gets none within a second. */
   fetch(url: string): Promise<string | undefined> {
-    return run([...this.#outside, "curl", "--noproxy", "*", "-fs", "--max-time", "1", url]).catch(
+    return run([...this.outside, "curl", "--noproxy", "*", "-fs", "--max-time", "1", url]).catch(
       () => undefined,
     )
   }
@@ -95,7 +95,8 @@ export class Containers {
     this.network.remove()
   }
 
-  get #outside(): readonly string[] {
+  /** Runs the program that follows it on the client's machine. */
+  get outside(): readonly string[] {
     return ["ip", "netns", "exec", this.network.name(outside)]
   }
 

@@ -45,6 +45,14 @@ export function blocksOf(page: string): readonly Block[] {
   })
 }
 
+/** The blocks between a heading and the next one. */
+export function blocksBelow(page: string, heading: string): readonly Block[] {
+  const lines = readPage(page).split("\n")
+  const first = lines.indexOf(heading)
+  const end = lines.findIndex((line, index) => index > first && /^#+ /.test(line))
+  return blocksOf(page).filter(({ line }) => first < line && line < end)
+}
+
 /** A page without its blocks. */
 export function textOf(page: string): string {
   return readPage(page).replaceAll(/^```[\s\S]*?^```$/gm, "")

@@ -8,7 +8,7 @@ import { waitFor } from "../cluster/waiting.ts"
 import type { Container } from "../containers/container.ts"
 import type { Containers } from "../containers/containers.ts"
 import type { Terminal } from "../containers/terminal.ts"
-import { blocksOf, readPage } from "./pages.ts"
+import { blocksBelow, readPage } from "./pages.ts"
 
 export interface Step {
   readonly machine: string
@@ -18,10 +18,7 @@ export interface Step {
 
 /** The commands below a heading, one for each machine that runs it. */
 export function stepsOf(heading: string): readonly Step[] {
-  const lines = readPage("README.md").split("\n")
-  const first = lines.indexOf(heading)
-  const end = lines.findIndex((line, index) => index > first && /^#+ /.test(line))
-  const blocks = blocksOf("README.md").filter(({ line }) => first < line && line < end)
+  const blocks = blocksBelow("README.md", heading)
   return blocks.flatMap(({ language, text, machines, line }, index) => {
     if (language !== "sh") return []
     if (machines.length === 0) throw new Error(`README.md:${line} names no machine to run on`)
