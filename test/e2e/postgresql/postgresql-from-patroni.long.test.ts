@@ -18,8 +18,8 @@ const systemctl = `systemctl() {
     "start patroni")
       setpriv --reuid postgres --regid postgres --init-groups env -C / patroni /etc/patroni/config.yml >>~/patroni.log 2>&1 &
       echo $! >~/patroni.pid ;;
-    "mask --now patroni") kill $(cat ~/patroni.pid); while [ -e /proc/$(cat ~/patroni.pid) ]; do sleep 0.1; done ;;
-    *) [ "$*" = "unmask patroni" ] ;;
+    "stop patroni") kill $(cat ~/patroni.pid); while [ -e /proc/$(cat ~/patroni.pid) ]; do sleep 0.1; done ;;
+    *) [ "$*" = "mask patroni" ] || [ "$*" = "unmask patroni" ] ;;
   esac
 }\n`
 const patronictl = "patronictl -c /etc/patroni/config.yml"
