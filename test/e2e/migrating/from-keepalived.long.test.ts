@@ -7,7 +7,10 @@ import { blocksAt, CutOver } from "../../support/pages/cut-over.ts"
 const timeout = 600_000
 const [importing, stopBackup, cutOver] = blocksAt("## From keepalived")
 const back = blocksAt("### Go back to keepalived")
-const lab = await CutOver.create("from-keepalived", { copied: ["openssh-server"], configured: ["keepalived"] })
+const lab = await CutOver.create("from-keepalived", {
+  copied: ["openssh-server"],
+  configured: ["keepalived"],
+})
 const { a1, a2, watch } = lab
 
 const configuration = (priority: number): string => `global_defs {

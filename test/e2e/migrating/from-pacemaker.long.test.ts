@@ -55,11 +55,13 @@ beforeAll(async () => {
   await lab.start()
   for (const node of [a1, a2]) {
     node.write("/etc/corosync/corosync.conf", corosync)
-    await node.must("systemctl disable --now nginx; systemctl start dbus; systemctl enable --now corosync pacemaker")
+    await node.must(
+      "systemctl disable --now nginx; systemctl start dbus; systemctl enable --now corosync pacemaker",
+    )
   }
   await bothOnline()
-  a1.write("/root/web.xml", configuration)
-  await a1.must("cibadmin --modify --allow-create --xml-file web.xml; crm_verify --live-check")
+  a1.write("/etc/web.xml", configuration)
+  await a1.must("cibadmin --modify --allow-create --xml-file /etc/web.xml; crm_verify --live-check")
   watch.start({ nginx: (node) => node.peek("root/run/nginx.pid") !== undefined })
   await watch.servedBy("a1")
 }, timeout)

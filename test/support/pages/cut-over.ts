@@ -10,8 +10,8 @@ import type { Container } from "../containers/container.ts"
 import { Containers, nginx } from "../containers/containers.ts"
 import type { Software } from "../containers/image.ts"
 import { VirtualIpWatch } from "../containers/virtual-ip-watch.ts"
-import { nameThePages, ReadmeWalk, stepsOf } from "./readme-walk.ts"
 import { type Block, blocksBelow } from "./pages.ts"
+import { nameThePages, ReadmeWalk, stepsOf } from "./readme-walk.ts"
 
 /** The commands below a heading of the page. */
 export function blocksAt(heading: string): readonly Block[] {
@@ -55,8 +55,11 @@ export class CutOver {
   /** Lets root on a1 log in to a2. */
   async allowSsh(): Promise<void> {
     const key = await this.a1.must("ssh-keygen -qN '' -t ed25519 -f .ssh/id_ed25519; cat .ssh/*.pub")
-    this.a2.write("/root/.ssh/authorized_keys", key)
-    this.a2.write("/etc/ssh/sshd_config", "Subsystem sftp internal-sftp\n")
+    this.a2.write("/etc/ssh/authorized_keys", key)
+    this.a2.write(
+      "/etc/ssh/sshd_config",
+      "Subsystem sftp internal-sftp\nAuthorizedKeysFile /etc/ssh/authorized_keys\n",
+    )
     await this.a2.must("useradd --system sshd; ssh-keygen -A; systemctl start ssh")
     await this.a1.must("ssh-keyscan a2 >.ssh/known_hosts")
   }
