@@ -46,6 +46,7 @@ const groups: Readonly<Record<string, Loaders>> = {
     agent: async () => (await import("./agent.ts")).agent,
     check: async () => (await import("./check.ts")).check,
     guard: async () => (await import("./guard.ts")).guard,
+    holds: async () => (await import("./holds.ts")).holds,
     keygen: async () => (await import("./keygen.ts")).keygen,
     version: async () => (await import("./version.ts")).version,
   },

@@ -3,6 +3,7 @@
  * addresses come and go while the agent runs, for example when a DHCP client starts after the agent.
  */
 
+import { zoned } from "../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../protocol/configuration/scope.ts"
@@ -41,7 +42,7 @@ export class OwnAddresses {
     this.#config = config
     attempt(() => this.#watch?.update())
     const ips = viewOf(config, this.#self).services.flatMap((service) => virtualIpsOf(service, kinds))
-    this.#own = ips.filter((ip) => this.#watch?.isOwn(ip) === true).map(({ address }) => address)
+    this.#own = ips.filter((ip) => this.#watch?.isOwn(ip) === true).map(zoned)
     return gatedServices(config, this.#self, this.#own)
   }
 

@@ -6,6 +6,7 @@
  * and its activation files. Neither is valid after a reboot.
  */
 
+import { isLinkLocal } from "../../protocol/configuration/address.ts"
 import { isAddressOf, virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import type { NodeId } from "../../protocol/units.ts"
@@ -35,7 +36,7 @@ export function removeUnmarkedAddresses(native: Native, options: UnmarkedOptions
   const node = config.nodes.filter(({ id }) => id === self)
   const ips = config.services.flatMap((service) => virtualIpsOf(service, kinds))
   for (const address of named) {
-    if (isAddressOf(node, address)) continue
+    if (isAddressOf(node, address) || isLinkLocal(address)) continue
     for (const { on, prefix, origin } of holdersOf(native, address)) {
       const isPlaced = ips.some(
         (ip) => ip.address === address && ip.device === on.name && ip.prefix === prefix,

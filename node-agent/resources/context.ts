@@ -32,6 +32,8 @@ export interface ServiceContext {
   readonly nodes: () => readonly NodeConfig[]
   /** The current passwords. They change with the ring keys. */
   readonly replicationPasswords: () => readonly string[]
+  /** Whether this or an earlier control process has begun to start the service, and none has stopped it. */
+  readonly isActivated?: () => boolean
   /** Set if the service is a clone. */
   readonly clone?: CloneInstance
   /** Whether the service must leave this interface (SPEC G8.6). Left out where there are no virtual IPs. */

@@ -18,7 +18,7 @@ import { type Finding, failedIn, neverStarted, type Resource } from "./resource.
 
 /** The programs of one kind of resource, and the meaning of their exit status. */
 export interface Programs {
-  /** The program and its arguments. */
+  /** The program and its arguments. Empty for a `monitor` that does not exist. */
   readonly line: (action: ProgramAction) => readonly string[]
   /** `interval` is the time between two checks of a running resource, and 0 for probes, starts and stops. */
   readonly environment: (action: ProgramAction, interval: Millis) => Readonly<Record<string, string>>
@@ -27,6 +27,8 @@ export interface Programs {
   readonly finding: (status: number) => Finding
   /** Exit statuses that mean that a dependency is not installed or not configured on this node. */
   readonly unavailable: readonly number[]
+  /** Replaces the timeouts of the configuration. */
+  readonly timeout?: (action: ProgramAction) => Millis
   /** Extracts the failure reason from a line of output, if it has one. */
   readonly reasonIn?: (line: string) => string | undefined
 }
@@ -83,6 +85,7 @@ export class ProgramResource implements Resource {
   }
 
   async monitor(epoch: string, signal?: AbortSignal): Promise<Finding> {
+    if (this.#programs.line("monitor").length === 0) return this.#remembered()
     const isProbe = this.#state === "stopped" || (this.#state === "unknown" && epoch === neverStarted)
     const invocation = this.#invocation("monitor", epoch, isProbe ? millis(0) : this.config.monitorInterval)
     const finding = await this.#context.ask({ ...invocation, logged: "all", signal }).then(
@@ -97,6 +100,12 @@ export class ProgramResource implements Resource {
     if (finding.kind === "running") this.#state = "may-run"
     if (finding.kind === "stopped" && isProbe) this.#state = "stopped"
     return finding
+  }
+
+  /** The state of a resource without `monitor` (SPEC H7.1). */
+  #remembered(): Finding {
+    if (this.#state === "unknown") this.#state = this.#context.isActivated?.() ? "may-run" : "stopped"
+    return this.#state === "stopped" ? stopped : { kind: "running" }
   }
 
   /** If the resource is stopped, this also runs a probe, which may report that something is missing. */
@@ -142,12 +151,12 @@ export class ProgramResource implements Resource {
       verb,
       program: this.#programs.line(verb),
       environment: { ...this.#programs.environment(verb, interval), QUORUMBEAT_EPOCH: epoch },
-      timeLimit: this.config[`${verb}Timeout`],
+      timeLimit: this.#programs.timeout?.(verb) ?? this.config[`${verb}Timeout`],
     }
   }
 
   #missingProgram(): Obstacle | undefined {
-    const programs = new Set(actions.map((action) => this.#programs.line(action)[0]))
+    const programs = new Set(actions.flatMap((action) => this.#programs.line(action).slice(0, 1)))
     return [...programs].map(missingProgram).find((problem) => problem !== undefined)
   }
 

@@ -81,7 +81,7 @@ export interface MachineCheck {
   readonly problems: readonly string[]
   /** Problems that may occur later. */
   readonly warnings: readonly string[]
-  /** What the agent would change on something that exists already. */
+  /** What the agent would change: something that exists already, or a default of the file. */
   readonly changes?: readonly string[]
   /** One of `problems`, which `systemctl disable` solves. */
   readonly enabled?: { readonly unit: string; readonly problem: string }

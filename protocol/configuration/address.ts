@@ -147,3 +147,9 @@ export function isLinkLocal(address: string): boolean {
 export function zoned({ address, device }: { address: string; device?: string | undefined }): string {
   return isLinkLocal(address) && device !== undefined ? `${address}%${device}` : address
 }
+
+/** The inverse of `zoned`. */
+export function unzoned(text: string): { readonly address: string; readonly device: string | undefined } {
+  const [address = text, device] = text.split("%")
+  return { address, device }
+}

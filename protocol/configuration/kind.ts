@@ -93,6 +93,8 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   readonly needsFiles: boolean
   /** Default of `monitor_interval_ms`. */
   readonly monitorInterval: Millis
+  /** The longest time that one check may take on any node. `undefined` if nothing checks the resource. */
+  checkTime(config: Config): Millis | undefined
   /** `undefined` if it cannot be the first resource of a service with `replicas = true`. */
   readonly replicas: Replicas<Config, Draft> | undefined
   /** The values that no two resources of this kind may share, and where each is in the table. */

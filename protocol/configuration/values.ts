@@ -98,10 +98,8 @@ export const watchdogDevice = pattern(
 /**
  * The kernel's length limit for interface names, and no character that is special in a path or to nftables.
  */
-export const deviceName = pattern(
-  /^[A-Za-z0-9][A-Za-z0-9._-]{0,14}$/,
-  "the name of a network interface, for example eth0",
-)
+export const deviceShape = /^[A-Za-z0-9][A-Za-z0-9._-]{0,14}$/
+export const deviceName = pattern(deviceShape, "the name of a network interface, for example eth0")
 
 /**
  * `http` only to localhost, for testing. No user, query or fragment: requests are signed, and

@@ -8,6 +8,8 @@
  * configuration.
  */
 
+import { figure } from "./figure.ts"
+import { serviceFaults } from "./service-faults.ts"
 import { never } from "../assert.ts"
 import { enabledFences } from "../configuration/checks/hazards.ts"
 import type {
@@ -17,6 +19,7 @@ import type {
   SiteConfig,
   Timings,
 } from "../configuration/cluster.ts"
+import { type Kinds } from "../configuration/kind.ts"
 import { defaults } from "../configuration/profiles.ts"
 import { siteLayout, standingIn, ticketVoters } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
@@ -72,13 +75,20 @@ const orderPasses = 3
 const heartbeatsMissing = 3
 
 /** Every kind of fault that the service can encounter in this cluster. */
-export function faultBounds(config: ClusterConfig, service: ServiceConfig): readonly FaultBound[] {
+export function faultBounds(
+  config: ClusterConfig,
+  service: ServiceConfig,
+  kinds: Kinds,
+): readonly FaultBound[] {
   const scene = sceneOf(config, service)
+  return [...clusterFaults(scene), ...serviceFaults(service, scene.times.order, kinds)]
+}
+
+function clusterFaults(scene: Scene): readonly FaultBound[] {
   return [
     ...scene.sites.flatMap((site) => nodeFaults(scene, site)),
     ...siteFaults(scene),
     ...witnessFaults(scene),
-    serviceFault(scene),
   ]
 }
 
@@ -98,7 +108,7 @@ function sceneOf(config: ClusterConfig, service: ServiceConfig): Scene {
 }
 
 export function takeoverBounds(config: ClusterConfig, service: ServiceConfig): TakeoverBounds {
-  const bounds = faultBounds(config, service)
+  const bounds = clusterFaults(sceneOf(config, service))
   const longest = (successor: FaultBound["successor"]): Millis | undefined => {
     const times = bounds.flatMap((bound) =>
       bound.successor === successor && bound.worst !== undefined ? [bound.worst] : [],
@@ -459,24 +469,4 @@ function witnessFaults({ config, sites }: Scene): readonly FaultBound[] {
       figures: "",
     },
   ]
-}
-
-/**
- * The service exits or crashes. Its monitor detects that, the service is stopped, and it starts where it has
- * failed least.
- */
-function serviceFault({ service, times }: Scene): FaultBound {
-  const found = Math.max(...service.resources.map((each) => each.monitorInterval + each.monitorTimeout))
-  const stop = service.resources.reduce((sum, each) => sum + each.stopTimeout, 0)
-  return {
-    fault: "the service itself fails",
-    outcome: "stopped and started again, on another node if possible",
-    isRestarted: true,
-    worst: millis(found + stop + 2 * times.order),
-    figures: `monitor ${figure(found)} + stop ${figure(stop)} + order ${figure(2 * times.order)}`,
-  }
-}
-
-function figure(value: number): string {
-  return String(Math.round(value * 10) / 10)
 }

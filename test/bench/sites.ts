@@ -2,8 +2,10 @@
  * Two sites of two nodes and the witness, with the timings of new clusters: the holder's site loses its power, the WAN is cut,
  * and the witness is down while the WAN is cut. Agents and workerd are real; nodes share one machine.
  */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import { loadConfigFile } from "../../node-agent/host/files/toml-file.ts"
+import { kinds } from "../../node-agent/resources/kinds.ts"
 import { profiles, timingsOfNewClusters } from "../../protocol/configuration/profiles.ts"
 import { faultBounds } from "../../protocol/proof-sheet/failover.ts"
 import type { Cluster } from "../support/cluster/cluster.ts"
@@ -78,7 +80,7 @@ async function loseSites({ say }: Bench, cluster: Cluster): Promise<void> {
 function boundOf({ layout }: Cluster): number {
   const config = unwrap(loadConfigFile(layout.configFile))
   const [service] = config.services
-  const bounds = service === undefined ? [] : faultBounds(config, service)
+  const bounds = service === undefined ? [] : faultBounds(config, service, kinds)
   return Math.ceil(bounds.find(({ fault }) => fault === "the site that holds the ticket is lost")?.worst ?? 0)
 }
 

@@ -71,6 +71,7 @@ const withNamespaces = [
   "interrupted-run",
   "link-faults",
   "site-addresses",
+  ...["address-lists", "jobs"],
   "site-faults",
   "witness-path",
   "witness-route",

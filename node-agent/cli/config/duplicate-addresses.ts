@@ -3,6 +3,7 @@
  * starts the address (SPEC G7.1). Addresses that this node cannot have are left to that check.
  */
 
+import { zoned } from "../../../protocol/configuration/address.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
@@ -26,10 +27,10 @@ export async function probeNewAddresses(
   if (self === undefined) return { duplicates, unchecked }
   // The command may run in another network namespace than the agent.
   const isElsewhere = self.links.length > 0 && !self.links.some(({ host }) => hasAddress(host))
-  const known = new Set(virtualIpsAt(active, self.site, kinds).map(({ address }) => address))
+  const known = new Set(virtualIpsAt(active, self.site, kinds).map(zoned))
   const own = { ...next, nodes: next.nodes.filter(({ id }) => id === self.id) }
-  const added = virtualIpsAt(own, self.site, kinds).filter(({ address }) => !known.has(address))
-  const probes = (isElsewhere ? [] : added).map(async (ip) => [ip.address, await holdersOf(ip)] as const)
+  const added = virtualIpsAt(own, self.site, kinds).filter((ip) => !known.has(zoned(ip)))
+  const probes = (isElsewhere ? [] : added).map(async (ip) => [zoned(ip), await holdersOf(ip)] as const)
   for (const [address, holders] of await Promise.all(probes)) {
     if (holders.kind === "error")
       unchecked.push(`could not check whether another machine has ${address}: ${holders.error}`)

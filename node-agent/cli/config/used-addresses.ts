@@ -3,6 +3,7 @@
  * addresses, so each node is asked.
  */
 
+import { zoned } from "../../../protocol/configuration/address.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { ok, type Result } from "../../../protocol/result.ts"
@@ -41,8 +42,8 @@ async function refuseNodeAddresses(
   runtimeDirectory: string,
 ): Promise<void> {
   const newAt = (site: string): readonly VirtualIp[] => {
-    const known = new Set(virtualIpsAt(active, site, kinds).map(({ address }) => address))
-    const added = virtualIpsAt(next, site, kinds).filter(({ address }) => !known.has(address))
+    const known = new Set(virtualIpsAt(active, site, kinds).map(zoned))
+    const added = virtualIpsAt(next, site, kinds).filter((ip) => !known.has(zoned(ip)))
     return added.map(({ address, device }) => ({ address, device }))
   }
   if (active.sites.every(({ name }) => newAt(name).length === 0)) return

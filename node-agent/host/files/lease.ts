@@ -141,7 +141,7 @@ const urgentBelow = 50
 /** Time in ms after which a pending write is treated as failed. Disks may stall for a second. */
 const writeTimeout = 3_000
 /** Interval in ms between test writes of a closed file, which show in advance if a service could run here. */
-const trialInterval = 10_000
+export const trialInterval = 10_000
 const recoveryTime = millis(5_000)
 
 export interface LeaseFilesOptions {

@@ -5,7 +5,7 @@
  * querying the kernel, because a query may block behind another process that is changing interfaces. It
  * queries only at startup, and after the kernel has dropped notifications.
  */
-import { addressBytes } from "../../../protocol/configuration/address.ts"
+import { addressBytes, isLinkLocal } from "../../../protocol/configuration/address.ts"
 import { type AddressEntry, addressEntries, addressEntryIn, indexOfName, nameOfIndex } from "./interface.ts"
 import type { Native } from "./native.ts"
 import { NetlinkSocket, netlinkRoute } from "./netlink.ts"
@@ -71,7 +71,9 @@ export class InterfaceWatch {
   /** Like `interfaceOwning`, but false while an agent has added the address as well. */
   isOwn({ address, device }: { readonly address: string; readonly device: string | undefined }): boolean {
     const wanted = addressBytes(address)
-    const entries = this.#entries.filter(({ bytes }) => Buffer.compare(bytes, wanted) === 0)
+    const entries = this.#entries
+      .filter(({ bytes }) => Buffer.compare(bytes, wanted) === 0)
+      .filter(({ index }) => !isLinkLocal(address) || nameOfIndex(this.#native, index) === device)
     if (entries.some(({ origin }) => origin === "agent")) return false
     return entries.some(({ index }) => index !== loopback || device === "lo")
   }

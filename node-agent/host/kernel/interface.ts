@@ -5,7 +5,7 @@
  * mark is a metric. The kernel has stored it with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs
  * 5.18 and labels exist only for IPv4. Unlike a file, it appears and disappears together with the address.
  */
-import { addressBytes, addressText } from "../../../protocol/configuration/address.ts"
+import { addressBytes, addressText, unzoned, zoned } from "../../../protocol/configuration/address.ts"
 import type { Native } from "./native.ts"
 import {
   acknowledgeFlag,
@@ -165,14 +165,15 @@ function hostPrefix(address: string): number {
 
 /**
  * The interfaces that have the address now, once for each prefix length. Includes interfaces that are down,
- * because they may come up at any moment.
+ * because they may come up at any moment. With a zone, only that interface is considered.
  */
-export function holdersOf(native: Native, address: string): readonly Holder[] {
+export function holdersOf(native: Native, text: string): readonly Holder[] {
+  const { address, device } = unzoned(text)
   const wanted = addressBytes(address)
   return addressEntries(native).flatMap(({ bytes, index, prefix, origin }) => {
     if (Buffer.compare(bytes, wanted) !== 0) return []
     const on = interfaceAt(native, index)
-    return on === undefined ? [] : [{ on, prefix, origin }]
+    return on === undefined || (device !== undefined && on.name !== device) ? [] : [{ on, prefix, origin }]
   })
 }
 
@@ -190,7 +191,7 @@ export function interfaceOwning(
   native: Native,
   { address, device }: { readonly address: string; readonly device?: string | undefined },
 ): NetworkInterface | undefined {
-  return holdersOf(native, address).find(
+  return holdersOf(native, zoned({ address, device })).find(
     ({ on, origin }) => origin !== "agent" && (!on.isLoopback || device === "lo"),
   )?.on
 }

@@ -44,6 +44,7 @@ export const command = describeKind({
   providesFiles: true,
   needsFiles: true,
   monitorInterval: defaults.monitorInterval,
+  checkTime: ({ monitor, monitorTimeout }) => (monitor === undefined ? undefined : monitorTimeout),
   replicas: {
     isRequired: false,
     ownKeys: ["replica"],
@@ -56,7 +57,7 @@ export const command = describeKind({
     }),
   },
   identities: () => [],
-  label: ({ name }) => name,
+  label: ({ name, monitor }) => (monitor === undefined ? `${name} (not monitored)` : name),
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
   check({ table, pointer }) {

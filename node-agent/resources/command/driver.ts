@@ -19,7 +19,7 @@ export const commandDriver: Driver<CommandResource> & PointerDriver<CommandResou
   },
 }
 
-/** Only a pointer has no `stop`. */
+/** A pointer has no `stop`, and other resources may have no `monitor`. */
 function programsOf(config: CommandResource): Programs {
   const line = (action: ProgramAction) => config[action] ?? []
   return { line, environment: () => config.environment, finding, failure, unavailable: [] }

@@ -88,6 +88,7 @@ export const dns = describeKind({
   needsFiles: false,
   // Cloudflare limits the requests of a user, and a name server refuses late updates itself.
   monitorInterval: millis(60_000),
+  checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,
   // An internal and a public server may both have the name.
   identities({ record, server, cloudflareZone }) {

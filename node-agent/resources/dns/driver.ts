@@ -2,6 +2,7 @@
  * Points a DNS name at the owner (SPEC DN). The name is never deleted, because resolvers would cache its
  * absence.
  */
+import { isLinkLocal } from "../../../protocol/configuration/address.ts"
 import { gatedOf } from "../../../protocol/configuration/kind.ts"
 import { kinds } from "../kinds.ts"
 import type { Attempt, Pointer, PointerContext } from "../pointer.ts"
@@ -29,7 +30,8 @@ class DnsName implements Pointer {
     const virtualIps = gatedOf(context, kinds).flatMap((each) => ("virtualIp" in each ? each.virtualIp : []))
     this.#config = config
     this.#owner = { cluster: context.cluster, service: context.service }
-    this.#addresses = [...new Set(config.addresses ?? virtualIps.map(({ address }) => address))].sort()
+    const routable = virtualIps.map(({ address }) => address).filter((address) => !isLinkLocal(address))
+    this.#addresses = [...new Set(config.addresses ?? routable)].sort()
     this.#zone = zoneOf(config, context)
   }
 

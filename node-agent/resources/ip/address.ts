@@ -4,6 +4,7 @@
  * traffic passes. An address that no agent added is the machine's own, and is left alone (SPEC G8.4).
  */
 
+import { isLinkLocal } from "../../../protocol/configuration/address.ts"
 import type { ResourceConfig, VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
@@ -15,6 +16,7 @@ import {
   addAddress,
   dropWaiting,
   findInterface,
+  type Holder,
   interfaceOfNetwork,
   interfaceOwning,
   markedHoldersOf,
@@ -25,6 +27,7 @@ import { attempt, loadNative, type Native } from "../../host/kernel/native.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
 import { type Finding, failureOf, type Resource } from "../resource.ts"
+import { misnamedDevice } from "./check.ts"
 import { Duplicates } from "./duplicates.ts"
 import { Neighbours } from "./neighbours.ts"
 import { capturedRoute, filteredClients } from "./routing.ts"
@@ -60,6 +63,8 @@ export class IpResource implements Resource {
   #stops = 0
   /** Repeats the last start. `undefined` while the address is stopped. */
   #startAgain: ((isCancelled: () => boolean) => Promise<void>) | undefined
+  /** Index of the interface on which a link-local address was last seen. */
+  #link: number | undefined
   #restoredAt: AdjustedInstant | undefined
   /** The last check of the routes while the address runs. */
   #routing: { readonly at: AdjustedInstant; readonly problem: Obstacle | undefined } | undefined
@@ -81,13 +86,13 @@ export class IpResource implements Resource {
     this.#stopAnnouncing()
     const library = await native()
     const { address } = this.config
-    for (const { on, prefix } of markedHoldersOf(library, address)) {
+    for (const { on, prefix } of this.#holders(library)) {
       removeAddress(library, on, { address, prefix })
       // Packets that wait for a carrier would be sent when the cable is back, when another node may have the
       // address.
       dropWaiting(library, on, address)
     }
-    const [left] = markedHoldersOf(library, address)
+    const [left] = this.#holders(library)
     if (left !== undefined) throw new Error(`${address} is still on ${left.on.name}`)
   }
 
@@ -107,10 +112,20 @@ export class IpResource implements Resource {
     return this.#routing?.problem
   }
 
+  /** On another interface, a link-local address is another address, unless the interface was renamed. */
+  #holders(library: Native): readonly Holder[] {
+    const { address, device } = this.config
+    const all = markedHoldersOf(library, address)
+    if (!isLinkLocal(address)) return all
+    const own = all.filter(({ on }) => on.name === device || on.index === this.#link)
+    this.#link = own[0]?.on.index
+    return own
+  }
+
   #checkRouting(library: Native): void {
     const at = monotonicNow()
     if (this.#routing !== undefined && elapsed(this.#routing.at, at) < routingInterval) return
-    const [holder] = markedHoldersOf(library, this.config.address)
+    const [holder] = this.#holders(library)
     this.#routing = { at, problem: holder && this.#routingProblem(library, holder.on) }
   }
 
@@ -130,7 +145,7 @@ export class IpResource implements Resource {
 
   /** Continues the announcements of an address that a previous control process has started. */
   #resume(library: Native, epoch: string): void {
-    const [holder] = this.#neighbours === undefined ? markedHoldersOf(library, this.config.address) : []
+    const [holder] = this.#neighbours === undefined ? this.#holders(library) : []
     if (holder === undefined || holder.on.isLoopback) return
     this.#neighbours = new Neighbours(library, holder.on, this.config.address)
     this.#announce({ epoch, deadline: adjustedInstant(0) })
@@ -228,8 +243,9 @@ export class IpResource implements Resource {
     // The duplicate check may have outlasted the original right, but the lease may be renewed.
     if (!(await isRenewed(() => this.#context.rightUntil(right), isCancelled)))
       throw new NotBegun("the right to start has expired")
-    if (!markedHoldersOf(library, this.config.address).some((holder) => holder.on.index === on.index))
+    if (!this.#holders(library).some((holder) => holder.on.index === on.index))
       addAddress(library, on, this.config)
+    this.#link = on.index
     this.#startAgain = (isOver) => this.#start(right, isOver)
     this.#announce(right)
   }
@@ -240,6 +256,8 @@ export class IpResource implements Resource {
     if (standing !== undefined) return standing
     const on = this.#interface(library)
     if (on === undefined) return { cause: "no-interface", detail: this.#noDevice() }
+    const misnamed = misnamedDevice(this.config, on)
+    if (misnamed !== undefined) return { cause: "no-interface", detail: misnamed }
     if (!on.isRunning) return { cause: "no-carrier", detail: `${on.name} has no carrier` }
     return this.#captured(library, on) ?? on
   }
@@ -318,13 +336,14 @@ export class IpResource implements Resource {
 
   /** Returns the reason if the address is not in use here, otherwise `undefined`. */
   #missing(library: Native): string | undefined {
-    const { address, device } = this.config
-    const holders = markedHoldersOf(library, address).map(({ on }) => on)
+    const { device } = this.config
+    const holders = this.#holders(library).map(({ on }) => on)
     const [first] = holders
     if (first === undefined) return absent
     const wanted = device === undefined ? first : findInterface(library, device)
     const on = holders.find(({ index }) => index === wanted?.index)
-    if (on === undefined) return `the address is on ${first.name} instead of ${device}`
+    if (on === undefined || misnamedDevice(this.config, on) !== undefined)
+      return `the address is on ${first.name} instead of ${device}`
     return on.isRunning ? this.#context.isolation?.(on)?.detail : `${on.name} has no carrier`
   }
 

@@ -1,8 +1,14 @@
 /** Checks that this machine has what a virtual IP needs: nftables for the gate, and the interface. */
 
+import { isLinkLocal } from "../../../protocol/configuration/address.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
-import { findInterface, interfaceOfNetwork, type PrefixedAddress } from "../../host/kernel/interface.ts"
+import {
+  findInterface,
+  interfaceOfNetwork,
+  type NetworkInterface,
+  type PrefixedAddress,
+} from "../../host/kernel/interface.ts"
 import { loadNative } from "../../host/kernel/native.ts"
 import { canRun } from "../interpreter.ts"
 import { claimantsOf } from "./duplicates.ts"
@@ -22,11 +28,17 @@ export async function ipProblems({ device, address, prefix }: VirtualIp): Promis
   const on = isUnnamed
     ? interfaceOfNetwork(library.value, { address, prefix })
     : findInterface(library.value, device)
-  if (on !== undefined) return gate
+  if (on !== undefined) return gate.concat(misnamedDevice({ address, prefix, device }, on) ?? [])
   const problem = isUnnamed
     ? `no interface has an address in the network of ${address}/${prefix}; if it is meant for other nodes, limit it with \`sites\` or \`nodes\``
     : `this machine has no interface ${device}`
   return [...gate, problem]
+}
+
+/** The gate knows a link-local address by the kernel's name of its interface (SPEC G12). */
+export function misnamedDevice({ address, device }: VirtualIp, on: NetworkInterface): string | undefined {
+  if (!isLinkLocal(address) || on.name === device) return undefined
+  return `${device} is an alternative name; the link-local address ${address} needs device = "${on.name}"`
 }
 
 /** The hardware addresses of other machines that have the address. Empty if no interface leads to them. */

@@ -39,6 +39,7 @@ export const ip = describeKind({
   needsFiles: false,
   // A check spawns no process, and a lost carrier should be noticed quickly.
   monitorInterval: millis(1_000),
+  checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,
   // The gate opens an address for one service.
   identities: ({ address, addresses = [], device }) => [

@@ -3,7 +3,7 @@
  * or not the machine has the address at the moment. The functions throw `NativeFailure`.
  */
 import { readFileSync } from "node:fs"
-import { addressBytes } from "../../../protocol/configuration/address.ts"
+import { addressBytes, isLinkLocal } from "../../../protocol/configuration/address.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import {
   addressEntries,
@@ -24,7 +24,7 @@ export function capturedRoute(
   { address, prefix }: PrefixedAddress,
   hosts: readonly ClusterHost[],
 ): Obstacle | undefined {
-  if (on.isLoopback) return undefined
+  if (on.isLoopback || isLinkLocal(address)) return undefined
   const own = addressBytes(address)
   const captured = hosts.find(({ host, from }) => {
     const bytes = addressBytes(host)

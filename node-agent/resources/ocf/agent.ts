@@ -3,7 +3,8 @@
  * agent API 1.1): parameters as OCF_RESKEY_*, the action as the only argument, the exit status as answer.
  *
  * Parameters are checked against the agent's meta-data when the control process starts, which costs no time
- * during a takeover. If they are wrong, each start fails with that reason.
+ * during a takeover. If they are wrong, each start fails with that reason. The meta-data also has the
+ * agent's advice for timeouts.
  */
 
 import { elapsed, type Millis, type ServiceName } from "../../../protocol/units.ts"
@@ -14,8 +15,8 @@ import type { Pointer } from "../pointer.ts"
 import { type ProgramAction, ProgramResource, type Programs } from "../program.ts"
 import { programPointer } from "../program-pointer.ts"
 import type { Finding } from "../resource.ts"
-import type { OcfResource } from "./description.ts"
-import { checkOcfParameters, ocfProgram, ocfRoot } from "./metadata.ts"
+import { type OcfResource, timeoutOf } from "./description.ts"
+import { checkOcfParameters, ocfProgram, ocfRoot, problemsIn, readOcfMetadata } from "./metadata.ts"
 
 /** OCF resource agent API 1.1, section "Return codes". */
 const statusNames: Readonly<Record<number, string>> = {
@@ -44,23 +45,37 @@ const recheckInterval = 60_000
 /** Refuses to start a resource with wrong parameters. Stop and monitor always run. */
 export class OcfAgent extends ProgramResource {
   readonly #check: () => Promise<readonly string[]>
+  /** The first reading of the meta-data. It is over long before a takeover. */
+  readonly #firstCheck: Promise<void>
   #problems: readonly string[] = []
   #checkedAt = monotonicNow()
   #wasMissing = false
 
   /** Tests override `root`. */
   constructor(config: OcfResource, context: DriverContext, root = ocfRoot) {
-    super(config, programsOf(config, context, root), context)
-    this.#check = () => checkOcfParameters(config, root)
-    void this.#check().then((problems) => {
+    const advice = new Map<string, Millis>()
+    super(config, programsOf(config, context, root, advice), context)
+    this.#check = async () => {
+      const result = await readOcfMetadata(config.agent, root)
+      if (result.kind === "read")
+        for (const [action, time] of result.metadata.timeouts) advice.set(action, time)
+      return problemsIn(config, result)
+    }
+    this.#firstCheck = this.#check().then((problems) => {
       this.#problems = problems
       for (const problem of problems) context.log(problem)
     })
   }
 
   override async start(right: Right, signal: AbortSignal): Promise<void> {
+    await this.#firstCheck
     if (this.#problems.length > 0) throw new Error(this.#problems.join("; "))
     await super.start(right, signal)
+  }
+
+  override async monitor(epoch: string, signal?: AbortSignal): Promise<Finding> {
+    await this.#firstCheck
+    return await super.monitor(epoch, signal)
   }
 
   /** An agent that was missing or had no meta-data may have been installed since. */
@@ -99,11 +114,18 @@ export function ocfPointer(config: OcfResource, context: DriverContext, root = o
   }
 }
 
-function programsOf(config: OcfResource, context: DriverContext, root: string): Programs {
+function programsOf(
+  config: OcfResource,
+  context: DriverContext,
+  root: string,
+  advice?: ReadonlyMap<string, Millis>,
+): Programs {
+  const timeout = (action: ProgramAction) => timeoutOf(config, action, advice?.get(action))
   return {
+    timeout,
     line: (action: ProgramAction) => [ocfProgram(config.agent, root), action],
     environment: (action: ProgramAction, interval: Millis) => ({
-      ...ocfVariables(config, context.service, { action, timeout: config[`${action}Timeout`], interval }),
+      ...ocfVariables(config, context.service, { action, timeout: timeout(action), interval }),
       ...cloneVariables(config, context.clone),
     }),
     finding,

@@ -12,7 +12,7 @@ import { kindOf } from "../kinds.ts"
 import type { MachineCheck } from "../resource.ts"
 import { describeStatus, exitReason, ocfVariables } from "./agent.ts"
 import type { OcfResource } from "./description.ts"
-import { replicatedDisk } from "./description.ts"
+import { replicatedDisk, timeoutOf } from "./description.ts"
 import { drbdVariables, wrongSettings } from "./drbd.ts"
 import { type OcfMetadata, ocfProgram, ocfRoot, problemsOf, readOcfMetadata } from "./metadata.ts"
 
@@ -32,18 +32,30 @@ export async function checkOcf(
   const result = await readOcfMetadata(agent, root)
   if (result.kind === "failed") return found([`${agent}: ${result.reason}`])
   const { metadata } = result
-  const wrong = problemsOf(config, metadata)
-  const problems = [...wrong, ...shortLimits(config, metadata)]
-  if (wrong.length > 0 || !metadata.timeouts.has("validate-all")) return found(problems)
+  const isReplicated = service.replicas === true && service.resources[0] === config
+  const { short, notes } = checkTimeouts(config, metadata, !isReplicated && config.pointer !== true)
+  const { problems, warnings } = await checkParameters(config, service, metadata, root)
+  return { problems: [...problems, ...short], warnings, ...(notes.length > 0 && { changes: notes }) }
+}
+
+async function checkParameters(
+  config: OcfResource,
+  service: CloneConfig,
+  metadata: OcfMetadata,
+  root: string,
+): Promise<MachineCheck> {
+  const { agent } = config
+  const problems = problemsOf(config, metadata)
+  if (problems.length > 0 || !metadata.timeouts.has("validate-all")) return found(problems)
   const refusal = await validate(config, service, root)
   if (refusal === undefined) {
     const wrong = agent === replicatedDisk ? await wrongSettings(config, service.name) : []
-    return found([...problems, ...wrong.map((each) => `${agent}: ${each}`)])
+    return found(wrong.map((each) => `${agent}: ${each}`))
   }
   const reason = `${agent}: validate-all: ${refusal}`
   // The data or configuration may be on a disk that an earlier resource mounts.
   const earlier = config.pointer ? [] : service.resources.slice(0, service.resources.indexOf(config))
-  if (!earlier.some((each) => kindOf(each).providesFiles)) return found([...problems, reason])
+  if (!earlier.some((each) => kindOf(each).providesFiles)) return found([reason])
   const hint = "this is harmless if it needs an earlier resource of the service, which is not active here"
   return { problems, warnings: [`${reason}; ${hint}`] }
 }
@@ -67,16 +79,22 @@ const pacemakerAgents: ReadonlySet<string> = new Set([
   ...["ClusterMon", "SysInfo", "ping"].map((type) => `ocf:pacemaker:${type}`),
 ])
 
-function shortLimits(config: OcfResource, { timeouts }: OcfMetadata): readonly string[] {
-  const limits = [
-    ["start", config.startTimeout],
-    ["stop", config.stopTimeout],
-    ["monitor", config.monitorTimeout],
-  ] as const
-  return limits.flatMap(([action, limit]) => {
+/** Timeouts below the agent's advice are problems. A note shows them all if the advice has changed one. */
+function checkTimeouts(config: OcfResource, { timeouts }: OcfMetadata, takesAdvice: boolean) {
+  const limits = (["start", "stop", "monitor"] as const).map((action) => {
     const advised = timeouts.get(action) ?? 0
-    return limit < advised ? [`${action}_timeout_ms is ${limit}, ${config.agent} advises ${advised}`] : []
+    const used = timeoutOf(config, action, takesAdvice ? advised : 0)
+    return { key: `${action}_timeout_ms`, advised, used, isRaised: used !== config[`${action}Timeout`] }
   })
+  const short = limits
+    .filter(({ used, advised }) => used < advised)
+    .map(
+      ({ key, used, advised }) => `${key} is ${used}, ${config.agent} advises ${advised}; set it in the file`,
+    )
+  const texts = limits.map(
+    ({ key, used, isRaised }) => `${key} = ${used}${isRaised ? " (the agent's advice)" : ""}`,
+  )
+  return { short, notes: limits.some(({ isRaised }) => isRaised) ? [`uses ${texts.join(", ")}`] : [] }
 }
 
 const validationTimeout = millis(20_000)

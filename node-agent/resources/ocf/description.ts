@@ -1,9 +1,12 @@
 /** An Open Cluster Framework (OCF) resource agent. It gets its parameters as OCF_RESKEY_*. */
+import { bounds } from "../../../protocol/configuration/bounds.ts"
+import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"
 import { type ConfigOf, describeKind, pointerKey } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
 import { storageByName } from "../../../protocol/configuration/storage.ts"
 import { argument, pattern, variables } from "../../../protocol/configuration/values.ts"
+import { type Millis, millis } from "../../../protocol/units.ts"
 
 export type OcfResource = ConfigOf<typeof ocf>
 
@@ -15,6 +18,22 @@ const replicatedAgents = ["ocf:heartbeat:redis", replicatedDisk]
 
 /** File systems that several nodes may mount at once. */
 const sharedFileSystems = /^(nfs4?|efs|cifs|smbfs|gfs2|ocfs2|glusterfs|ceph|lustre|tmpfs|overlay(fs)?|none)$/
+
+/**
+ * The most that an agent's advice can make of a timeout (SPEC H7.2.1). The failover bounds count this much for
+ * a check. Advice for `stop` is never taken, because other nodes calculate from the file how long to wait.
+ */
+const adviceMax = { start: millis(bounds.resourceTimeout), stop: millis(0), monitor: millis(60_000) }
+
+/**
+ * The timeout of an action on a node whose agent advises `advice`. A default that is written out is treated
+ * like one that is left out, because both files have the same checksum (SPEC C10).
+ */
+export function timeoutOf(config: ResourceConfig, action: keyof typeof adviceMax, advice = 0): Millis {
+  const configured = config[`${action}Timeout`]
+  if (configured !== defaults[`${action}Timeout`]) return configured
+  return millis(Math.max(configured, Math.min(advice, adviceMax[action])))
+}
 
 /** Provider and type are path components, so they have no slash and no leading dot. */
 const ocfAgent = pattern(
@@ -36,6 +55,7 @@ export const ocf = describeKind({
   providesFiles: true,
   needsFiles: true,
   monitorInterval: defaults.monitorInterval,
+  checkTime: (config) => timeoutOf(config, "monitor", adviceMax.monitor),
   replicas: {
     isRequired: false,
     ownKeys: [],

@@ -36,9 +36,13 @@ const metadataTimeout = millis(20_000)
 
 /** Messages for the operator about a resource's agent or parameters. Empty if all is well. */
 export async function checkOcfParameters(config: OcfResource, root: string): Promise<readonly string[]> {
-  const metadata = await readOcfMetadata(config.agent, root)
-  if (metadata.kind === "failed") return [`${config.agent}: ${metadata.reason}`]
-  return problemsOf(config, metadata.metadata)
+  return problemsIn(config, await readOcfMetadata(config.agent, root))
+}
+
+export function problemsIn(config: OcfResource, result: OcfMetadataResult): readonly string[] {
+  return result.kind === "failed"
+    ? [`${config.agent}: ${result.reason}`]
+    : problemsOf(config, result.metadata)
 }
 
 export type OcfMetadataResult =

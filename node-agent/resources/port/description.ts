@@ -30,6 +30,7 @@ export const port = describeKind({
   needsFiles: false,
   // A check spawns no process.
   monitorInterval: millis(1_000),
+  checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,
   // Services on different nodes may have the same port.
   identities: () => [],

@@ -68,6 +68,7 @@ export const postgresql = describeKind({
   needsFiles: true,
   // A check spawns no process.
   monitorInterval: millis(1_000),
+  checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: {
     isRequired: true,
     ownKeys: [],

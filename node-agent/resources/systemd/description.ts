@@ -23,6 +23,7 @@ export const systemd = describeKind({
   providesFiles: true,
   needsFiles: true,
   monitorInterval: defaults.monitorInterval,
+  checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,
   identities: () => [],
   label: ({ unit }) => unit,

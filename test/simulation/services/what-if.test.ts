@@ -1,5 +1,7 @@
 /** `quorumbeat simulate` against the proof sheet: no simulated fault takes longer than the bound that `config check` prints. */
+
 import { describe, expect, test } from "vitest"
+import { kinds } from "../../../node-agent/resources/kinds.ts"
 import { type Part, partsOf } from "../../../node-agent/simulation/what-if.ts"
 import { faultBounds } from "../../../protocol/proof-sheet/failover.ts"
 import { nodeId, siteId } from "../../../protocol/units.ts"
@@ -29,7 +31,7 @@ function outcomeOf(layout: LayoutName, parts: readonly Part[], more = {}, tries 
 
 function boundOf(layout: LayoutName, fault: string): number {
   const config = clusterOf(layout)
-  const bounds = config.services.flatMap((each) => faultBounds(config, each))
+  const bounds = config.services.flatMap((each) => faultBounds(config, each, kinds))
   return bounds.find((bound) => bound.fault === fault)?.worst ?? Number.NaN
 }
 

@@ -18,6 +18,7 @@ export const lockFile = describeKind({
   providesFiles: false,
   needsFiles: true,
   monitorInterval: millis(2_000),
+  checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,
   identities: ({ path }) => [{ path: ["path"], value: path }],
   label: ({ path }) => path,

@@ -2,6 +2,7 @@
 
 import { afterAll, afterEach, beforeAll } from "vitest"
 import type { Cluster } from "../cluster/cluster.ts"
+import type { ServicePlan } from "../cluster/cluster-toml.ts"
 import { lastWords } from "../cluster/last-words.ts"
 import { pace, waitFor } from "../cluster/waiting.ts"
 import { createWorkplace, removeWorkplace, type Workplace } from "../cluster/workplace.ts"
@@ -19,7 +20,7 @@ export async function until(
 }
 
 /** `number` is that of a stage. The first node of a pair is its tie-breaker. */
-export function useLinkedNodes(number: number, nodes: readonly string[]) {
+export function useLinkedNodes(number: number, nodes: readonly string[], services?: readonly ServicePlan[]) {
   let workplace: Workplace
   let stage: Stage
   let cluster: Cluster
@@ -27,7 +28,11 @@ export function useLinkedNodes(number: number, nodes: readonly string[]) {
   beforeAll(async () => {
     workplace = await createWorkplace("virtual-ips")
     stage = new Stage({ number, nodes, directory: workplace.directory, hasSecondLink: true })
-    cluster = await prepareCluster(stage, { program: workplace.program, profile: "industrial" })
+    cluster = await prepareCluster(stage, {
+      program: workplace.program,
+      profile: "industrial",
+      ...(services && { services }),
+    })
     cluster.startAgents()
   })
   afterEach(async ({ task }) => {

@@ -9,7 +9,15 @@ import { temporaryDirectory } from "../host/fixtures.ts"
 
 const onlyRead = [
   ...["discover", "config check", "simulate", "status", "check", "explain", "report", "history", "ping"],
-  ...["doctor", "version", "key status", "witness invitations", "witness key-status", "qnetd status"],
+  ...[
+    "doctor",
+    "holds",
+    "version",
+    "key status",
+    "witness invitations",
+    "witness key-status",
+    "qnetd status",
+  ],
   ...["list", "show", "explain", "silences", "deliveries", "rules", "check", "dry-run"].map(
     (name) => `alerts ${name}`,
   ),

@@ -16,6 +16,7 @@ import { fenceProblemsHere } from "../../../host/control/fence/installed.ts"
 import { checkService, type MachineFinding } from "../../../host/control/preflight/check.ts"
 import { tooLongToApply } from "../../../host/files/configuration-document.ts"
 import { waitingFor } from "../../../host/kernel/progress.ts"
+import { kinds } from "../../../resources/kinds.ts"
 import { type Highlight, printColoured } from "../../colour.ts"
 import { exitStatus, printJson } from "../../command.ts"
 import { action } from "../../command-line/description.ts"
@@ -220,7 +221,7 @@ interface Failure {
 }
 
 function failuresOf(config: ClusterConfig, service: ServiceConfig): readonly Failure[] {
-  return faultBounds(config, service).map((bound) => {
+  return faultBounds(config, service, kinds).map((bound) => {
     const { fault: failure, worst } = bound
     if (service.mode === "manual" && (bound.successor !== undefined || bound.isRestarted))
       return { failure, outcome: "stops until an operator starts it (manual mode)", downtime_ms: null }

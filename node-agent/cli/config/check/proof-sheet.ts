@@ -23,6 +23,7 @@ import {
   witnessCost,
 } from "../../../../protocol/proof-sheet/workers-plan.ts"
 import { type Millis, stretched } from "../../../../protocol/units.ts"
+import { kinds } from "../../../resources/kinds.ts"
 import { aligned } from "../../table.ts"
 
 export function proofSheet(config: ClusterConfig): string {
@@ -92,7 +93,7 @@ function proof(config: ClusterConfig, service: ServiceConfig): readonly string[]
 
 function faults(config: ClusterConfig, service: ServiceConfig): readonly string[] {
   return aligned(
-    faultBounds(config, service).flatMap((bound) => [
+    faultBounds(config, service, kinds).flatMap((bound) => [
       [bound.fault, worst(bound).padStart(9), bound.outcome],
       ...(bound.figures === "" ? [] : [["", "", `= ${bound.figures}`]]),
     ]),

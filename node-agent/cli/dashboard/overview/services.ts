@@ -1,4 +1,5 @@
 /** The services and clones of a status as rows of the overview. */
+import { zoned } from "../../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig, ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { isScoped } from "../../../../protocol/configuration/scope.ts"
@@ -48,8 +49,7 @@ export function serviceRows(
     }
     return {
       ...{ name, maintenance, successors, ...place, ...(hasSay && { controls }) },
-      addresses:
-        virtual_ips?.find((each) => each.service === name)?.addresses ?? fixed.map(({ address }) => address),
+      addresses: virtual_ips?.find((each) => each.service === name)?.addresses ?? fixed.map(zoned),
       resources: kindsOf([...resources, ...pointers]),
       remarks: remarksOf(service, place.state, verdict),
       replicas: replicas.map(({ node, role, in_sync, behind }) => ({

@@ -1,4 +1,5 @@
 /** The current virtual IPs of running services whose addresses depend on the node (SPEC C23). */
+import { zoned } from "../../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import { isScoped, serviceOn } from "../../../../protocol/configuration/scope.ts"
@@ -23,7 +24,7 @@ export function activeVirtualIps(
       service.nodes.includes(id) && (state === "running" ? name === owner : site === active_site)
     const [first = [], ...others] = nodes
       .filter(mayBeOwner)
-      .map((node) => virtualIpsOf(serviceOn(service, [node]), kinds).map(({ address }) => address))
+      .map((node) => virtualIpsOf(serviceOn(service, [node]), kinds).map(zoned))
     const addresses = first.filter((address) => others.every((each) => each.includes(address)))
     return addresses.length === 0 ? [] : [{ service: service.name, addresses }]
   })

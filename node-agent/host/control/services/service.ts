@@ -92,6 +92,7 @@ export class ServiceRunner {
       service: service.name,
       serviceNodes: service.nodes,
       serviceResources: service.resources,
+      isActivated: () => readActivation(options.runtimeDirectory, service.name) !== undefined,
     }
     const contextOf = ({ name }: ResourceConfig): DriverContext =>
       createContext(shared, name, (text) => options.printed(this.name, name, text))

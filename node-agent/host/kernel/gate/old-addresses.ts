@@ -2,8 +2,16 @@
  * Virtual IPs that this node had under an earlier configuration (SPEC G10). No service would stop them, and
  * another node may be running them, so they are removed here and the gate keeps them closed.
  */
-import { addressText } from "../../../../protocol/configuration/address.ts"
-import { addressEntries, dropWaiting, type Holder, holdersOf, removeAddress } from "../interface.ts"
+import { addressText, isLinkLocal, unzoned, zoned } from "../../../../protocol/configuration/address.ts"
+import { deviceShape } from "../../../../protocol/configuration/values.ts"
+import {
+  addressEntries,
+  dropWaiting,
+  type Holder,
+  holdersOf,
+  nameOfIndex,
+  removeAddress,
+} from "../interface.ts"
 import { attempt, type Native } from "../native.ts"
 
 export type GateLog = (level: "warn" | "error", event: string, fields: Record<string, string>) => void
@@ -47,9 +55,10 @@ export class OldAddresses {
    */
   remove(): void {
     const present = new Set(addressEntries(this.#native).map(({ bytes }) => addressText(bytes)))
-    for (const address of this.list.filter((each) => present.has(each))) {
+    for (const address of this.list.filter((each) => present.has(unzoned(each).address))) {
       const holders = holdersOf(this.#native, address)
-      for (const holder of holders) if (holder.origin === "agent") this.#removeFrom(holder, address)
+      for (const holder of holders)
+        if (holder.origin === "agent") this.#removeFrom(holder, unzoned(address).address)
       if (holders.some(({ origin, on }) => origin !== "agent" && !on.isLoopback)) this.forget([address])
     }
   }
@@ -67,6 +76,12 @@ export class OldAddresses {
 
   #marked(): readonly string[] {
     const marked = addressEntries(this.#native).filter(({ origin }) => origin === "agent")
-    return marked.map(({ bytes }) => addressText(bytes))
+    return marked.flatMap(({ bytes, index }) => {
+      const address = addressText(bytes)
+      if (!isLinkLocal(address)) return [address]
+      const device = nameOfIndex(this.#native, index)
+      // No configuration has such a name, and `nft` may not accept it.
+      return device === undefined || !deviceShape.test(device) ? [] : [zoned({ address, device })]
+    })
   }
 }

@@ -1,5 +1,7 @@
 /** The addresses on which a server must listen, and the value of `listen_addresses` for them. Pure. */
+
 import { isIPv6, SocketAddress } from "node:net"
+import { isLinkLocal } from "../../../../protocol/configuration/address.ts"
 import type { NodeConfig, ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { gatedOf } from "../../../../protocol/configuration/kind.ts"
 import { kinds } from "../../kinds.ts"
@@ -14,7 +16,7 @@ export function needsOf(
   const hasOtherSites = nodes.some(({ site }) => site !== self?.site)
   const own = [...(self?.links ?? []), hasOtherSites ? (self?.wanBind ?? self?.wan) : undefined]
   const virtualIps = gatedOf({ resources }, kinds).flatMap((each) =>
-    "virtualIp" in each ? [each.virtualIp.address] : [],
+    "virtualIp" in each && !isLinkLocal(each.virtualIp.address) ? [each.virtualIp.address] : [],
   )
   return {
     addresses: [...new Set([...own.flatMap((address) => address?.host ?? []), ...virtualIps])],

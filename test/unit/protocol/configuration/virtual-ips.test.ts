@@ -99,3 +99,39 @@ describe("the key proof", () => {
     ])
   })
 })
+
+describe("several addresses, and link-local ones", () => {
+  const list = (addresses: readonly string[], more: Plain = {}) => ({ kind: "ip", name: "list", addresses, ...more })
+  const local = (device: string) => ip({ name: device, address: "FE80::1/64", device })
+
+  test.each([
+    [[ip({ addresses: ["10.0.0.101/24"] })], "0.addresses: found together with address"],
+    [[{ kind: "ip", name: "none" }], "0.address: missing"],
+    [[list([])], "0.addresses: found 0, expected 1 to 64"],
+    [[list(["10.0.0.101/24", "10.0.0.102"])], "0.addresses.1: found"],
+    [[list(["fd00::9/64", "FD00:0::9/128"])], "0.addresses.1: found \"fd00::9\", which is already used"],
+    [[ip(), list(["10.0.0.100/24"])], "1.addresses.0: found \"10.0.0.100\", which is already used"],
+    [[list(["10.0.0.101/24", "fe80::1/64"])], "0.device: missing"],
+    [[local("eth0"), list(["fe80::1/64"], { device: "eth0" })], "1.addresses.0: found \"fe80::1%eth0\""],
+  ])("[C3] %j is refused", (resources, message) => {
+    expect(messages(resources)).toEqual([expect.stringContaining(`service.0.resource.${message}`)])
+  })
+
+  test.each([
+    ["addresses", [list(["10.0.0.101/24"])]],
+    ['address = "FE80::1/64"', [local("eth0"), local("eth1")]],
+    ["monitor left out", [{ kind: "command", name: "notify", start: ["/bin/true"], stop: ["/bin/true"] }]],
+  ])("[LC8] older agents cannot read a file with %s", (name, resources) => {
+    expect(accepted(parsed(resources, { proof: "operator" })).newestKey).toMatchObject({ name, since: 4 })
+  })
+})
+
+test("[C8] a service without resources is fenced by its lease, and cannot be a clone or have replicas", () => {
+  const jobs = (more: Plain = {}) => parse({ ...oneSite(), service: [{ name: "jobs", ...more }] })
+  expect(accepted(jobs())).toMatchObject({
+    services: [{ resources: [], proof: { kind: "self-lease", margin: 1 } }],
+    newestKey: { name: "resource left out", since: 4 },
+  })
+  for (const key of ["clone", "replicas"])
+    expect(errorsOf(jobs({ [key]: true }))).toMatchObject([{ path: ["service", 0, "resource"] }])
+})

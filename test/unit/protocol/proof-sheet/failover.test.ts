@@ -1,5 +1,7 @@
 /** The bounds of the proof sheet: the faults of a layout, which nodes continue, and how the times add up. */
+
 import { describe, expect, test } from "vitest"
+import { kinds } from "../../../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { outlasted } from "../../../../protocol/handover.ts"
 import { type FaultBound, faultBounds } from "../../../../protocol/proof-sheet/failover.ts"
@@ -14,7 +16,7 @@ function bounds(layout: LayoutName, more: Plain = {}): ReadonlyMap<string, Fault
 function boundsOf(config: ClusterConfig): ReadonlyMap<string, FaultBound> {
   const [first] = config.services
   if (first === undefined) throw new Error("the layout has a service")
-  return new Map(faultBounds(config, first).map((bound) => [bound.fault, bound]))
+  return new Map(faultBounds(config, first, kinds).map((bound) => [bound.fault, bound]))
 }
 
 /** One service that ends itself, without a witness. */
