@@ -8,8 +8,6 @@
  * configuration.
  */
 
-import { figure } from "./figure.ts"
-import { serviceFaults } from "./service-faults.ts"
 import { never } from "../assert.ts"
 import { enabledFences } from "../configuration/checks/hazards.ts"
 import type {
@@ -19,12 +17,14 @@ import type {
   SiteConfig,
   Timings,
 } from "../configuration/cluster.ts"
-import { type Kinds } from "../configuration/kind.ts"
+import type { Kinds } from "../configuration/kind.ts"
 import { defaults } from "../configuration/profiles.ts"
 import { siteLayout, standingIn, ticketVoters } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
 import { resetSurelyAfter } from "../watchdog.ts"
+import { figure } from "./figure.ts"
+import { serviceFaults } from "./service-faults.ts"
 import { othersOnTicket, siteLossLimit } from "./site-loss.ts"
 
 /** Assumptions about the network outside the ring, printed next to the bounds. */

@@ -33,4 +33,3 @@ export function serviceFaults(service: ServiceConfig, order: number, kinds: Kind
     }))
   return rounds.length === 0 ? unnoticed : [noticed, ...unnoticed]
 }
-

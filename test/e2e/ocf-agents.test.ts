@@ -5,9 +5,12 @@ import { existsSync, readdirSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, onTestFinished, test } from "vitest"
 import { Clones } from "../../node-agent/host/control/services/clones.ts"
+import { OcfAgent } from "../../node-agent/resources/ocf/agent.ts"
+import { checkOcf } from "../../node-agent/resources/ocf/check.ts"
 import type { OcfResource } from "../../node-agent/resources/ocf/description.ts"
 import { ocfRoot, readOcfMetadata } from "../../node-agent/resources/ocf/metadata.ts"
 import { millis, serviceName } from "../../protocol/units.ts"
+import { contextOf, rightOf, signal } from "../support/driver-context.ts"
 import {
   clusterConfig,
   eventually,
@@ -198,3 +201,35 @@ function ocf(name: string, type: string, parameters: Readonly<Record<string, str
   const limits = { startTimeout: limit, stopTimeout: limit, monitorTimeout: limit, monitorInterval: limit }
   return { kind: "ocf", name, agent: `ocf:heartbeat:${type}`, parameters, ...limits }
 }
+
+describe("[H7] Delay, which advises 30 s for each action,", () => {
+  function delay(keys: object) {
+    const parameters = { startdelay: "0", stopdelay: "0", mondelay: "6" }
+    const resource = [{ kind: "ocf", name: "slow", agent: "ocf:heartbeat:Delay", parameters, ...keys }]
+    const [service] = clusterConfig({ service: [{ name: "db", resource }] }).services
+    if (service === undefined) throw new Error("there is no service")
+    return { service, config: service.resources[0] as OcfResource }
+  }
+
+  test("may take longer than the default to answer, unless the file sets a timeout", async () => {
+    const [advised, limited] = [{}, { monitor_timeout_ms: 1_000 }].map(
+      (keys) => new OcfAgent(delay(keys).config, contextOf(temporaryDirectory())),
+    )
+    await advised?.start(rightOf("1"), signal)
+    onTestFinished(() => advised?.stop("1"))
+    await Promise.all([
+      expect(advised?.monitor("1")).resolves.toEqual({ kind: "running" }),
+      expect(limited?.monitor("1")).rejects.toThrow(/1000 ms/),
+    ])
+  })
+
+  test("is shown with the timeouts that it gets, and needs its stop timeout in the file", async () => {
+    const { config, service } = delay({})
+    expect(await checkOcf(config, service)).toMatchObject({
+      problems: ["stop_timeout_ms is 20000, ocf:heartbeat:Delay advises 30000; set it in the file"],
+      changes: [
+        "uses start_timeout_ms = 30000 (the agent's advice), stop_timeout_ms = 20000, monitor_timeout_ms = 30000 (the agent's advice)",
+      ],
+    })
+  })
+})

@@ -86,7 +86,8 @@ const noAgent = { status: 255, output: expect.stringContaining("the agent is not
 it.each(["SIGKILL", "SIGSTOP"] as const)("[H24] two nodes never both say yes after %s", async (signal) => {
   const old = await holder()
   // In this process, an answer takes microseconds, so a short overlap would be seen.
-  const saysYes = async ({ node }: Agent) => (await holds.run(["jobs", "--runtime-dir", node.runtimeDirectory])) === 0
+  const saysYes = async ({ node }: Agent) =>
+    (await holds.run(["jobs", "--runtime-dir", node.runtimeDirectory])) === 0
   old.signalGroup(signal)
   const isTakenOver = async () => (await Promise.all(lab.others(old).map(saysYes))).includes(true)
   await expect.poll(isTakenOver, { timeout, interval: 1 }).toBe(true)

@@ -53,8 +53,9 @@ it("[G12] all addresses answer at the owner, and fe80::1 on another interface be
 
   // A node that has both gives up only one.
   expect(await run("a1", "service move inner a1")).toMatchObject({ status: 0 })
-  expect(marked("a1", "eth1")).toEqual(["fe80::1/64"])
+  await until("a1 has both", () => marked("a1", "eth1").length === 1)
   expect(await run("a1", "service move inner a2")).toMatchObject({ status: 0 })
+  await until("a2 has it again", () => marked("a2", "eth1").length === 1)
   expect([marked("a1"), marked("a1", "eth1")]).toEqual([all.toSorted(), []])
   expect(answers("fe80::1%eth0")).toBe(true)
 })

@@ -101,7 +101,12 @@ describe("the key proof", () => {
 })
 
 describe("several addresses, and link-local ones", () => {
-  const list = (addresses: readonly string[], more: Plain = {}) => ({ kind: "ip", name: "list", addresses, ...more })
+  const list = (addresses: readonly string[], more: Plain = {}) => ({
+    kind: "ip",
+    name: "list",
+    addresses,
+    ...more,
+  })
   const local = (device: string) => ip({ name: device, address: "FE80::1/64", device })
 
   test.each([
@@ -109,10 +114,10 @@ describe("several addresses, and link-local ones", () => {
     [[{ kind: "ip", name: "none" }], "0.address: missing"],
     [[list([])], "0.addresses: found 0, expected 1 to 64"],
     [[list(["10.0.0.101/24", "10.0.0.102"])], "0.addresses.1: found"],
-    [[list(["fd00::9/64", "FD00:0::9/128"])], "0.addresses.1: found \"fd00::9\", which is already used"],
-    [[ip(), list(["10.0.0.100/24"])], "1.addresses.0: found \"10.0.0.100\", which is already used"],
+    [[list(["fd00::9/64", "FD00:0::9/128"])], '0.addresses.1: found "fd00::9", which is already used'],
+    [[ip(), list(["10.0.0.100/24"])], '1.addresses.0: found "10.0.0.100", which is already used'],
     [[list(["10.0.0.101/24", "fe80::1/64"])], "0.device: missing"],
-    [[local("eth0"), list(["fe80::1/64"], { device: "eth0" })], "1.addresses.0: found \"fe80::1%eth0\""],
+    [[local("eth0"), list(["fe80::1/64"], { device: "eth0" })], '1.addresses.0: found "fe80::1%eth0"'],
   ])("[C3] %j is refused", (resources, message) => {
     expect(messages(resources)).toEqual([expect.stringContaining(`service.0.resource.${message}`)])
   })
