@@ -219,7 +219,7 @@ describe("[H7] Delay, which advises 30 s for each action,", () => {
     onTestFinished(() => advised?.stop("1"))
     await Promise.all([
       expect(advised?.monitor("1")).resolves.toEqual({ kind: "running" }),
-      expect(limited?.monitor("1")).rejects.toThrow(/1000 ms/),
+      expect(limited?.monitor("1")).rejects.toThrow("time limit exceeded"),
     ])
   })
 
