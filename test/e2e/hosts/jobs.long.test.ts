@@ -1,9 +1,18 @@
 // Real agents with a service without resources, `quorumbeat holds`, and commands without `monitor`.
 
 import { spawnSync } from "node:child_process"
-import { existsSync, readFileSync, utimesSync, writeFileSync } from "node:fs"
-import { join } from "node:path"
-import { expect, it } from "vitest"
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs"
+import { basename, dirname, join } from "node:path"
+import { expect, it, onTestFinished } from "vitest"
 import { holds } from "../../../node-agent/cli/holds.ts"
 import type { Agent } from "../../support/cluster/agent.ts"
 import { timeout, useLab } from "../lab.ts"
@@ -76,7 +85,18 @@ it("holds is silent for yes and no, and fails with a reason for anything else", 
     ["holds", "SERVICE"],
   ] as const)
     expect(await run("a1", line)).toEqual({ status: 255, output: expect.stringContaining(text) })
-  const words = [lab.program, "holds", "jobs", "--runtime-dir", agent.node.runtimeDirectory]
+  // Other users cannot reach the test's own directories.
+  const copy = mkdtempSync("/tmp/quorumbeat-holds-")
+  onTestFinished(() => rmSync(copy, { recursive: true }))
+  cpSync(dirname(lab.program), copy, { recursive: true })
+  for (const directory of [copy, dirname(agent.node.runtimeDirectory)]) chmodSync(directory, 0o755)
+  const words = [
+    join(copy, basename(lab.program)),
+    "holds",
+    "jobs",
+    "--runtime-dir",
+    agent.node.runtimeDirectory,
+  ]
   const asNobody = spawnSync(process.execPath, words, { uid: 65_534, gid: 65_534, encoding: "utf8" })
   expect(asNobody).toMatchObject({ status: 0, stderr: "" })
 })
