@@ -208,6 +208,7 @@ export const needs: readonly Need[] = [
   program("dnsmasq", "dnsmasq-base", ["chaos"]),
   program("nginx", "nginx", withContainers),
   program("curl", "curl", [
+    "import-draft",
     ...withContainers,
     "witness-package",
     "repository",
