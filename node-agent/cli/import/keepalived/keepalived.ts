@@ -71,10 +71,10 @@ export function importKeepalived(
 function notesOfRefused(roles: readonly Role[], others: readonly Note[]): readonly Note[] {
   const refusals = roles.flatMap(({ notes }) => notes.all.filter(({ verdict }) => verdict === "refused"))
   const judged = new Set([...others, ...refusals].map(({ statement }) => statement))
-  const rest = roles.flatMap(({ name, notes }) =>
-    notes.all
-      .filter(({ statement }) => !judged.has(statement))
-      .map(({ statement }): Note => ({ statement, verdict: "lost", reason: `${name} is not in the draft` })),
+  const rest = roles.flatMap(({ name, block, instances, notes }) =>
+    [...notes.all.map(({ statement }) => statement), ...[block, ...instances].flatMap(descendants)]
+      .filter((statement) => !judged.has(statement))
+      .map((statement): Note => ({ statement, verdict: "lost", reason: `${name} is not in the draft` })),
   )
   return [...refusals, ...rest]
 }

@@ -36,6 +36,7 @@ const settings: readonly (readonly [RegExp, string])[] = [
   [/^enable_script_security$/, "the agent does not check who may write the scripts"],
   [/^dont_track_primary$/, "a node whose interface has no carrier cannot have an address on it"],
   [/^promote_secondaries$/, "set the sysctl of this name yourself"],
+  [/^vrrp_sync_group$/, "names no instance in group { }, so keepalived ignores it too"],
   [/^state$/, "not needed: the cluster chooses the owner"],
   [/^(advert_int|(vrrp_)?down_timer_adverts)$/, "not needed: the profile sets the heartbeat"],
   [/^(router_id|lvs_id)$/, "not needed: nodes have names"],

@@ -20,15 +20,18 @@ export function matched(roles: readonly Role[]): readonly (readonly Role[])[] {
     const service = same ?? []
     if (same === undefined) services.push(service)
     service.push(role)
-    const own = new Set<string>()
+    const devices = new Map<string, string | undefined>()
     for (const address of role.addresses) {
       const [host, statement] = [identityOf(address), address.statement]
-      if (own.has(host) || (known.get(host) ?? service) !== service)
+      if (
+        (devices.has(host) && devices.get(host) !== address.device) ||
+        (known.get(host) ?? service) !== service
+      )
         role.notes.refuse(
           statement,
-          "another line or instance has this address, or the nodes' sync groups differ",
+          "another interface or instance has this address, or the nodes' sync groups differ",
         )
-      own.add(host)
+      devices.set(host, address.device)
     }
     for (const mark of marks) if (!known.has(mark)) known.set(mark, service)
   }

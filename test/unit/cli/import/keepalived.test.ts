@@ -225,6 +225,11 @@ describe("meanings", () => {
     expect(ledger).toMatch(/^changed vrrp_script late -> .*defined after its use/m)
   })
 
+  it("an address that is listed twice is imported once", () => {
+    const { service } = draftOf(instance("virtual_ipaddress_excluded { 10.0.0.57/24 }"))
+    expect(service?.resources).toMatchObject([{ address: "10.0.0.57/24" }])
+  })
+
   it("the largest weight comes first", () => {
     const { service } = draftOf(instance("track_interface {\neth1 weight 5\neth2 weight -50\neth3\neth0\n}"))
     expect(service?.keys).toMatchObject({
