@@ -1,4 +1,4 @@
-/** `quorumbeat import apply`: the cut-over. Adds the services of a draft to the cluster that was built from it. */
+/** `quorumbeat import apply`: the cut-over. Adds the services of a draft to the running cluster. */
 import { isSameData } from "../../../protocol/canonical.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"

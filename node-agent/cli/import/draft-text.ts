@@ -14,7 +14,7 @@ export function draftText(draft: Draft): string {
   const tieBreaker = hasEvenVotes(draft) ? (draft.tieBreaker ?? nodes[0]?.name) : undefined
   const parts = [
     [
-      "# A draft by `quorumbeat import`, for `quorumbeat init --draft` and `quorumbeat import apply`.",
+      "# An imported draft. `quorumbeat import --help` says how it becomes a cluster.",
       "# The public keys are placeholders. Each node gets its key and its id when it joins.",
       referenceComment,
     ].join("\n"),

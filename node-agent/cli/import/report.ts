@@ -150,7 +150,7 @@ function nextSteps(config: ClusterConfig, draft: Draft, output: string, stop: st
   const here = `on ${first?.name}:`
   const joins = others.flatMap((node, index) => [
     ...(index === 0 ? [] : [["", here, "quorumbeat invite"]]),
-    ["", `on ${node.name}:`, `quorumbeat join TOKEN ${joinOptions(node)}`],
+    ["", `on ${node.name}:`, ["quorumbeat join TOKEN", joinOptions(node)].join(" ")],
     ["", `on ${index === 0 ? "both" : node.name}:`, "systemctl enable --now quorumbeat"],
   ])
   return [
@@ -158,7 +158,7 @@ function nextSteps(config: ClusterConfig, draft: Draft, output: string, stop: st
     ...aligned([
       ["", here, `quorumbeat init${invitation} --draft ${file} --node ${first?.name}`],
       ...joins,
-      ["", here, `quorumbeat import apply ${file}    # only checks each node`],
+      ["", `on ${first?.name}, to check all nodes:`, `quorumbeat import apply ${file}`],
     ]),
     "Then cut over:",
     ...aligned([

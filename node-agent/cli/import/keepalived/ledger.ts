@@ -1,4 +1,4 @@
-/** Gives every statement of the input at least one entry. An entry shows keywords and names, but no values. */
+/** Gives every statement of the input at least one entry. Entries quote only keywords and names. */
 import type { LedgerEntry, Verdict } from "../draft.ts"
 import { isKeyword, remarkOn } from "./remarks.ts"
 import type { Statement } from "./syntax.ts"

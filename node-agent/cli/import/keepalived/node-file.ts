@@ -1,4 +1,4 @@
-/** What one node's `keepalived.conf` says: a role for each sync group, and for each instance outside of one. */
+/** What one node's `keepalived.conf` says: a role for each sync group, and for each other instance. */
 import { inputFailure, type Table } from "../draft.ts"
 import { Notes } from "./ledger.ts"
 import { type Expanded, expand, type ReadFile } from "./lines.ts"
@@ -23,8 +23,9 @@ export interface Role {
   readonly instances: readonly Statement[]
   readonly priority: number
   readonly addresses: readonly Address[]
-  /** The other resources, in the order of their start. Their names may repeat. */
-  readonly resources: readonly Table[]
+  /** Resources, whose names may repeat. */
+  readonly routes: readonly Table[]
+  readonly commands: readonly Table[]
   readonly tracks: readonly Track[]
   readonly notes: Notes
 }
@@ -82,13 +83,11 @@ function roleOf(block: Statement, instances: readonly Statement[], file: NodeFil
   const priority = Math.max(...instances.map(priorityOf))
   const addresses = instances.flatMap((instance) => addressesOf(instance, notes))
   const devices = new Set(addresses.flatMap(({ device }) => device ?? []))
-  const resources = [
-    ...instances.flatMap((instance) => routesOf(instance, notes)),
-    // keepalived gives the script of a group the priority 0.
-    ...blocks.flatMap((each) =>
-      commandsOf(each, instances.includes(each) ? priorityOf(each) : 0, file, notes),
-    ),
-  ]
+  const routes = instances.flatMap((instance) => routesOf(instance, notes))
+  // keepalived gives the script of a group the priority 0.
+  const commands = blocks.flatMap((each) =>
+    commandsOf(each, instances.includes(each) ? priorityOf(each) : 0, file, notes),
+  )
   const tracks = blocks.flatMap((each) => tracksOf(each, devices, file, notes))
   for (const each of [...named(block.children, "group"), ...linesOf(block, "group")])
     notes.add(each, "kept", "the instances are one service")
@@ -103,7 +102,8 @@ function roleOf(block: Statement, instances: readonly Statement[], file: NodeFil
     instances,
     priority,
     addresses,
-    resources,
+    routes,
+    commands,
     tracks,
     notes,
   }

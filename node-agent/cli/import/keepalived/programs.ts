@@ -9,7 +9,7 @@ export interface Program {
   readonly change: string | undefined
 }
 
-/** The usual ways to pass a password. One that is a plain argument of the operator's own script is not seen. */
+/** The usual ways to pass a password. A plain argument of the operator's own script is not seen. */
 const passwords = [
   /(pass(word|wd|phrase)?|pwd|secret|token|api[_-]?key)["']?[=:]/i,
   /\s--?(\w+-)?(pass(word|wd)?|secret|token|api-?key|auth)\s/i,

@@ -6,7 +6,7 @@ type Remark = Pick<LedgerEntry, "verdict" | "reason">
 
 const stays = "keep it in keepalived, without the VRRP blocks"
 const loadBalancer = `Quorumbeat is no load balancer; ${stays}`
-const mail = "send notifications with `quorumbeat alerts add`"
+const mail = "send notifications with alerts; see `quorumbeat alerts add --help`"
 const unused = "not needed: no imported instance tracks it"
 
 /** Everything in these blocks shares their fate. */

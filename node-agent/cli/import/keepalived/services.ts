@@ -56,7 +56,7 @@ export class Checks {
   }
 }
 
-/** Nodes `withoutFile` come last, and are assumed to be like the first. The verdicts go to the roles' notes. */
+/** Nodes `withoutFile` come last, and are taken to be like the first. Verdicts go to the roles' notes. */
 export function serviceOf(
   name: string,
   given: readonly Role[],
@@ -68,7 +68,7 @@ export function serviceOf(
   const failback = failbackOf(roles)
   const resources = resourcesOf(roles, withoutFile)
   const hasAddresses = roles.every(({ addresses }) => addresses.length > 0)
-  const isGated = hasAddresses && resources.every(({ kind }) => kind === "ip")
+  const isGated = hasAddresses && roles.every(({ routes, commands }) => routes.length + commands.length === 0)
   for (const { block, instances, notes } of roles) {
     for (const each of new Set([block, ...instances])) notes.add(each, "kept", `service ${name}`)
     for (const each of instances)
@@ -140,12 +140,15 @@ function resourcesOf(roles: readonly Role[], withoutFile: readonly string[]): re
     if (some.length === roles.length) return undefined
     return [...some.map(({ node }) => node), ...(some[0] === roles[0] ? withoutFile : [])]
   }
-  const others = roles.flatMap((role) => role.resources.map((resource) => ({ role, resource })))
-  const sorted = [...Map.groupBy(others, ({ resource }) => JSON.stringify(resource)).values()]
-    .map((same): Table => ({ ...same[0]?.resource, nodes: scopeOf(same) }))
-    .sort((a, b) => Number(a.kind === "command") - Number(b.kind === "command"))
+  const merged = (part: "routes" | "commands"): readonly Table[] => {
+    const all = roles.flatMap((role) => role[part].map((resource) => ({ role, resource })))
+    return [...Map.groupBy(all, ({ resource }) => JSON.stringify(resource)).values()].map((same) => ({
+      ...same[0]?.resource,
+      nodes: scopeOf(same),
+    }))
+  }
   const names = new Names()
-  return [...ipResources(roles, scopeOf), ...sorted].map((each) => ({
+  return [...ipResources(roles, scopeOf), ...merged("routes"), ...merged("commands")].map((each) => ({
     ...each,
     name: names.take(String(each.name)),
   }))

@@ -1,6 +1,6 @@
 /**
- * The second pass over `keepalived.conf`: words and blocks. A statement ends with its line or at a brace, and a
- * block belongs to the statement before it, also to one on an earlier line.
+ * The second pass over `keepalived.conf`: words and blocks. A statement ends with its line or at a brace.
+ * A block belongs to the statement before it, also to one on an earlier line.
  */
 import { inputFailure, type Place } from "../draft.ts"
 import type { Line } from "./lines.ts"
