@@ -130,12 +130,13 @@ function write(file: string, text: string, force: boolean): void {
   }
 }
 
-/** What needs attention comes last, where a terminal still shows it. */
+/** What needs attention comes last, where a terminal still shows it. Losses are grouped by reason. */
 function ledgerLines(ledger: readonly LedgerEntry[]): readonly string[] {
-  const rank = ({ verdict, reason }: LedgerEntry): number =>
-    verdict === "lost" && reason.startsWith("not needed") ? 0.5 : verdicts.indexOf(verdict)
+  const rank = ({ verdict }: LedgerEntry): number => verdicts.indexOf(verdict)
   const rows = ledger
-    .toSorted((a, b) => rank(a) - rank(b))
+    .toSorted(
+      (a, b) => rank(a) - rank(b) || (a.verdict === "lost" ? a.reason.localeCompare(b.reason, "en") : 0),
+    )
     .map(({ verdict, file, line, setting, reason }) =>
       [verdict, `${file}:${line}`, `${setting} -> ${reason}`].map(oneLine),
     )
