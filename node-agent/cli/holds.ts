@@ -9,7 +9,7 @@ import { apiSocketPath } from "../host/control/api/local-api.ts"
 import { isRenewed, leaseFilePath, readLease, trialInterval } from "../host/files/lease.ts"
 import { wallNow } from "../host/kernel/clock.ts"
 import { agentOption } from "./agent-client.ts"
-import { CommandFailure, complain } from "./command.ts"
+import { CommandFailure } from "./command.ts"
 import { command } from "./command-line/parse.ts"
 
 /** The only status that makes a unit fail in `ExecCondition=`. With 1 to 254, systemd skips it silently. */
@@ -30,7 +30,9 @@ running, this node has no such service, or usage error.`,
     if (!nameShape.test(name)) throw new CommandFailure(cannotTell, `found "${name}", expected ${nameText}`)
     return (await isHeld(directory, serviceName(name))) ? 0 : 1
   },
-  onWrongUse: (message) => complain(cannotTell, message),
+  onWrongUse(message) {
+    throw new CommandFailure(cannotTell, message)
+  },
 })
 
 /** Throws `CommandFailure` unless a running agent stands behind the answer "no" (SPEC H24). */

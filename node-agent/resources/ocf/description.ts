@@ -20,8 +20,8 @@ const replicatedAgents = ["ocf:heartbeat:redis", replicatedDisk]
 const sharedFileSystems = /^(nfs4?|efs|cifs|smbfs|gfs2|ocfs2|glusterfs|ceph|lustre|tmpfs|overlay(fs)?|none)$/
 
 /**
- * The most that an agent's advice can make of a timeout (SPEC H7.2.1). The failover bounds count this much for
- * a check. Advice for `stop` is never taken, because other nodes calculate from the file how long to wait.
+ * The most that an agent's advice can make of a timeout (SPEC H7.2.1). The failover bounds count this much
+ * for a check. Advice for `stop` is never taken, because other nodes calculate their waits from the file.
  */
 const adviceMax = { start: millis(bounds.resourceTimeout), stop: millis(0), monitor: millis(60_000) }
 

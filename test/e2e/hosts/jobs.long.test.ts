@@ -107,7 +107,7 @@ it.each(["SIGKILL", "SIGSTOP"] as const)("[H24] two nodes never both say yes aft
   const old = await holder()
   // In this process, an answer takes microseconds, so a short overlap would be seen.
   const saysYes = async ({ node }: Agent) =>
-    (await holds.run(["jobs", "--runtime-dir", node.runtimeDirectory])) === 0
+    (await holds.run(["jobs", "--runtime-dir", node.runtimeDirectory]).catch(() => 255)) === 0
   old.signalGroup(signal)
   const isTakenOver = async () => (await Promise.all(lab.others(old).map(saysYes))).includes(true)
   await expect.poll(isTakenOver, { timeout, interval: 1 }).toBe(true)

@@ -17,11 +17,11 @@ describe.each(commands.flatMap(([, each]) => entriesOf(each)))("$path", ({ path,
 
   async function expectRefusal(words: readonly string[], problem: string): Promise<void> {
     const message = `${problem}; see \`${path} --help\``
-    // To Nagios, status 2 means CRITICAL.
+    // To Nagios, status 2 means CRITICAL. To systemd, it means that a condition is not met.
     const expected =
       path === "quorumbeat check"
         ? { status: 3, text: `QUORUMBEAT UNKNOWN - ${message}\n` }
-        : { status: 2, text: message }
+        : { status: path === "quorumbeat holds" ? 255 : 2, text: message }
     expect(await run([...line, ...words])).toEqual(expected)
   }
 
