@@ -28,8 +28,10 @@ import { Alarm, alarmLost, overdueMs } from "./alarm.ts"
 import { Changes } from "./changes.ts"
 import { keepingDocument, refuseConfiguration, whyOutdated } from "./configuring.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
+import type { PageRequest } from "./dashboard/body.ts"
 import { DigestCopy } from "./dashboard/digest.ts"
 import type { SessionId } from "./dashboard/sessions.ts"
+import { timelinePage } from "./dashboard/timeline.ts"
 import { type DocumentAnswer, readDocument, type VerifiedDocument } from "./documents.ts"
 import type { Handover } from "./handover.ts"
 import type { Invitation } from "./invitations.ts"
@@ -212,6 +214,11 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
    */
   async describe(detail: Detail = "all", session?: SessionId): Promise<string | undefined> {
     return this.#serve(session, (known) => this.#describe(known, detail))
+  }
+
+  async timelinePage(request: PageRequest, session?: SessionId): Promise<string | undefined> {
+    const described = await this.describe("timeline", session)
+    return described && timelinePage(JSON.parse(described), request, readClock())
   }
 
   /** `authorize` and `describe` in one request, because a scraper calls all day. */

@@ -9,11 +9,12 @@ import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import type { KnownPlace, Place } from "../common/place.ts"
 import { planOf } from "../common/plan.ts"
-import type { ClusterDigest, ClusterList } from "../dashboard/pages/clusters.ts"
+import { type ClusterDigest, clusterList, worstWord } from "../dashboard/pages/clusters.ts"
 import { Tables } from "../storage/schema.ts"
 import { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"
 import { AccountStore } from "./account-store.ts"
+import { bodyOf, type PageRequest } from "./dashboard/body.ts"
 import { type Admission, type SessionId, SessionStore } from "./dashboard/sessions.ts"
 import { type Invitation, type InvitationAnswer, type InvitationCommand, Invitations } from "./invitations.ts"
 import type { Meter } from "./meter.ts"
@@ -77,15 +78,19 @@ export class RegistryObject<Bindings extends Omit<Environment, "CLUSTER">> exten
     this.#registry.noteDigest(cluster, digest, { at: readClock(), next })
   }
 
-  /** As JSON; `undefined` if the session has ended. `only` hides the other clusters and the account. */
-  async listClusters(session: SessionId | undefined, only: string | undefined): Promise<string | undefined> {
+  /** `undefined` if the session has ended. `only` hides the other clusters and the account. */
+  async clustersPage(
+    request: PageRequest,
+    session: SessionId | undefined,
+    only: string | undefined,
+  ): Promise<string | undefined> {
     if (session !== undefined && this.tables.exist() && this.sessions.isEnded(session)) return undefined
     const { quota, shares } = this.#account.shown(readClock()) ?? {}
     const rows = this.#registry
       .rows(only, readClock())
       .map((row) => ({ ...row, share: shares?.get(row.name) }))
-    const list: ClusterList = { rows, quota: only === undefined ? quota : undefined }
-    return JSON.stringify(list)
+    const list = { ...clusterList(rows, request.query.from), quota: only === undefined ? quota : undefined }
+    return bodyOf(request, { page: { kind: "clusters", list }, now: readClock(), state: worstWord(list) })
   }
 
   async describeUsage(): Promise<string> {

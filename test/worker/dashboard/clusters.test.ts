@@ -157,7 +157,7 @@ it.each([20, 1_000])(
       await object.registerCluster(name)
       await object.noteDigest(
         name,
-        { condition: "healthy", reason: "", sites: [{ nodes: "ru" }] },
+        { condition: name === "listed-9" ? "down" : "healthy", reason: "", sites: [{ nodes: "ru" }] },
         wallTime(start),
       )
     })
@@ -168,9 +168,24 @@ it.each([20, 1_000])(
       text = await page()
     })
     vi.restoreAllMocks()
+    const cookie = await signIn("", operatorCredential)
+    const read = async (query: string): Promise<string> =>
+      (await browse(`/dashboard/${query}`, cookie)).text()
+    const pages = [text]
+    const next = (): string | undefined => pages.at(-1)?.match(/href="([^"]+)" rel="next"/)?.[1]
+    for (let query = next(); query !== undefined; query = next()) pages.push(await read(query))
+    const [poll, beyond] = [await read("?data"), JSON.parse(await read("?data&from=5000"))]
     await each((object, name) => object.unregisterCluster(name))
-    console.log(`the list of ${count} clusters: ${JSON.stringify(cost)}, ${text.length} characters`)
-    expect(text.match(/data-cluster=/g)).toHaveLength(count)
+    console.log(
+      `the list of ${count} clusters: ${JSON.stringify(cost)}, ${text.length} characters, ${poll.length} in a poll`,
+    )
+    expect(text.match(/data-cluster=/g)).toHaveLength(Math.min(count, 100))
+    expect(text.match(/data-cluster="([^"]+)"/)?.[1]).toBe("listed-9")
+    expect(new Set(pages.join("").match(/data-cluster="[^"]+"/g)).size).toBe(count)
+    for (const shown of pages) expect(shown).toMatch(/<h1><b>[^<]+: listed-9\./)
+    expect(text.includes(`Healthy: ${count - 2}`)).toBe(count > 100)
+    expect(beyond.page.list.skipped).toBe(Math.max(count - 100, 0))
+    expect(beyond.live.path).toBe("./?data&from=5000")
     expect(cost).toMatchObject({ requests: 1, wakes: 1, rowsWritten: 0 })
     expect(cost.rowsRead).toBeLessThan(2 * count + 30)
   },

@@ -14,10 +14,10 @@ import type { ReportedVerdict } from "../../../protocol/witness/reported-verdict
 import type { ReportedEvent, Summary } from "../../../protocol/witness/summaries.ts"
 import type { Described } from "../../../worker/cluster/dashboard/described.ts"
 import { overviewOf } from "../../../worker/cluster/dashboard/overview.ts"
+import { timelineOf } from "../../../worker/cluster/dashboard/timeline.ts"
 import { toHtml } from "../../../worker/dashboard/html.ts"
 import { overview } from "../../../worker/dashboard/pages/overview.ts"
 import { wantedBy } from "../../../worker/dashboard/timeline/data.ts"
-import { timelineOf } from "../../../worker/http/dashboard/timeline.ts"
 import { readRecord } from "../stored.ts"
 import { sendAsOperator, TestCluster } from "../witness-client.ts"
 
@@ -146,6 +146,23 @@ it("ends the lane of a stopped service, and has none for a removed one", async (
   expect(await lanes()).toEqual(["web: stopped"])
   for (const id of [1, 11]) await report(cluster, id, {})
   expect(await lanes()).toEqual([])
+})
+
+it("says when the timeline's range reaches further back than the events that were read", async () => {
+  const described = (await (await running()).describe()) as unknown as Described
+  const now = Date.now()
+  const notes = (since: string, count: number, late = -1) => {
+    const events = Array.from({ length: count }, (_, index) => ({
+      ...({ id: String(index), kind: "node-up", subject: "1", severity: "info", detail: "" } as const),
+      at_ms: now - (index === late ? 10_000 : index + 1) * 60_000,
+    }))
+    return timelineOf({ ...described, events }, wantedBy({ since }, now)).notes.join(" ")
+  }
+  const cut = "only the latest 200 events, which go back 3 h 20 min"
+  expect(notes("24h", 200)).toContain(cut)
+  // One event arrived days after it happened.
+  expect(notes("24h", 200, 7)).toContain(cut)
+  for (const whole of [notes("1h", 200), notes("24h", 199)]) expect(whole).not.toContain("200 events")
 })
 
 /** Site a holds the ticket and runs the service. Each site hears the other, which gets answers by default. */

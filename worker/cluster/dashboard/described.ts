@@ -77,3 +77,7 @@ export interface DescribedReport {
   readonly isOlder: boolean
   readonly overview?: ReportedOverview | undefined
 }
+
+export function openIncidentsIn({ incidents }: Described): number {
+  return incidents.filter(({ state }) => state === "open" || state === "acknowledged").length
+}

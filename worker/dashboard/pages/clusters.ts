@@ -48,8 +48,21 @@ export interface Quota {
   })[]
 }
 
+/** Some clusters. They are named only if they are few. */
+interface Group {
+  readonly count: number
+  readonly names: readonly string[]
+}
+
 export interface ClusterList {
+  /** One page of the list, which is sorted worst first. */
   readonly rows: readonly ClusterRow[]
+  /** The number of clusters on earlier pages. */
+  readonly skipped: number
+  /** All clusters by condition, worst first. */
+  readonly groups: readonly (Group & { readonly condition: Condition })[]
+  /** All clusters that depend on the witness's vote. */
+  readonly voting: Group
   /** Only on the free plan, and only for users who see all clusters. */
   readonly quota?: Quota | undefined
 }
@@ -70,44 +83,80 @@ function sorted(rows: readonly ClusterRow[]): readonly ClusterRow[] {
   return rows.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1))
 }
 
+const rowsMax = 100
+const namesMax = 2
+
+function groupOf(rows: readonly ClusterRow[]): Group {
+  return { count: rows.length, names: rows.length > namesMax ? [] : rows.map(({ name }) => name) }
+}
+
+/** The page with the cluster at position `from`, counted from 1. Beyond the end, the last page. */
+export function clusterList(unsorted: readonly ClusterRow[], from = ""): ClusterList {
+  const all = sorted(unsorted)
+  const position = /^\d+$/.test(from) ? Math.min(Number(from), all.length) : 1
+  const skipped = Math.floor(Math.max(position - 1, 0) / rowsMax) * rowsMax
+  return {
+    rows: all.slice(skipped, skipped + rowsMax),
+    skipped,
+    groups: order
+      .map((condition) => ({ condition, ...groupOf(all.filter((row) => conditionOf(row) === condition)) }))
+      .filter(({ count }) => count > 0),
+    voting: groupOf(all.filter(({ digest, isOutdated }) => digest?.vote !== undefined && !isOutdated)),
+  }
+}
+
 /** The worst state, for the title of the tab. */
-export function worstWord({ rows }: ClusterList): string | undefined {
-  const [worst] = sorted(rows)
-  return worst && conditionLooks[conditionOf(worst)].word
+export function worstWord({ groups: [worst] }: ClusterList): string | undefined {
+  return worst && conditionLooks[worst.condition].word
 }
 
 export function clusters(list: ClusterList, now: number): Element {
-  const rows = sorted(list.rows)
-  const voting = rows.filter(({ digest, isOutdated }) => digest?.vote !== undefined && !isOutdated)
+  const { rows, groups, voting } = list
+  const total = groups.reduce((sum, { count }) => sum + count, 0)
   const none = ["Invite one with ", h("code", null, "quorumbeat witness invite")]
   return h(
     "div",
     null,
-    rows[0] === undefined
+    groups[0] === undefined
       ? h("div", { class: "heading" }, h("h1", null, "All clusters"))
-      : band(rows[0], rows, voting),
+      : band(groups[0], total, voting),
     h(
       "section",
       { key: "clusters", class: "panel", "aria-label": "Clusters" },
+      total > rows.length ? pager(list, total) : undefined,
       ...(rows.length === 0 ? [empty("never", "There are no clusters yet.", ...none)] : table(rows, now)),
     ),
     list.quota && quotaPanel(list.quota, voting, now),
   )
 }
 
-const namesOf = (rows: readonly ClusterRow[]): string =>
-  rows.length > 2 ? `${rows.length} clusters` : rows.map(({ name }) => name).join(" and ")
+function pager({ rows, skipped, groups }: ClusterList, total: number): Element {
+  const last = skipped + rows.length
+  const link = (from: number, text: string, rel: string): Element =>
+    h("a", { href: `?from=${from}`, rel }, text)
+  const counts = groups.map(({ condition, count }) => `${conditionLooks[condition].word}: ${count}`)
+  return h(
+    "nav",
+    { class: "bar", "aria-label": "Pages of the list" },
+    h("h2", null, `${skipped + 1} to ${last} of ${total}`),
+    skipped > 0 ? link(skipped + 1 - rowsMax, "Previous", "prev") : undefined,
+    last < total ? link(last + 1, "Next", "next") : undefined,
+    h("span", { class: "end soft" }, counts.join(" \u00b7 ")),
+  )
+}
 
-function band(worst: ClusterRow, rows: readonly ClusterRow[], voting: readonly ClusterRow[]): Element {
-  const condition = conditionOf(worst)
+const namesOf = ({ count, names }: Group): string =>
+  count > names.length ? `${count} clusters` : names.join(" and ")
+
+function band(worst: ClusterList["groups"][number], total: number, voting: Group): Element {
+  const { condition } = worst
   const { word, look, symbol } = conditionLooks[condition]
-  const same = rows.filter((row) => conditionOf(row) === condition)
-  const names = same.length === rows.length && rows.length > 2 ? `all ${rows.length} clusters` : namesOf(same)
+  const names = worst.count === total && total > namesMax ? `all ${total} clusters` : namesOf(worst)
   const title = condition === "no-contact" ? `${word} with ${names}.` : `${word}: ${names}.`
-  const depend = `${voting.length === 1 ? "One cluster depends" : `${voting.length} clusters depend`} on this witness's vote.`
+  const depend = `${voting.count === 1 ? "One cluster depends" : `${voting.count} clusters depend`} on this witness's vote.`
   const why = [
-    rows.length > 1 ? `${rows.length} clusters, worst first.` : "",
-    voting.length > 0 ? "While a cluster depends on the vote, do not stop or move the witness." : "",
+    total > 1 ? `${total} clusters, worst first.` : "",
+    voting.count > 0 ? "While a cluster depends on the vote, do not stop or move the witness." : "",
   ]
   return h(
     "section",
@@ -116,7 +165,7 @@ function band(worst: ClusterRow, rows: readonly ClusterRow[], voting: readonly C
     h(
       "div",
       { role: "status" },
-      h("h1", null, h("b", null, title), voting.length === 0 ? undefined : ` ${depend}`),
+      h("h1", null, h("b", null, title), voting.count === 0 ? undefined : ` ${depend}`),
       h("p", { class: "why" }, why.join(" ").trim()),
     ),
   )
@@ -245,11 +294,7 @@ function shareOf(percent: number): Element {
   return h("div", { class: "share num" }, meter, `${percent.toFixed(1)} %`)
 }
 
-function quotaPanel(
-  { limits, resetsAt, runsOutAt }: Quota,
-  voting: readonly ClusterRow[],
-  now: number,
-): Element {
+function quotaPanel({ limits, resetsAt, runsOutAt }: Quota, voting: Group, now: number): Element {
   const meters = limits.map(({ name, used, expected, limit }) => {
     const [percent, ahead] = [(100 * used) / limit, (100 * expected) / limit]
     const bar = (part: string, size: number): Element =>
@@ -282,7 +327,7 @@ function quotaPanel(
             : "Estimated to be used up",
           "bad",
         )
-  const loss = voting.length === 0 ? "" : `, which stops the services of ${namesOf(voting)}`
+  const loss = voting.count === 0 ? "" : `, which stops the services of ${namesOf(voting)}`
   return h(
     "section",
     { key: "quota", class: "panel", "aria-label": "Quota" },

@@ -8,16 +8,16 @@ import type { ClusterWitness } from "../../cluster/cluster.ts"
 import type { SessionId } from "../../cluster/dashboard/sessions.ts"
 import type { Environment } from "../../common/environment.ts"
 import { reaches, type Scope } from "../../common/scopes.ts"
-import { plainDocument, securityHeaders, viewDocument } from "../../dashboard/document.ts"
+import { plainDocument } from "../../dashboard/document.ts"
 import { type Child, h } from "../../dashboard/element.ts"
-import { answered, html, isOwnPage } from "../../dashboard/responses.ts"
+import { answered, html, isOwnPage, secured } from "../../dashboard/responses.ts"
 import { clusterNamePattern } from "../clusters.ts"
 import { runCommand } from "../commands.ts"
-import { clustersView } from "./clusters.ts"
+import { clustersBody } from "./clusters.ts"
 import { commandFor, outcomeOf } from "./operations.ts"
 import { accessUserOf, cookieOf, endedCookie, isSignedOut, sessionOf, signOut } from "./session.ts"
 import { destinationOf, readSignIn, signInPage } from "./sign-in.ts"
-import { type PageName, pages, viewOf } from "./views.ts"
+import { type PageName, pageBody, pages } from "./views.ts"
 
 /** Returns a credential's scope in a cluster, and its name. */
 export type Authorize = (
@@ -56,13 +56,13 @@ export function createDashboard(authorize: Authorize) {
       session !== undefined && (await authorize(env, cluster, session.credential)) !== undefined
     const only = access !== undefined || (await opens("")) ? undefined : (session?.cluster ?? "")
     const isAllowed = only === undefined || (await opens(only))
-    const view = isAllowed ? await clustersView(env, session?.id, only) : undefined
-    if (req.query("data") !== undefined)
-      return view ? Response.json(view, { headers: securityHeaders }) : answered(401, "not signed in")
-    if (view === undefined) return page(200, "Sign in", ...signInPage({}))
     const title = only === undefined ? "All clusters" : "Your cluster"
-    const frame = { title, cluster: title, seenBy: "the witness", signOut: session && "/dashboard/sign-out" }
-    return html(200, viewDocument({ ...frame, navigation: [], assets, view }))
+    const names = { title, cluster: title, seenBy: "the witness", signOut: session && "/dashboard/sign-out" }
+    const frame = req.query("data") === undefined ? { ...names, navigation: [], assets } : undefined
+    const asked = { query: req.query(), frame }
+    const body = isAllowed ? await clustersBody(env, session?.id, only, asked) : undefined
+    if (frame === undefined) return body === undefined ? answered(401, "not signed in") : json(body)
+    return body === undefined ? page(200, "Sign in", ...signInPage({})) : html(200, body)
   })
 
   app.post("/sign-in", async (context) => {
@@ -99,8 +99,8 @@ export function createDashboard(authorize: Authorize) {
     if (user === undefined) return answered(401, "not signed in")
     const { page: wanted, ...query } = context.req.query()
     const known = pages.find(({ name }) => name === wanted)
-    const view = known && (await viewOf(viewerOf(context, user), known.name, query))
-    if (view !== undefined) return Response.json(view, { headers: securityHeaders })
+    const body = known && (await pageBody(viewerOf(context, user), known.name, { query, frame: undefined }))
+    if (body !== undefined) return json(body)
     return (await hasLeft(context, user)) ? answered(401, "not signed in") : answered(404, "no such page")
   })
 
@@ -111,22 +111,22 @@ export function createDashboard(authorize: Authorize) {
     if (user === undefined) return signInFirst(context)
     const wanted = context.req.param("page") ?? ""
     const known = pages.find(({ href }) => href === (wanted === "" ? "./" : wanted))
-    const view = known && (await viewOf(viewerOf(context, user), known.name, context.req.query()))
-    if (known === undefined || view === undefined)
-      return (await hasLeft(context, user)) ? signInFirst(context) : notFound(context)
+    const missing = async (): Promise<Response> =>
+      (await hasLeft(context, user)) ? signInFirst(context) : notFound(context)
+    if (known === undefined) return missing()
     const navigation = pages.map(({ name, ...link }) => ({ ...link, isHere: isSame(name, known.name) }))
     const cluster = context.req.param("cluster")
-    const document = viewDocument({
+    const frame = {
       title: known.label,
       cluster,
       navigation,
       assets,
-      view,
       seenBy: "the witness",
       home: "/dashboard/",
       signOut: user.session && "/dashboard/sign-out",
-    })
-    return html(200, document)
+    }
+    const body = await pageBody(viewerOf(context, user), known.name, { query: context.req.query(), frame })
+    return body === undefined ? missing() : html(200, body)
   })
 
   app.on(["POST", "DELETE"], "/:cluster/*", async (context) => {
@@ -195,6 +195,10 @@ async function hasLeft({ env }: Request, { session }: User): Promise<boolean> {
 
 function isSecure(context: Request): boolean {
   return context.req.url.startsWith("https:") || context.req.header("x-forwarded-proto") === "https"
+}
+
+function json(body: string): Response {
+  return secured(200, "application/json", body)
 }
 
 function page(status: number, title: string, ...content: readonly Child[]): Response {

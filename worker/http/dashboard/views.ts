@@ -2,16 +2,14 @@
 
 import { silencesMax } from "../../alert-service/incidents-store.ts"
 import type { ClusterWitness } from "../../cluster/cluster.ts"
-import type { Described } from "../../cluster/dashboard/described.ts"
+import { bodyOf, type Content, type PageRequest } from "../../cluster/dashboard/body.ts"
+import { type Described, openIncidentsIn } from "../../cluster/dashboard/described.ts"
 import { overviewOf } from "../../cluster/dashboard/overview.ts"
 import type { SessionId } from "../../cluster/dashboard/sessions.ts"
-import type { Detail } from "../../cluster/overview.ts"
 import { readClock } from "../../common/clock.ts"
 import type { Environment } from "../../common/environment.ts"
 import { conditionLooks } from "../../dashboard/diagram/looks.ts"
 import type { Page } from "../../dashboard/pages/index.ts"
-import { wantedBy } from "../../dashboard/timeline/data.ts"
-import type { Live, View } from "../../dashboard/view.ts"
 import { whatIfOf } from "../../dashboard/what-if.ts"
 import type { ApiCommand } from "../api.ts"
 import { askCluster } from "../clusters.ts"
@@ -19,7 +17,6 @@ import { runCommand } from "../commands.ts"
 import { changeRow } from "./changes.ts"
 import { readRegistered } from "./configuration.ts"
 import { shownRules } from "./rules.ts"
-import { timelineOf } from "./timeline.ts"
 
 export const pages = [
   { name: "overview", href: "./", label: "Overview" },
@@ -38,12 +35,16 @@ const pollEvery = 15_000
 /** For a page that is left open, for example on a wall. */
 const idleEvery = 60_000
 /** Four unanswered polls. */
-export const staleAfter = 60_000
+const staleAfter = 60_000
 const shownMax = 100
 
-export function polled(path: string): Live {
-  return { kind: "poll", path, every: pollEvery, idleEvery }
+/** A request for a page that polls `path`. */
+export function polled(path: string, { query, frame }: Asked): PageRequest {
+  // Hono's query has no prototype, and only plain objects can be sent to a Durable Object.
+  return { query: { ...query }, frame, staleAfter, live: { kind: "poll", path, every: pollEvery, idleEvery } }
 }
+
+export type Asked = Pick<PageRequest, "query" | "frame">
 
 export interface Viewer {
   readonly environment: Environment<ClusterWitness>
@@ -53,30 +54,37 @@ export interface Viewer {
   readonly session: SessionId | undefined
 }
 
-/** `undefined` if there is no such cluster or incident, or if the session has ended. */
-export async function viewOf(
+/** The response's body. `undefined` if there is no such cluster or incident, or if the session has ended. */
+export async function pageBody(viewer: Viewer, name: PageName, asked: Asked): Promise<string | undefined> {
+  const { environment, cluster, session } = viewer
+  const request = polled(`data?${new URLSearchParams({ ...asked.query, page: name })}`, asked)
+  if (name === "timeline")
+    return askCluster(environment, cluster, async (object) => await object.timelinePage(request, session))
+  const content = await contentOf(viewer, name, asked.query)
+  return content && bodyOf(request, content)
+}
+
+async function contentOf(
   viewer: Viewer,
-  name: PageName,
-  query: Readonly<Record<string, string>>,
-): Promise<View | undefined> {
+  name: Exclude<PageName, "timeline">,
+  query: Asked["query"],
+): Promise<Content | undefined> {
   const now = readClock()
-  const search = new URLSearchParams({ ...query, page: name })
-  const live = polled(`data?${search}`)
   if (name === "overview") {
-    const described = await describe(viewer, "live")
+    const described = await describe(viewer)
     if (described === undefined) return undefined
     // The page dates old reports itself.
     const picture = overviewOf(described, now)
     return {
       page: { kind: "overview", picture, canOperate: false },
-      ...{ now, age: 0, staleAfter, live },
+      now,
       state: conditionLooks[picture.verdict.condition].word,
       openIncidents: picture.incidents?.length,
     }
   }
   const visit: Visit = { ...viewer }
-  const page = await listOf(visit, name, query, now)
-  return page && { page, now, age: 0, staleAfter, live, openIncidents: visit.openIncidents }
+  const page = await listOf(visit, name, query)
+  return page && { page, now, openIncidents: visit.openIncidents }
 }
 
 /** Each answer of the cluster's object also sets the number of open incidents, which so costs no request. */
@@ -86,9 +94,8 @@ interface Visit extends Viewer {
 
 async function listOf(
   viewer: Visit,
-  name: Exclude<PageName, "overview">,
+  name: Exclude<PageName, "overview" | "timeline">,
   query: Readonly<Record<string, string>>,
-  now: number,
 ): Promise<Page | undefined> {
   const { canOperate } = viewer
   const first = { after: "", limit: shownMax }
@@ -128,29 +135,23 @@ async function listOf(
       return answer && { kind: "changes", rows: answer.changes.map(changeRow), hasMore: "next" in answer }
     }
     case "what-if": {
-      const described = await describe(viewer, "live")
+      const described = await describe(viewer)
       if (described === undefined) return undefined
       const config = await readRegistered(described.configuration)
       return config === undefined ? { kind: "unknown-configuration" } : whatIfOf(config)
     }
-    case "timeline": {
-      const described = await describe(viewer, "timeline")
-      return described && { kind: "timeline", data: timelineOf(described, wantedBy(query, now)) }
-    }
   }
 }
 
-async function describe(visit: Visit, detail: Detail): Promise<Described | undefined> {
+async function describe(visit: Visit): Promise<Described | undefined> {
   const { environment, cluster, session } = visit
   const text = await askCluster(
     environment,
     cluster,
-    async (object) => await object.describe(detail, session),
+    async (object) => await object.describe("live", session),
   )
   const described: Described | undefined = text === undefined ? undefined : JSON.parse(text)
-  visit.openIncidents = described?.incidents.filter(({ state }) =>
-    ["open", "acknowledged"].includes(state),
-  ).length
+  visit.openIncidents = described && openIncidentsIn(described)
   return described
 }
 
