@@ -285,6 +285,7 @@ export const needs: readonly Need[] = [
   program("pcs", "pcs", ["pcs-page"]),
   program("pacemakerd", "pacemaker", ["pcs-page", "from-pacemaker"]),
   program("cibadmin", "pacemaker-cli-utils", ["pcs-page", "from-pacemaker"]),
+  program("crm_verify", "pacemaker-cli-utils", ["cib-inputs"]),
   program("corosync-qnetd-tool", "corosync-qnetd", ["qnetd-setup", "qnetd-tls"]),
   program("pk12util", "libnss3-tools", ["qnetd-tls"]),
   program("lintian", "lintian", ["debian-package", "witness-package"]),

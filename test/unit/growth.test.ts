@@ -19,6 +19,7 @@ import { webhookTarget } from "../../worker/alerts/target.ts"
 import { truncated } from "../../worker/alerts/text.ts"
 import { parseConfiguration } from "../../worker/arbiter/configuration.ts"
 import { growthMax, growthOf } from "../support/growth.ts"
+import { cibOf, corosyncConf, importPacemaker } from "../support/migration/cib.ts"
 
 type Input = (length: number) => string
 
@@ -168,6 +169,43 @@ const others: Readonly<Record<string, readonly [Input, (text: string) => unknown
 describe("what is read grows no faster than its text, if it is", () => {
   it.each(Object.entries(others))("%s", (_, [input, read]) => {
     expect(growthOf(input, 64_000, read)).toBeLessThan(growthMax)
+  })
+})
+
+const inCib = (unit: string, before: string, after: string): Input =>
+  numbered(unit, ...(cibOf({ resources: `${before}|${after}` }).split("|") as [string, string]))
+const dummy = '<primitive id="p" class="ocf" provider="heartbeat" type="Dummy">'
+const cibs: Readonly<Record<string, Input>> = {
+  "many resources": inCib('<primitive id="p#" class="systemd" type="a"/>', "", ""),
+  "a long group": inCib('<primitive id="p#" class="systemd" type="a"/>', '<group id="g">', "</group>"),
+  "many operations": inCib(
+    '<op name="monitor" interval="#"/>',
+    `${dummy}<operations>`,
+    "</operations></primitive>",
+  ),
+  "a long parameter": inCib(
+    " -u a:/",
+    `${dummy}<instance_attributes><nvpair name="a" value="`,
+    '"/></instance_attributes></primitive>',
+  ),
+  "many attributes": inCib(' a#=""', "<primitive id='p'", "/>"),
+  "many unknown elements": inCib("<a#/>", dummy, "</primitive>"),
+}
+
+describe("an import from Pacemaker grows no faster than its text, if it has", () => {
+  it.each(Object.entries(cibs))("%s", (_, input) => {
+    expect(growthOf(input, 32_000, importPacemaker)).toBeLessThan(growthMax)
+  })
+
+  it.each(["a# {\n", "a#: b\n", " "])("a corosync.conf with %j repeated", (unit) => {
+    const read = (text: string): void => {
+      try {
+        importPacemaker(cibOf({}), text)
+      } catch (cause) {
+        if (!(cause instanceof CommandFailure)) throw cause
+      }
+    }
+    expect(growthOf(numbered(unit, `${corosyncConf}a`, "b"), 64_000, read)).toBeLessThan(growthMax)
   })
 })
 

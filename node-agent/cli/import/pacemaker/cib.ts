@@ -85,6 +85,7 @@ export class Cib {
       const pairs = childrenOf(set, "nvpair").map((element) => {
         this.ledger.refuseUnknown(element, owners)
         const { name = "", value = "" } = { ...this.resolve(element).attributes, ...element.attributes }
+        this.spend((name.length + value.length) >> 8, element)
         return { name, value, element }
       })
       if (childrenOf(set, "rule").length > 0) {

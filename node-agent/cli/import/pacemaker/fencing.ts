@@ -62,6 +62,8 @@ export function readFencing(
       const covered = targets.map(({ node }) => node)
       const table = tableOf(device, name, level, covered)
       cib.ledger.note(primitive.element, "kept", `[[fence]] ${name}`, [primitive])
+      for (const parent of [primitive.group, primitive.clone])
+        if (parent !== undefined) cib.ledger.note(parent, "changed", "any node can use a fence device")
       if (secrets.length > 0)
         cib.ledger.questions.add(
           `create ${table.secrets_file} on each node, with mode 0400 and the lines ${secrets.map((each) => `${each}=...`).join(", ")}`,

@@ -139,8 +139,9 @@ export class Ledger {
     const [worst] = notes
       .filter((note) => refusalOf(note) === undefined)
       .sort((a, b) => verdicts.indexOf(b.verdict) - verdicts.indexOf(a.verdict))
-    if (worst !== undefined) return worst
-    if (notes[0] !== undefined) return { verdict: "refused", reason: `depends on ${refusalOf(notes[0])}` }
+    if (worst !== undefined && !(ofParent?.verdict === "lost" && isInDraft(worst))) return worst
+    if (worst === undefined && notes[0] !== undefined)
+      return { verdict: "refused", reason: `depends on ${refusalOf(notes[0])}` }
     const sharesVerdict = ofParent && (!isInDraft(ofParent) || partsOfConstraints.includes(element.tag))
     if (sharesVerdict && element.parent !== undefined) {
       const isInherited = /^(not needed|depends on|part of)/.test(ofParent.reason)

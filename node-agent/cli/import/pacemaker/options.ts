@@ -23,6 +23,8 @@ const outcomes: readonly (readonly [RegExp, Verdict, string])[] = [
   [/^(stonith|fencing)-enabled$/, "changed", "each service has a fencing method, its `proof`"],
   [/^no-quorum-policy$/, "changed", "nodes without quorum stop their services; two nodes need a witness"],
   [/^symmetric-cluster$/, "kept", "decides the `nodes` of each service"],
+  [/^(stop-all-resources|is-managed-default)$/, "changed", "decides the `mode` of each service"],
+  [/^(stonith|fencing)-(action|timeout)$/, "lost", "not needed: no fence device uses it"],
   [/^priority-fencing-delay$/, "lost", "not needed: only the side with quorum fences"],
   [/^placement-strategy$/, "lost", noUtilization],
   [/^maintenance-mode$/, "lost", "a state and no setting; see `quorumbeat maintenance`"],
@@ -34,7 +36,8 @@ export function readProperties(cib: Cib, owners: readonly Owner[]): Settings {
   const properties = cib.settings(childrenOf(cib.configuration, "crm_config"), "cluster_property_set", owners)
   for (const [name, { element }] of properties) {
     const [, verdict, reason = ""] = outcomes.find(([pattern]) => pattern.test(name)) ?? []
-    if (verdict !== undefined) ledger.note(element, verdict, reason)
+    if (verdict === "lost") ledger.otherwiseLost(element, reason)
+    else if (verdict !== undefined) ledger.note(element, verdict, reason)
   }
   if (truthOf(properties.get("maintenance-mode")?.value))
     ledger.questions.add(

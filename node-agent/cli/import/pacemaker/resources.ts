@@ -38,6 +38,10 @@ const metaReasons: readonly (readonly [RegExp, string])[] = [
   [/^allow-migrate$/, "there is no live migration: a move stops the resource and starts it again"],
   [/^(notify|interleave|clone-min)$/, "not needed: concerns how Pacemaker runs clones"],
   [/^(requires|provides)$/, "not needed: a service always needs quorum and its fencing method"],
+  [
+    /^(target-role|is-managed|resource-stickiness|migration-threshold|failure-timeout|clone-.*|globally-unique)$/,
+    "not needed: applies to no service that can use it",
+  ],
   [/^priority$/, "services have no priorities"],
   [/^multiple-active$/, "the older of two running instances is stopped"],
   [/^ordered$/, "the resources of a service start in order, and the instances of a clone independently"],
@@ -74,6 +78,7 @@ export function readResources(cib: Cib): Resources {
 function templateOf(cib: Cib, element: Element): Element | undefined {
   if (element.attributes.template === undefined) return undefined
   const template = cib.find(element.attributes.template)
+  cib.spend(Object.keys(template?.attributes ?? {}).length, element)
   return template?.tag === "template" ? template : cib.fail(element, "its template does not exist")
 }
 

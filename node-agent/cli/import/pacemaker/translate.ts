@@ -48,6 +48,8 @@ export function translatePacemaker(corosync: Input, cibInput: Input, links: Give
     cib.ledger.otherwiseLost(sensor.element, "not needed: no rule that was imported uses it")
   const defaults = cib.settings(childrenOf(cib.configuration, "op_defaults"), "meta_attributes", [])
   const defaultTimeout = defaults.get("timeout") ?? properties.get("default-action-timeout")
+  if (defaultTimeout !== undefined)
+    cib.ledger.otherwiseLost(defaultTimeout.element, "not needed: no resource uses it")
   const constraints = new Constraints(cib, resources, nodes)
   const parts = buildServices(
     { ...surroundings, constraints, defaultTimeout, fenced, whyInvalid },

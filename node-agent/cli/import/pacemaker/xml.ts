@@ -33,8 +33,8 @@ export function readConfigurationSection(file: string, text: string): Element {
 function otherFormat(text: string): string {
   if (text.trim() === "") return "an empty file"
   if (/^(Cluster Name|Resources|Corosync Nodes):/m.test(text)) return "the output of `pcs config`"
-  if (/^(node|primitive|property) /m.test(text)) return "the output of `crm configure show`"
-  return /^totem\b/m.test(text) ? "corosync.conf, which is the first argument" : "other text"
+  if (/^totem\b/m.test(text)) return "corosync.conf, which is the first argument"
+  return /^(node|primitive|property) /m.test(text) ? "the output of `crm configure show`" : "other text"
 }
 
 function readTree(file: string, text: string): Element {
