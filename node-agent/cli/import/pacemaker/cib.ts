@@ -74,12 +74,11 @@ export class Cib {
     const settings = new Map<string, Setting>()
     const rank = ({ attributes }: Element): number =>
       attributes.id === "cib-bootstrap-options" ? Number.MAX_SAFE_INTEGER : (scoreOf(attributes.score) ?? 0)
-    const sets = holders.flatMap((holder) => {
-      if (holder !== undefined) this.spend(holder.children.length, holder)
-      return childrenOf(holder, tag)
+    const sets = holders.flatMap((holder) =>
+      childrenOf(holder, tag)
         .map((set) => this.resolve(set))
-        .sort((a, b) => rank(b) - rank(a))
-    })
+        .sort((a, b) => rank(b) - rank(a)),
+    )
     for (const set of sets) {
       this.ledger.refuseUnknown(set, owners)
       const pairs = childrenOf(set, "nvpair").map((element) => {

@@ -67,8 +67,11 @@ export function readResources(cib: Cib): Resources {
       primitives.push(primitive)
       // A constraint may name the primitive in a bundle.
       const inner = element.tag === "primitive" ? [element] : subtree(element)
-      for (const holder of [...inner, ...parents, ...(template === undefined ? [] : [template])])
-        members.set(holder, [...(members.get(holder) ?? []), primitive])
+      for (const holder of [...inner, ...parents, ...(template === undefined ? [] : [template])]) {
+        const known = members.get(holder) ?? []
+        known.push(primitive)
+        members.set(holder, known)
+      }
     }
   }
   for (const element of cib.section("resources")) visit(element, [])
@@ -78,8 +81,9 @@ export function readResources(cib: Cib): Resources {
 function templateOf(cib: Cib, element: Element): Element | undefined {
   if (element.attributes.template === undefined) return undefined
   const template = cib.find(element.attributes.template)
-  cib.spend(Object.keys(template?.attributes ?? {}).length, element)
-  return template?.tag === "template" ? template : cib.fail(element, "its template does not exist")
+  return template?.tag === "template"
+    ? cib.resolve(template)
+    : cib.fail(element, "its template does not exist")
 }
 
 function readPrimitive(

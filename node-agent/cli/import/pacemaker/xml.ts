@@ -69,8 +69,14 @@ function readTree(file: string, text: string): Element {
   return document.children[0] ?? document
 }
 
+/** Each member of a group looks up the children of that group. */
+const childrenByTag = new WeakMap<Element, ReadonlyMap<string, readonly Element[]>>()
+
 export function childrenOf(element: Element | undefined, tag: string): readonly Element[] {
-  return element?.children.filter((child) => child.tag === tag) ?? []
+  if (element === undefined) return []
+  const byTag = childrenByTag.get(element) ?? Map.groupBy(element.children, (child) => child.tag)
+  childrenByTag.set(element, byTag)
+  return byTag.get(tag) ?? []
 }
 
 /** The element and everything in it, in the order of the file. */
