@@ -24,8 +24,20 @@ const refusedTypes: readonly (readonly [RegExp, string])[] = [
 const needingPacemaker =
   /^ocf:(pacemaker:(?!Dummy$).*|\w+:(galera|mariadb|rabbitmq-(cluster|server-ha)|SAPHana.*|ethmonitor|pingd|booth-site))$/
 
-export function agentOf({ standard, provider, type }: Primitive): string {
-  return standard === "ocf" ? `ocf:${provider}:${type}` : `${standard}:${type}`
+/** The classes that are imported as units. */
+const unitClasses = /^(systemd|service|lsb)$/
+
+export function isOcfAgent({ standard }: Primitive): boolean {
+  return /^ocf$/.test(standard)
+}
+
+function isPostgresql(primitive: Primitive): boolean {
+  return primitive.form === "promotable" && postgresqlAgents.test(agentOf(primitive))
+}
+
+export function agentOf(primitive: Primitive): string {
+  const { standard, provider, type } = primitive
+  return isOcfAgent(primitive) ? `ocf:${provider}:${type}` : `${standard}:${type}`
 }
 
 /** The keys of the resource besides its name. Meaningless if the primitive is refused afterwards. */
@@ -37,19 +49,18 @@ export function resourceKeys(cib: Cib, primitive: Primitive, defaultTimeout: Set
   const agent = agentOf(primitive)
   const timings = (...names: string[]) => timingKeys(cib, primitive, names, defaultTimeout)
   if (addressAgents.test(agent)) return { kind: "ip", ...addressKeys(cib, primitive), ...timings() }
-  if (primitive.form === "promotable" && postgresqlAgents.test(agent))
+  if (isPostgresql(primitive))
     return { kind: "postgresql", ...postgresqlKeys(cib, primitive), ...timings("start", "stop") }
-  const keys =
-    primitive.standard === "ocf"
-      ? { kind: "ocf", agent, parameters: ocfParameters(cib, primitive) }
-      : { kind: "systemd", unit: unitOf(primitive.type) }
+  const keys = isOcfAgent(primitive)
+    ? { kind: "ocf", agent, parameters: ocfParameters(cib, primitive) }
+    : { kind: "systemd", unit: unitOf(primitive.type) }
   return { ...keys, ...timings("start", "stop", "monitor") }
 }
 
 function whyRefused(primitive: Primitive): string | undefined {
   const { standard, type, form, group, parameters } = primitive
   const agent = agentOf(primitive)
-  if (!["ocf", "systemd", "service", "lsb"].includes(standard))
+  if (!isOcfAgent(primitive) && !unitClasses.test(standard))
     return "expected the class ocf, systemd, service, lsb or stonith"
   const [, reason] = refusedTypes.find(([pattern]) => pattern.test(type)) ?? []
   if (reason !== undefined) return reason
@@ -60,7 +71,7 @@ function whyRefused(primitive: Primitive): string | undefined {
     return "a virtual IP is on one node, and cannot be cloned"
   const needsPromotion = agent === replicatedDisk || type === "pgsqlms" || type === "conntrackd"
   if (form !== "promotable")
-    return needsPromotion && standard === "ocf" ? `${agent} needs promotion` : undefined
+    return needsPromotion && isOcfAgent(primitive) ? `${agent} needs promotion` : undefined
   if (group !== undefined) return "a service has one replicated resource, so a group cannot be promotable"
   const replicates = [replicatedDisk, "ocf:heartbeat:redis"].includes(agent) || postgresqlAgents.test(agent)
   return replicates ? undefined : `only DRBD, Redis and PostgreSQL can be promoted, and this is ${agent}`
@@ -141,11 +152,11 @@ function ocfParameters(cib: Cib, primitive: Primitive): Table | undefined {
 }
 
 /** What the operator has to do for this resource before the cut-over. */
-export function questionsOf(primitive: Primitive, { kind, agent, unit }: Table): readonly string[] {
+export function questionsOf(primitive: Primitive, { agent, unit }: Table): readonly string[] {
   const { id, parameters, standard, form } = primitive
   const secrets = [...parameters].flatMap(([name, { value }]) => (looksSecret(name, value) ? name : []))
   const questions = [
-    kind === "ocf" &&
+    agent !== undefined &&
       secrets.length > 0 &&
       `add ${secrets.join(", ")} to the parameters of ${id}. They may hold passwords, so they were not copied.`,
     agent === replicatedDisk &&
@@ -155,7 +166,7 @@ export function questionsOf(primitive: Primitive, { kind, agent, unit }: Table):
     agent === "ocf:heartbeat:redis" &&
       form === "promotable" &&
       `prepare Redis for ${id} as docs/services.md describes; it needs \`appendonly yes\`.`,
-    kind === "postgresql" && `prepare the existing database of ${id} as docs/postgresql.md describes.`,
+    isPostgresql(primitive) && `prepare the existing database of ${id} as docs/postgresql.md describes.`,
     standard === "lsb" && `${id} was an init script. Check that systemd knows it as ${unit}.`,
   ]
   return questions.filter((question) => question !== false)

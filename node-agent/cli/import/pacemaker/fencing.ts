@@ -139,7 +139,7 @@ function plugsOf({ nodes }: Surroundings, { type, parameters }: Primitive): Devi
   )
   if (targets.length === 0) return "neither pcmk_host_list nor pcmk_host_map names a node of the cluster"
   const argument = value("pcmk_host_argument") ?? "plug"
-  if (!["plug", "port", "none"].includes(argument)) return "the node can only be passed as the plug"
+  if (!/^(plug|port|none)$/.test(argument)) return "the node can only be passed as the plug"
   const ignoresPlug = argument === "none" || (singleMachineAgents.test(type) && !truthOf(value("port_as_ip")))
   const isFixed = ignoresPlug || (value("plug") ?? value("port")) !== undefined
   if (isFixed && targets.length > 1) return "it would power off the same machine for each of its nodes"

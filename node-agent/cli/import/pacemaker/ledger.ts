@@ -15,6 +15,8 @@ interface Note {
   readonly verdict: Verdict
   readonly reason: string
   readonly owners?: readonly Owner[]
+  /** The reason names another element. */
+  readonly isDerived?: true
 }
 
 const sets = "instance_attributes meta_attributes utilization"
@@ -141,11 +143,11 @@ export class Ledger {
       .sort((a, b) => verdicts.indexOf(b.verdict) - verdicts.indexOf(a.verdict))
     if (worst !== undefined && !(ofParent?.verdict === "lost" && isInDraft(worst))) return worst
     if (worst === undefined && notes[0] !== undefined)
-      return { verdict: "refused", reason: `depends on ${refusalOf(notes[0])}` }
+      return { verdict: "refused", reason: `depends on ${refusalOf(notes[0])}`, isDerived: true }
     const sharesVerdict = ofParent && (!isInDraft(ofParent) || partsOfConstraints.includes(element.tag))
     if (sharesVerdict && element.parent !== undefined) {
-      const isInherited = /^(not needed|depends on|part of)/.test(ofParent.reason)
-      return isInherited ? ofParent : { ...ofParent, reason: `part of ${titleOf(element.parent)}` }
+      if (ofParent.verdict === "lost" || ofParent.isDerived) return ofParent
+      return { ...ofParent, reason: `part of ${titleOf(element.parent)}`, isDerived: true }
     }
     if (containers.includes(element.tag)) return { verdict: "kept", reason: "see its entries" }
     return this.#fallbacks.get(element) ?? { verdict: "lost", reason: "has no counterpart" }

@@ -4,9 +4,10 @@
  */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import { storageByName } from "../../../../protocol/configuration/storage.ts"
+import { kinds } from "../../../resources/kinds.ts"
 import { replicatedDisk } from "../../../resources/ocf/description.ts"
 import { type DraftService, Names, type Table } from "../draft.ts"
-import { agentOf, questionsOf, resourceKeys } from "./agents.ts"
+import { agentOf, isOcfAgent, questionsOf, resourceKeys } from "./agents.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Constraints, Location, Relation } from "./constraints.ts"
 import { connectedSets, inStartOrder } from "./grouping.ts"
@@ -229,13 +230,15 @@ function fencingKeys(
     "its storage may not be on the DRBD device, and a service with DRBD can fence no other storage"
   for (const other of isOnDrbd ? others.filter(mayUseOtherStorage) : [])
     cib.ledger.refuse(other.element, reason, members)
-  if (isOnDrbd || resources.every(({ kind }) => kind === "ip" || kind === "postgresql"))
+  const gated = Object.entries(kinds).flatMap(([name, { endsWith }]) => (endsWith === "gate" ? name : []))
+  if (isOnDrbd || resources.every(({ kind }) => gated.includes(String(kind))))
     return { replicas, proof: "gate" }
   return { replicas, proof: nodes.every((node) => fenced.has(node)) ? "operator" : "watchdog" }
 }
 
-function mayUseOtherStorage({ standard, type, parameters }: Primitive): boolean {
-  if (standard !== "ocf") return storageByName(type) === "exclusive-disk"
+function mayUseOtherStorage(primitive: Primitive): boolean {
+  const { type, parameters } = primitive
+  if (!isOcfAgent(primitive)) return storageByName(type) === "exclusive-disk"
   if (type !== "Filesystem")
     return type === "iscsi" || (type !== "VirtualDomain" && storageByName(type) === "exclusive-disk")
   const isBind = parameters.get("options")?.value.split(",").includes("bind")
@@ -248,7 +251,11 @@ function withinLimit(resources: readonly Table[]): readonly Table[] {
   const merged: Table[] = []
   for (const resource of resources) {
     const last = merged.at(-1)
-    if (last?.kind !== "ip" || resource.kind !== "ip" || last.device !== resource.device)
+    if (
+      last === undefined ||
+      !("address" in last && "address" in resource) ||
+      last.device !== resource.device
+    )
       merged.push(resource)
     else {
       const addresses = [last.addresses ?? last.address, resource.address].flat()
