@@ -151,6 +151,10 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
       "Correct the prefix, or write the address as /32 or /128, which adds no route. If the address is not valid at " +
       "that node's site, limit it with `sites` and add an address for that site.",
   },
+  "check-fails": {
+    means: "The node does not pass a health check in the service's `require`.",
+    advice: "Repair what the check looks at. The node is eligible again as soon as it passes.",
+  },
   "rp-filter": {
     means:
       "The route back to clients uses another interface than the virtual IP, so strict `rp_filter` drops their packets.",

@@ -120,8 +120,8 @@ function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
     )
 }
 
-/** A missing gate or watchdog is reported as a fencing problem instead. */
-const namedElsewhere = ["no-gate", "no-watchdog"]
+/** A missing gate or watchdog is reported as a fencing problem instead, and a check with its output. */
+const namedElsewhere = ["no-gate", "no-watchdog", "check-fails"]
 
 /** A service that no node can run is reported as down. Agents of 0.1.0 do not list the nodes. */
 function unableNodes({ name, down, unable = [] }: Status["services"][number]): readonly Problem[] {

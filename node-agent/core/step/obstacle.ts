@@ -29,6 +29,8 @@ export const inabilities = [
   "cannot-write",
   /** The right to start the service expired before the start began. */
   "right-ended",
+  /** The node does not pass a required check. Only the status has this cause (SPEC CK4). */
+  "check-fails",
   /** A hazard in the configuration disables the service on all nodes (SPEC C20). */
   "disabled",
 ] as const

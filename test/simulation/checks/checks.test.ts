@@ -199,6 +199,7 @@ test("[CK4] [CK6] [CK7] a required check that fails everywhere stops the service
   expect(world.active(ledger)).toEqual([])
   expect(status(world, 2).services[0]).toMatchObject({
     down: true,
+    unable: ["n1", "n2", "n3"].map((node) => ({ node, cause: "check-fails" })),
     reason: "no node able to run it: n1 fails check proxy, n2 fails check proxy, n3 fails check proxy",
   })
   expect(logged(world, "service-down")).toEqual([ledger])

@@ -1,4 +1,5 @@
 /** `status`, the node's dashboard, `check` and the metrics show the same verdict for the same status. */
+
 import { expect, test } from "vitest"
 import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
@@ -15,12 +16,15 @@ import type { Outcome, VerdictState } from "../../../protocol/verdict.ts"
 import { toHtml } from "../../../worker/dashboard/html.ts"
 import { overview } from "../../../worker/dashboard/pages/overview.ts"
 import { calmConfigOf, calmVotes } from "../../support/calm.ts"
-import type { LayoutName } from "../../support/layouts.ts"
+import { type Plain, service } from "../../support/config-builder.ts"
+import { type LayoutName, selfLease } from "../../support/layouts.ts"
 import { World } from "../world/world.ts"
 
 interface Case {
   readonly title: string
   readonly layout: LayoutName
+  /** Tables that replace those of the layout. */
+  readonly tables?: Plain
   /** Done to a whole cluster in which node 1 runs the service. */
   readonly done?: (world: World) => void
   /** Time in ms until the status is read. The default lets the cluster settle. */
@@ -46,6 +50,22 @@ const standby = (id: number) => (world: World) =>
   world.command(id, { kind: "node-standby", node: nodeId(id) })
 
 const cases: readonly Case[] = [
+  ...(["prefer", "require"] as const).map(
+    (key): Case => ({
+      ...{ title: `the successor fails a check in ${key}`, layout: "1x2", at: 1 },
+      tables: {
+        check: [{ name: "proxy", run: ["/usr/bin/check"] }],
+        service: [service("ledger", { ...selfLease, [key]: ["proxy"] })],
+      },
+      done: (world) => {
+        checkUplinks(world)
+        world.services.checks.troubles.set("2:proxy", "fails")
+      },
+      ...{ state: "degraded", outcome: key === "prefer" ? "unknown" : "not-survived", nowhere: 0 },
+      says: ["check proxy fails on n2: it fails"],
+      shows: ["check proxy fails on n2: it fails", "check proxy passes on 1 of 2"],
+    }),
+  ),
   {
     ...{ title: "a whole pair", layout: "1x2", done: checkUplinks, at: 1 },
     ...{ state: "healthy", outcome: "survived", nowhere: 0 },
@@ -140,7 +160,7 @@ const shownOutcomes = { survived: "survived", "not-survived": "NOT SURVIVED", un
 
 test.each(cases)("$title: $state, next failure $outcome", (each) => {
   const { state, outcome, says = [] } = each
-  const world = new World(calmConfigOf(each.layout, { timings: calmVotes }), { seed: 3 })
+  const world = new World(calmConfigOf(each.layout, { timings: calmVotes, ...each.tables }), { seed: 3 })
   world.start()
   expect(world.runUntil(() => world.active("ledger").includes(nodeId(1)), 20_000)).toBe(true)
   world.run(10_000)

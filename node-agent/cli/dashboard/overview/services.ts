@@ -51,7 +51,7 @@ export function serviceRows(
       ...{ name, maintenance, successors, ...place, ...(hasSay && { controls }) },
       addresses: virtual_ips?.find((each) => each.service === name)?.addresses ?? fixed.map(zoned),
       resources: kindsOf([...resources, ...pointers]),
-      remarks: remarksOf(service, place.state, verdict),
+      remarks: [...remarksOf(service, place.state, verdict), ...checkRemarks(name, status, verdict)],
       replicas: replicas.map(({ node, role, in_sync, behind }) => ({
         ...{ node, role, inSync: in_sync },
         behind: behind === undefined ? undefined : behind === 0 ? "< 1 MiB" : `${behind / 2 ** 20} MiB`,
@@ -123,6 +123,18 @@ function remarksOf(service: Service, state: string, { not_running, kind }: Verdi
   ]
 }
 
+function checksFor(service: string, { checks = [] }: NodeStatus) {
+  return checks.filter(({ services }) => services.includes(service))
+}
+
+function checkRemarks(service: string, status: NodeStatus, { kind }: Verdict): readonly string[] {
+  if (kind === "hangs") return []
+  return checksFor(service, status).flatMap(({ name, results }) => {
+    const passing = results.filter(({ state }) => state === "passing").length
+    return results.length === 0 ? [] : [`check ${name} passes on ${passing} of ${results.length}`]
+  })
+}
+
 /** After the loss of its node, and after that of its site. */
 function successorsOf(
   { name, owner }: Service,
@@ -157,15 +169,18 @@ function standbyOf(
 
 /** The successor comes first. */
 function targetsOf(
-  { owner, state }: Service,
-  { node, peers }: NodeStatus,
+  { name: service, owner, state }: Service,
+  status: NodeStatus,
   allowed: readonly number[],
   successors: readonly Successor[],
 ): NonNullable<ServiceRow["controls"]>["targets"] {
   if (state === "blocked") return []
+  const { node, peers } = status
+  const results = checksFor(service, status).flatMap((check) => check.results)
+  const passes = (name: string) => results.every((each) => each.node !== name || each.state === "passing")
   const isNext = (name: string): number => Number(name === successors[0]?.node)
   return [node, ...peers.filter((peer) => peer.site === node.site && peer.state === "alive")]
-    .filter(({ id, name, standby }) => !standby && name !== owner && allowed.includes(id))
+    .filter(({ id, name, standby }) => !standby && name !== owner && allowed.includes(id) && passes(name))
     .toSorted((a, b) => isNext(b.name) - isNext(a.name) || a.id - b.id)
     .map(({ id, name }) => ({ id, name }))
 }

@@ -58,6 +58,6 @@ export function readyWithout(
 
 function hasPlacementRules({ services }: ClusterConfig): boolean {
   return services.some((each) =>
-    [each.antiAffinity, each.onlyWith, each.after].some((names = []) => names.length > 0),
+    [each.antiAffinity, each.onlyWith, each.after, each.prefer].some((names = []) => names.length > 0),
   )
 }

@@ -1,11 +1,14 @@
 /** The results of health checks, as operators see them (SPEC CK8, CK9). */
+
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { checksOf } from "../../step/check.ts"
+import type { Obstacle } from "../../step/obstacle.ts"
 import { nameOf } from "../../step/step.ts"
 import { excludedText } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
 import { shouldPass } from "./reports.ts"
-import { flawOn } from "./results.ts"
+import { flawOn, unpassedOn } from "./results.ts"
 
 export interface CheckStatus {
   readonly name: string
@@ -50,4 +53,17 @@ export function flawText(node: ServiceState, name: ServiceName, id: NodeId): str
   if (flaw === undefined) return undefined
   const output = view.checks?.get(id)?.get(flaw.check)?.output
   return `${excludedText([{ node: nameOf(node, id), ...flaw }])}${output ? ` (${output})` : ""}`
+}
+
+/** The entry under `unable` for a member that does not pass a required check. */
+export function checkObstacle(
+  { view }: ServiceState,
+  { require }: ServiceConfig,
+  member: NodeId,
+): (Obstacle & { readonly expected?: true }) | undefined {
+  const flaw = view && unpassedOn(view, member, require)
+  if (flaw === undefined) return undefined
+  return flaw.code === "check-fails"
+    ? { cause: "check-fails", detail: `required check ${flaw.check} fails` }
+    : { cause: "check-fails", detail: `required check ${flaw.check} has not passed yet`, expected: true }
 }
