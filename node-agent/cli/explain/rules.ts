@@ -58,6 +58,7 @@ const chapters: Readonly<Record<string, string>> = {
   QD: "the quorum device for Corosync",
   S: "services and fencing",
   PT: "pointers",
+  CK: "health checks",
   RS: "services with replicas",
   PG: "PostgreSQL",
   RD: "Redis",
