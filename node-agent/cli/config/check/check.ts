@@ -176,7 +176,7 @@ function summaryOf(config: ClusterConfig, isAll: boolean): readonly string[] {
   })
   const services = config.services.map((service) => {
     const ticket = isAll || sites.length > 1 ? ` ticket ${service.ticket},` : ""
-    const resources = withPointers(service).map(labelOf).join(", ")
+    const resources = withPointers(service).map(labelOf).join(", ") || "no resources"
     return `service ${service.name}: ${service.mode},${ticket} proof ${service.proof.kind}: ${resources}`
   })
   const clones = (config.clones ?? []).map(

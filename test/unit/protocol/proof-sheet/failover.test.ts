@@ -99,3 +99,15 @@ test("a tie-breaker's death stops the site, its neighbour's does not", () => {
   expect(found.get("n1 dies")?.worst).toBeUndefined()
   expect(found.get("n2 dies, running the service")?.outcome).toBe("the other nodes continue")
 })
+
+test("[H7] the bound for a failed resource allows for an OCF agent's advice, and needs a monitor", () => {
+  const of = (resource: Plain) =>
+    boundsOf(accepted(parse({ ...oneSite(), service: [{ name: "web", resource: [resource] }] })))
+  const ocf = { kind: "ocf", name: "agent", agent: "ocf:heartbeat:Dummy", monitor_interval_ms: 1_000 }
+  const fault = "the service itself fails"
+  expect(of(ocf).get(fault)?.figures).toContain("monitor 61000 + stop 20000")
+  expect(of({ ...ocf, monitor_timeout_ms: 7_000 }).get(fault)?.figures).toContain("monitor 8000 ")
+  const unmonitored = of({ kind: "command", name: "script", start: ["/bin/true"], stop: ["/bin/true"] })
+  expect(unmonitored.has(fault)).toBe(false)
+  expect(unmonitored.get("script fails")).toMatchObject({ worst: undefined })
+})
