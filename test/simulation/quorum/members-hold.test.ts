@@ -98,7 +98,11 @@ test.each(seeds)("[M1] all members hold the ticket after a site failover with st
   world.start(1, 2)
   disturb(world, random, [3, 4])
   disturb(world, random, [1, 2, 3, 4])
-  world.run(6_000)
+  // A node that has dropped out repeatedly is kept out of the ring for a while.
+  const isWhole = () => [1, 2, 3, 4].every((id) => world.core(id).view?.members.length === 2)
+  world.run(3_000)
+  expect(world.runUntil(isWhole, 180_000)).toBe(true)
+  world.run(3_000)
   world.runUntil(() => holders(world).length === 2, 20_000)
   expect(["1,2", "3,4"]).toContain(holders(world).join())
   expect(world.violations).toEqual([])
