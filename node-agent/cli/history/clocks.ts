@@ -51,7 +51,7 @@ export function alignClocks(all: readonly Source[]): {
   return { sources, clocks }
 }
 
-/** A clock stays wrong and a stall passes, so a small offset must also show at another time, if there is one. */
+/** A clock stays wrong and a stall passes, so a small offset must also show at another time, if any. */
 function isConfirmed({ at, ahead }: Offset, all: readonly Offset[], aheadNow: number | undefined): boolean {
   if (Math.abs(ahead) < offsetMin || Math.abs(ahead) > stallMax) return true
   const others = all.filter((each) => Math.abs(each.at - at) > stallMax).map((each) => each.ahead)
