@@ -7,7 +7,7 @@ const timeout = 600_000
 const [importing, chooseGate, stopPassive, cutOver, stopCorosync] = blocksAt("## From Pacemaker")
 const back = blocksAt("### Go back to Pacemaker")
 const lab = await CutOver.create("from-pacemaker", {
-  copied: ["corosync", "pacemaker", "pacemaker-cli-utils", "dbus"],
+  copied: ["corosync", "pacemaker", "pacemaker-cli-utils", "dbus", "debianutils"],
   configured: ["dbus-system-bus-common", "pacemaker-common"],
 })
 const { a1, a2, watch } = lab
@@ -55,6 +55,8 @@ beforeAll(async () => {
   await lab.start()
   for (const node of [a1, a2]) {
     node.write("/etc/corosync/corosync.conf", corosync)
+    // The OCF agents call it, and the image has no alternatives.
+    await node.must("ln -s which.debianutils /usr/bin/which")
     await node.must(
       "systemctl disable --now nginx; systemctl start dbus; systemctl enable --now corosync pacemaker",
     )
@@ -86,6 +88,19 @@ describe("from Pacemaker", { timeout }, () => {
     await lab.timed("Pacemaker, cut-over", "a1", () => lab.follow(stopPassive, cutOver, stopCorosync))
     await lab.survivesNextFailure()
     expect(await lab.states("is-active", "nginx")).toEqual(["active", "inactive"])
+  })
+
+  it("an interrupted way back succeeds only once the service has stopped, and an interrupted cut-over can be repeated", async () => {
+    const slow = "/etc/systemd/system/nginx.service.d/slow.conf"
+    a1.write(slow, "[Service]\nExecStop=\nExecStop=/bin/sleep 8\nTimeoutStopSec=20\n")
+    await a1.must("systemctl daemon-reload")
+    await lab.interruptAndRepeat(back[1], "stopping web")
+    expect(await lab.states("is-active", "nginx")).toEqual(["inactive", "inactive"])
+    await a1.must(`rm ${slow}; systemctl daemon-reload`)
+    await lab.interruptAndRepeat(cutOver, "+ service web")
+    await watch.servedBy("a1")
+    await lab.survivesNextFailure()
+    expect(watch.takeOverlaps()).toEqual([])
   })
 
   it("the service fails over, and Pacemaker does not return with the node", async () => {

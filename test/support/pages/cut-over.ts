@@ -97,6 +97,17 @@ export class CutOver {
     expect(this.watch.takeOverlaps()).toEqual([])
   }
 
+  /** Presses Ctrl-C when a block on a1 has printed `moment`, and then runs the block again. */
+  async interruptAndRepeat(block: Block | undefined, moment: string): Promise<void> {
+    this.a1.write("/etc/block.sh", block?.text ?? "")
+    const terminal = this.a1.atTerminal("sh -e /etc/block.sh")
+    await terminal.shows(moment)
+    terminal.pressCtrlC()
+    const { output } = await terminal.ended
+    if (process.env.SHOW) process.stdout.write(output)
+    await this.follow(block)
+  }
+
   /** The operator has forgotten to stop the old product. */
   async refusesCutOver(): Promise<void> {
     const { status, output } = await this.a1.run("quorumbeat import apply draft.toml --yes")
