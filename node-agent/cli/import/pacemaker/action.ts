@@ -24,6 +24,7 @@ export const fromPacemaker = action({
         { file: cib, text: readInput(cib) },
         links,
       )
-    return runImport({ stop: "systemctl disable --now pacemaker corosync", read }, values)
+    // Corosync stays up, or the last of three nodes would lose quorum while it runs the resources.
+    return runImport({ stop: "systemctl disable --now pacemaker", read }, values)
   },
 })

@@ -49,7 +49,7 @@ export function readProperties(cib: Cib, owners: readonly Owner[]): Settings {
 }
 
 export const sbdQuestion =
-  "SBD holds the watchdog device, which the agent needs. Disable sbd.service at the cut-over."
+  "SBD holds the watchdog device, which the agent needs. At the cut-over, disable sbd.service and stop Corosync after Pacemaker."
 
 export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
   const { ledger } = cib
