@@ -71,7 +71,6 @@ export class CutOver {
       if (block === undefined || block.machines.length === 0) throw new Error("the page lacks a step")
       for (const machine of block.machines) printed += await this.containers.of(machine).must(block.text)
     }
-    if (process.env.SHOW) process.stdout.write(printed)
     return printed
   }
 
@@ -82,7 +81,6 @@ export class CutOver {
     const printed = await first.shows(/quorumbeat join qb1.*(?=\n)/)
     expect(printed.replace(/qb1\S+/, "TOKEN")).toBe(join?.text.trim())
     for (const { status, output } of await Promise.all([first.ended, this.a2.atTerminal(printed).ended])) {
-      if (process.env.SHOW) process.stdout.write(output)
       expect(status, output).toBe(0)
     }
     expect(await this.follow(check)).toContain("every node can run its services")
@@ -103,15 +101,13 @@ export class CutOver {
     const terminal = this.a1.atTerminal("sh -e /etc/block.sh")
     await terminal.shows(moment)
     terminal.pressCtrlC()
-    const { output } = await terminal.ended
-    if (process.env.SHOW) process.stdout.write(output)
+    await terminal.ended
     await this.follow(block)
   }
 
   /** The operator has forgotten to stop the old product. */
   async refusesCutOver(): Promise<void> {
     const { status, output } = await this.a1.run("quorumbeat import apply draft.toml --yes")
-    if (process.env.SHOW) process.stdout.write(output)
     expect(status, output).toBe(1)
     expect(await this.a1.must("cat /etc/quorumbeat/cluster.toml")).not.toContain("[[service]]")
     await this.watch.servedBy("a1")
