@@ -53,7 +53,11 @@ export class Constraints {
     const { ledger } = this.#cib
     const { tag, attributes } = element
     if (tag === "rsc_location" && /^cli-(prefer|ban|standby)-/.test(attributes.id ?? "")) {
-      ledger.note(element, "lost", "left over from a move or a ban; see `quorumbeat service move`")
+      ledger.note(
+        element,
+        "lost",
+        "left over from a move or a ban; see `quorumbeat service move SERVICE NODE`",
+      )
       return
     }
     const sets = childrenOf(element, "resource_set")

@@ -27,7 +27,7 @@ const outcomes: readonly (readonly [RegExp, Verdict, string])[] = [
   [/^(stonith|fencing)-(action|timeout)$/, "lost", "not needed: no fence device uses it"],
   [/^priority-fencing-delay$/, "lost", "not needed: only the side with quorum fences"],
   [/^placement-strategy$/, "lost", noUtilization],
-  [/^maintenance-mode$/, "lost", "a state and no setting; see `quorumbeat maintenance`"],
+  [/^maintenance-mode$/, "lost", "a state and no setting; see `quorumbeat maintenance on`"],
 ]
 
 /** `owners` are all resources, which a property under a rule may affect. */
@@ -65,7 +65,7 @@ export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
       const reason = isState ? "not needed: it is off" : "nodes have no attributes"
       if (!isState || !truthOf(pair.value)) ledger.note(pair.element, "lost", reason)
       else {
-        ledger.note(pair.element, "lost", "a state and no setting; see `quorumbeat node standby`")
+        ledger.note(pair.element, "lost", "a state and no setting; see `quorumbeat node standby NODE`")
         ledger.questions.add(`${node.name} is in ${name}, but the new cluster will run services on it.`)
       }
     }
@@ -74,7 +74,7 @@ export function noteNodes(cib: Cib, nodes: readonly Node[]): void {
 
 export function noteOtherSections({ ledger, configuration }: Cib): void {
   const reasons = new Map([
-    ["alerts", "alert agents are not run; see `quorumbeat alerts`"],
+    ["alerts", "alert agents are not run; see `quorumbeat alerts --help`"],
     ["acls", "only root can change the cluster"],
     ["tags", "not needed: constraints that name a tag apply to its resources"],
   ])

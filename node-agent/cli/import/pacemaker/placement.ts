@@ -57,7 +57,7 @@ export function placementOf(
     ...failureKeys(meta),
   }
   const ids = idle.map(({ id }) => id).join(", ")
-  const question = `${ids}: stopped or unmanaged in Pacemaker, so the whole service waits for \`quorumbeat service start\`.`
+  const question = `${ids}: stopped or unmanaged in Pacemaker, so the whole service waits for \`quorumbeat service start SERVICE\`.`
   return { nodes, keys, questions: idle.length > 0 ? [question] : [] }
 }
 
