@@ -37,8 +37,7 @@ function nodeTable({ name, links, keys }: DraftNode, id: number, { services, pro
   const needsWatchdog = services.some(
     ({ keys: { proof, nodes } }) => proof === "watchdog" && (!Array.isArray(nodes) || nodes.includes(name)),
   )
-  // The timeout must be at least three ring leases (SPEC WD1).
-  const seconds = Math.max(watchdogSeconds, profile === "relaxed" ? (3 * profiles.relaxed.lease) / 1_000 : 0)
+  const seconds = watchdogSeconds(profiles[profile === "relaxed" ? profile : "industrial"].lease)
   const watchdog = needsWatchdog ? { timeout_s: seconds, on_demand: true } : undefined
   const placeholder = `placeholder-${id}-`.padEnd(43, "0")
   return table("node", { id, name, site, links, public_key: placeholder, watchdog, ...keys })

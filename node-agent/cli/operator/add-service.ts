@@ -92,7 +92,8 @@ async function add(name: string, asked: Asked): Promise<number> {
   refuseUnfinished(active)
   const existing = active.services.find((each) => each.name === name)
   const rest = existing === undefined ? current : withoutService(current, name, active.version)
-  const planOf = (parts: NewService): Plan => readPlan(withService(rest, parts, active.version + 1), name)
+  const planOf = (parts: NewService): Plan =>
+    readPlan(withService(rest, parts, active.version + 1, active.timings.lease), name)
   const check = async (plan: Plan): Promise<readonly NodeFindings[]> => {
     const found = await preflight({ active, ...plan, also: [name] }, runtimeDirectory)
     if (existing !== undefined || asked.force || unableNodes(found, [name]).length === 0) return found

@@ -11,8 +11,13 @@ export interface NewService {
   readonly resources: readonly Table[]
 }
 
-/** A program has this long to stop after its node has lost quorum. Failover waits for three such timeouts. */
-export const watchdogSeconds = 5
+/**
+ * A program has this long to stop after its node has lost quorum, and failover waits for three such timeouts.
+ * It must be at least three ring leases (SPEC WD1). `lease` is in ms.
+ */
+export function watchdogSeconds(lease: number): number {
+  return Math.max(5, Math.ceil((3 * lease) / 1_000))
+}
 
 export function serviceTable({ name, keys, resources }: NewService): string {
   const table = (header: string, pairs: Table): string =>
@@ -27,7 +32,7 @@ export function serviceTable({ name, keys, resources }: NewService): string {
 }
 
 /** The file with one more service and this version. For `proof = "watchdog"`, each node gets a watchdog. */
-export function withService(text: string, service: NewService, version: number): string {
+export function withService(text: string, service: NewService, version: number, lease = 0): string {
   let file = new TomlEditor(text).set(["version"], version)
   if (file.find("service", service.name) !== undefined)
     throw new EditFailure(`service ${service.name}, which exists,`)
@@ -37,6 +42,6 @@ export function withService(text: string, service: NewService, version: number):
     index += 1
   )
     if (file.get(["node", index, "watchdog"]) === undefined)
-      file = file.set(["node", index, "watchdog"], { timeout_s: watchdogSeconds, on_demand: true })
+      file = file.set(["node", index, "watchdog"], { timeout_s: watchdogSeconds(lease), on_demand: true })
   return file.put("service", serviceTable(service)).text
 }

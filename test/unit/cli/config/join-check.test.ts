@@ -86,3 +86,10 @@ test("units that start at boot are disabled with --yes, and a script without it 
   expect(await agreeTo(fitness, true)).toEqual(enabled)
   expect(await agreeTo(fitness, false)).toEqual([])
 })
+
+test("[WD1] a watchdog that a new service brings is long enough for a long ring lease", () => {
+  const relaxed = `profile = "relaxed"\n${two.replaceAll(/^(profile|mandate_ttl_ms) = .*\n/gm, "")}`
+  const service = { name: "web", keys: { proof: "watchdog" }, resources: [] }
+  const { nodes } = read(withService(relaxed, service, 3, read(relaxed).timings.lease))
+  expect(nodes.map(({ watchdog }) => watchdog?.timeout)).toEqual([6_000, 6_000])
+})
