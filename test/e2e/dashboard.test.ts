@@ -204,7 +204,7 @@ describe("the dashboard of an agent", () => {
     expect(await machines.must(here, "quorumbeat history")).not.toMatch(/service.move/)
     const place = await service().locator(".actions").boundingBox()
     for (const key of ["Enter", "Tab", "Enter"]) await page.keyboard.press(key)
-    await expectResultAt(page, place, /address/)
+    await expectResultAt(page, place, /address runs on a\d/)
     await expect.poll(owner, { timeout }).toBe(target)
     expect(target).not.toBe(before)
     await page.getByRole("link", { name: "Changes" }).click()
@@ -312,6 +312,16 @@ describe("the dashboard of the witness", () => {
       .toEqual({ verdict: "no-rights", word: "No quorum" })
     expect(await view.getByRole("main").textContent()).toMatch(/node a1 is down.*reported by a[23]/i)
     expect(await view.getByRole("main").getByRole("button").count()).toBe(0)
+  })
+
+  it("is unknown after the first poll that fails, and recovers with the next", async () => {
+    const poll = () => view.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+    await view.route("**/data?*", (route) => route.abort())
+    await poll()
+    await view.getByRole("heading", { name: "Unknown. The witness does not answer." }).waitFor()
+    await view.unroute("**/data?*")
+    await poll()
+    await view.getByRole("heading", { name: /^No quorum/ }).waitFor()
   })
 
   it("acknowledges an incident at the width of a phone, and says who did it", async () => {

@@ -80,6 +80,8 @@ export interface PlacedEvent extends ReportedEvent {
   /** The second site or node, if the event is about two. */
   readonly peer?: string | undefined
   readonly node?: string | undefined
+  /** For an interruption of a service: the post that brought it reported the service as running again. */
+  readonly running?: { readonly on: string; readonly at_ms: number } | undefined
 }
 
 /** A placed event of a cluster. */

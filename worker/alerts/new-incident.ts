@@ -22,7 +22,7 @@ export function newIncident(
     kind: event.kind,
     severity,
     subject,
-    title: `${subject} ${entry.title}`,
+    title: titleOf(entry, signal),
     detail: event.detail,
     labels: {
       cluster,
@@ -52,6 +52,15 @@ export function subjectOf({ noun }: CatalogueEntry, { event }: Signal): string {
   const subject = `${noun} ${event.subject}`
   // Two sites that cannot reach the same third site are two incidents.
   return peer === undefined || noun !== "site" ? subject : `${subject} from ${site ?? "elsewhere"}`
+}
+
+/** A subject with two sites is a key, and does not read as part of a sentence. */
+function titleOf(entry: CatalogueEntry, signal: Signal): string {
+  const { kind, subject, site, peer } = signal.event
+  if (kind === "wan-cut") return `sites ${site} and ${peer} reach the witness but not each other`
+  if (kind === "site-unreachable" && site !== undefined && peer !== undefined)
+    return `site ${subject} ${entry.title} from ${site}`
+  return `${subjectOf(entry, signal)} ${entry.title}`
 }
 
 const severities: readonly Severity[] = ["info", "warning", "critical"]

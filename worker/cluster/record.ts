@@ -11,7 +11,7 @@ import { type ClaimId, restTtl } from "../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { newEvent } from "../alerts/new-event.ts"
-import { ofNode, placed } from "../alerts/places.ts"
+import { nameOfNode, ofNode, placed } from "../alerts/places.ts"
 import {
   type ArbiterState,
   type Arbitration,
@@ -41,6 +41,7 @@ import {
 } from "./meter.ts"
 import { copyEvents } from "./watch/copies.ts"
 import { leaseEvents, restoreEvents, rollbackEvents } from "./watch/leases.ts"
+import { withRecovery } from "./watch/services.ts"
 import { checkSilence, emptyWatch, fingerprintOf, noteSummary, type Watch } from "./watch/sites.ts"
 
 export interface WitnessRecord {
@@ -234,6 +235,7 @@ function noteAll(
     const reported = summary.events
       .slice(0, room)
       .map((event) => placed(ofNode(event, summary.node), configuration, summary.site))
+      .map((event) => withRecovery(event, summary, (node) => nameOfNode(configuration, node), now))
     meter = metered(meter, now, { reportedEvents: reported.length })
     events.push(...noted.events, ...reported)
   }

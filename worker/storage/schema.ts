@@ -144,8 +144,8 @@ export class Tables {
   }
 
   storeEvent(event: PlacedEvent, now: WallTime): void {
-    const { id, at, kind, subject, severity, detail, site, peer, node, cause } = event
-    const place = JSON.stringify({ site, peer, node, cause })
+    const { id, at, kind, subject, severity, detail, site, peer, node, cause, running } = event
+    const place = JSON.stringify({ site, peer, node, cause, running })
     const insert = "INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
     this.#run(insert, id, now, at, kind, subject, severity, detail, place)
   }

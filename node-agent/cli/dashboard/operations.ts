@@ -9,6 +9,7 @@ import { commandWords } from "../../host/control/history/command-words.ts"
 import { ownProgram } from "../../host/control/start.ts"
 import { askCore, fetchConfiguration } from "../agent-client.ts"
 import { CommandFailure } from "../command.ts"
+import { FailedMove, watchMove, watchTicketMove } from "../operator/move-wait.ts"
 import { operatorVariable } from "../operator/name.ts"
 import { checkTargetSite } from "../operator/target-site.ts"
 
@@ -36,11 +37,21 @@ export class Operations {
     try {
       await checkTargetSite(this.#runtimeDirectory, command)
       const words = commandWords(command, await fetchConfiguration(this.#runtimeDirectory))
+      const awaitEffect =
+        (await watchMove(this.#runtimeDirectory, command)) ??
+        (await watchTicketMove(this.#runtimeDirectory, command))
       isSent = true
-      return outcomeOf(words ?? command.kind, await askCore(this.#runtimeDirectory, command, user))
+      const outcome = outcomeOf(words ?? command.kind, await askCore(this.#runtimeDirectory, command, user))
+      // A warning says why the move has to wait.
+      const isUnderWay = outcome.isDone && outcome.warnings === undefined
+      return isUnderWay && awaitEffect ? { message: await awaitEffect(), isDone: true } : outcome
     } catch (cause) {
       if (cause instanceof CommandFailure)
-        return { message: cause.message, isDone: false, isUncertain: isSent }
+        return {
+          message: cause.message,
+          isDone: false,
+          isUncertain: isSent && !(cause instanceof FailedMove),
+        }
       throw cause
     }
   }

@@ -3,6 +3,7 @@
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { formatLink, linksOf } from "../../../protocol/configuration/spare-links.ts"
 import type { Loss } from "../../../protocol/losses.ts"
+import { outOfDate } from "../../../worker/dashboard/out-of-date.ts"
 import type {
   IfLost,
   LinkRow,
@@ -56,24 +57,6 @@ export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: num
     addresses: config.nodes
       .filter(({ site }) => site === status.node.site)
       .map((each) => ({ node: each.name, links: linksOf(each).map(formatLink) })),
-  }
-}
-
-/** All that is left of a status that is no longer renewed is where things were. */
-function outOfDate({ sites, nodes, services, witness }: Topology, heardAt: number): Topology {
-  return {
-    sites: sites.map(({ name }) => ({ name, state: "unknown", heardAt })),
-    nodes: nodes.map((node) => ({
-      ...node,
-      state: "unknown",
-      isHere: false,
-      needsConfirmation: false,
-      toWitness: undefined,
-    })),
-    services: services.map((service) => ({ ...service, heardAt, replicas: [] })),
-    witness: witness && { state: "unknown", title: "unknown", detail: "The status is out of date." },
-    paths: [],
-    ballots: [],
   }
 }
 

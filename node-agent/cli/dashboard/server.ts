@@ -140,11 +140,11 @@ function signIn(cookie: string | undefined): Response {
 async function* liveViews(views: Views, name: "overview" | "heartbeats", isWanted: () => boolean) {
   let last: View | undefined
   while (isWanted()) {
-    // While the agent is unreachable, the page shows that its data is stale.
     const view = await views.live(name).catch(() => undefined)
-    if (view !== undefined && view.now - view.age !== (last && last.now - last.age))
+    if (view === undefined) yield Buffer.from("event: no-agent\ndata: -\n\n")
+    else if (view.now - view.age !== (last && last.now - last.age))
       yield Buffer.from(`data: ${JSON.stringify(view)}\n\n`)
-    last = view ?? last
+    last = view
     await sleep(pollInterval)
   }
 }

@@ -7,7 +7,7 @@ import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import {
   action,
   type Description,
@@ -58,7 +58,7 @@ export function coreAction<const Described extends Options, const Names extends 
       const awaitEffect = hasTerminal() && !isJson ? await watchMove(directory, command) : undefined
       const result = await commandAgent(directory, command)
       show(result, () => result.message)
-      await awaitEffect?.()
+      if (awaitEffect !== undefined) print(await awaitEffect())
       return exitStatus.done
     },
   })

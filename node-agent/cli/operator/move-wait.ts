@@ -1,11 +1,12 @@
-/** On a terminal, `service move` waits for the switchover, and says where the service runs. */
+/** On a terminal and on the dashboard, a move waits for the switchover, and says where the service runs. */
 import { setTimeout as sleep } from "node:timers/promises"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
 import { fetchStatus } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
+import { CommandFailure, exitStatus } from "../command.ts"
 import { freshStatus } from "../config/ordering.ts"
 import { logAdvice } from "../status/faults.ts"
+import { judge } from "../status/verdict.ts"
 
 type Service = NodeStatus["services"][number]
 
@@ -14,6 +15,13 @@ const timeout = 60_000
 /** In ms. A service that is at rest for this long is not about to move. */
 const restTime = 3_000
 
+/** Unlike after any other failure of the wait, the move will not take effect later. */
+export class FailedMove extends CommandFailure {
+  constructor(message: string) {
+    super(exitStatus.failed, message)
+  }
+}
+
 /**
  * Call this before the command is ordered. Returns the wait, which throws if the service does not arrive.
  * Undefined for other commands, in maintenance, and for a move to another site, which is a ticket move.
@@ -21,7 +29,7 @@ const restTime = 3_000
 export async function watchMove(
   runtimeDirectory: string,
   command: OperatorCommand,
-): Promise<(() => Promise<void>) | undefined> {
+): Promise<(() => Promise<string>) | undefined> {
   if (command.kind !== "service-move") return undefined
   const { node, peers, services } = (await fetchStatus(runtimeDirectory)).status
   const before = services.find(({ name }) => name === command.service)
@@ -32,7 +40,7 @@ export async function watchMove(
   return () => awaitMove(before, target.name, runtimeDirectory)
 }
 
-async function awaitMove(before: Service, target: string, runtimeDirectory: string): Promise<void> {
+async function awaitMove(before: Service, target: string, runtimeDirectory: string): Promise<string> {
   const { name } = before
   const failuresOf = ({ failures }: Service) => failures.find(({ node }) => node === target)?.count ?? 0
   const from = performance.now()
@@ -42,7 +50,7 @@ async function awaitMove(before: Service, target: string, runtimeDirectory: stri
     if (service === undefined) throw new CommandFailure(exitStatus.failed, `${name} was removed`)
     const { state, owner, reason, reason_code, down } = service
     const isRunning = state === "running" && reason_code === undefined
-    if (isRunning && owner === target) return print(`${name} runs on ${target}`)
+    if (isRunning && owner === target) return `${name} runs on ${target}`
     const now = performance.now()
     hasFailed ||= failuresOf(service) > knownFailures
     knownFailures = failuresOf(service)
@@ -51,13 +59,42 @@ async function awaitMove(before: Service, target: string, runtimeDirectory: stri
     const hasEnded = isAtRest && (hasFailed || now - restsSince > restTime)
     if (hasEnded || now - from > timeout) {
       const where = isRunning ? `runs on ${owner}` : `is ${[state, reason].filter(Boolean).join(": ")}`
+      if (hasFailed) throw new FailedMove(`${name} failed on ${target}, and ${where}. ${logAdvice([target])}`)
       throw new CommandFailure(
         exitStatus.failed,
-        hasFailed
-          ? `${name} failed on ${target}, and ${where}. ${logAdvice([target])}`
-          : `${name} has not moved to ${target} yet, and ${where}; see quorumbeat explain ${name}`,
+        `${name} has not moved to ${target} yet, and ${where}; see quorumbeat explain ${name}`,
       )
     }
     await sleep(200)
+  }
+}
+
+/** Like `watchMove`, for the services that run here under a ticket. Undefined if there are none. */
+export async function watchTicketMove(
+  runtimeDirectory: string,
+  command: OperatorCommand,
+): Promise<(() => Promise<string>) | undefined> {
+  if (command.kind !== "ticket-move") return undefined
+  const { ticket, to } = command
+  const moving = (await fetchStatus(runtimeDirectory)).status.services
+    .filter((each) => each.ticket === ticket && each.state === "running")
+    .map(({ name }) => name)
+  if (moving.length === 0) return undefined
+  return async () => {
+    const from = performance.now()
+    for (;;) {
+      const { services } = judge(await fetchStatus(runtimeDirectory, "often"))
+      const missing = moving.filter(
+        (name) =>
+          !services.some((each) => each.name === name && each.runs === "elsewhere" && each.site === to),
+      )
+      if (missing.length === 0) return `The services of ticket ${ticket} run at site ${to}`
+      if (performance.now() - from > timeout)
+        throw new CommandFailure(
+          exitStatus.failed,
+          `site ${to} does not run ${missing.join(", ")} yet; see quorumbeat explain ${missing[0]}`,
+        )
+      await sleep(200)
+    }
   }
 }

@@ -31,7 +31,9 @@ export function relatedTo(
   const until = incident.resolved_at_ms ?? past.until
   const sites = layout.sites.map(({ name }) => name)
   const own = kind === "wan-cut" ? sites : namesIn(subject)
-  const overlapping = episodesIn(past).filter(({ begin, end }) => begin <= until && end >= from)
+  const overlapping = episodesIn(past).filter(
+    (each) => each.begin <= until && each.end >= from && !isAfterReturn(each, incident, past),
+  )
   const isConcerned = (episode: Episode): boolean =>
     subjectsOf(episode, layout).some((name) => own.includes(name)) ||
     (kind === "mandate-moved" && changesSite(episode))
@@ -49,7 +51,7 @@ export function relatedTo(
     ]),
     ...own.map((name) => siteOfNode(layout, name)),
   ])
-  const causes = episodes.flatMap(({ cause }) => (cause.kind === "command" ? [cause.command.at] : []))
+  const causes = episodes.flatMap(({ cause }) => ("command" in cause ? [cause.command.at] : []))
   const isDuring = (at: number, { begin, end, absences }: Episode): boolean =>
     at >= begin - marginMs && at <= (absences.length > 0 ? end : begin) + marginMs
   const isRelated = ({ at_ms: at, subject, text }: HistoryLine): boolean => {
@@ -69,6 +71,14 @@ export function relatedTo(
       .map(({ name }) => name),
     timeline: lines.filter(isRelated),
   }
+}
+
+/** An incident stays open for a while after its node or site is back. What begins then has another cause. */
+function isAfterReturn({ begin, cause }: Episode, { kind, subject }: ReportedIncident, past: Past): boolean {
+  const laneKind = { "node-down": "node", "site-silent": "site" }[kind]
+  const lane = past.lanes.find((each) => each.kind === laneKind && namesIn(subject).includes(each.name))
+  if (lane === undefined || ("name" in cause && cause.name === lane.name)) return false
+  return lane.spans.some(({ state, from, to }) => state === "up" && from <= begin && to > begin + leadMs)
 }
 
 /** A switchover or stop is not the effect of a fault, unless the incident is about that shutdown. */

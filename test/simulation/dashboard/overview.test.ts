@@ -6,6 +6,8 @@ import type { StatusAnswer } from "../../../node-agent/host/control/api/local-ap
 import type { DiagramOptions } from "../../../worker/dashboard/diagram/scene.ts"
 import { withCommands } from "../../../worker/dashboard/diagram/verdict.ts"
 import type { Child, Element } from "../../../worker/dashboard/element.ts"
+import { stalePage } from "../../../worker/dashboard/out-of-date.ts"
+import { draw } from "../../../worker/dashboard/pages/index.ts"
 import { overview } from "../../../worker/dashboard/pages/overview.ts"
 import { played, type SceneName, scenes } from "./scenes.ts"
 
@@ -197,6 +199,33 @@ test("the rehearsal is that of the least tested service", () => {
     rehearsal(ran(7), { outcome: "never" }),
     rehearsal(ran(7), { outcome: "unknown" }),
   ]).toEqual([5, "never", undefined])
+})
+
+test("asks before an action what it will do, and marks one that stops a service", () => {
+  const asked = (name: SceneName, start: string) =>
+    having(shown(name).page, "data-confirm")
+      .filter(({ attributes }) => String(attributes["data-confirm"]).startsWith(start))
+      .map(
+        ({ attributes }) =>
+          `${/\bbad\b/.test(String(attributes.class)) ? "! " : ""}${attributes["data-confirm"]}`,
+      )
+  expect(asked("pair", "Put")).toEqual([
+    "Put n1 in standby? web moves to n2.",
+    "Put n2 in standby? web then has no node of this site to fail over to.",
+  ])
+  expect(asked("pair without its spare", "Put")).toEqual([
+    "! Put n1 in standby? web stops: no other node of this site can run it.",
+  ])
+  expect(asked("maintenance", "Put n1")).toEqual([expect.stringContaining("When maintenance ends, web")])
+  expect(asked("maintenance", "Stop web")).toEqual([expect.stringMatching(/^! .*when maintenance ends/)])
+})
+
+test("a stale page claims nothing about the present, and offers no action", () => {
+  const page = { kind: "overview", picture: shown("two sites").model, canOperate: true } as const
+  const stale = draw(stalePage(page, 0, "The witness does not answer."), 9_000)
+  expect(textOf(stale)).toContain("Unknown. The witness does not answer.")
+  expect(textOf(stale)).not.toMatch(/Yes|Running|ready/)
+  expect(buttons(stale)).toEqual([])
 })
 
 test("offers the actions that can succeed, Move first and Stop last", () => {

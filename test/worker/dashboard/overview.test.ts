@@ -165,6 +165,18 @@ it("says when the timeline's range reaches further back than the events that wer
   for (const whole of [notes("1h", 200), notes("24h", 199)]) expect(whole).not.toContain("200 events")
 })
 
+it("ends an outage that began and ended between two posts", async () => {
+  const cluster = await running()
+  for (const web of ["stopped", "running"]) await report(cluster, 1, { web })
+  advance(20)
+  const failure = { id: "1-1-1", kind: "service-failed", subject: "web", severity: "critical" } as const
+  await report(cluster, 1, { web: "running" }, [{ ...failure, detail: "", at: wallTime(Date.now() - 500) }])
+  advance(20)
+  const described = (await cluster.describe()) as unknown as Described
+  const { episodes } = timelineOf(described, wantedBy({ since: "1h" }, Date.now()))
+  expect(episodes).toMatchObject([{ kind: "outage", isOver: true, end: start + 20_000 }])
+})
+
 /** Site a holds the ticket and runs the service. Each site hears the other, which gets answers by default. */
 function linked(cluster: TestCluster, site: "a" | "b", verdict: Summary["verdict"], isAnswered = true) {
   const hears = [siteId(site === "a" ? "b" : "a")]

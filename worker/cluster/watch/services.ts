@@ -3,6 +3,7 @@
  * or is running at two sites at once (SPEC S22). Pure.
  */
 
+import { interruptions } from "../../../protocol/events/interruptions.ts"
 import type { Epoch, NodeId, WallTime } from "../../../protocol/units.ts"
 import type { ServiceReport, Summary } from "../../../protocol/witness/summaries.ts"
 import type { PlacedEvent } from "../../alerts/incidents.ts"
@@ -66,6 +67,19 @@ export function noteServices(
     events.push(...startEvents(report, before, context))
   }
   return { services, events }
+}
+
+/** A service that stops and runs again between two posts raises no `service-started`. */
+export function withRecovery(
+  event: PlacedEvent,
+  { state }: Summary,
+  name: (node: NodeId) => string,
+  now: WallTime,
+): PlacedEvent {
+  if (!interruptions.includes(event.kind)) return event
+  const report = state.services.find((each) => each.name === event.subject)
+  if (report?.state !== "running" || report.owner === undefined) return event
+  return { ...event, running: { on: name(report.owner), at_ms: now } }
 }
 
 /** `configured` has the services of each site; `undefined` where they are not known. */

@@ -1,15 +1,17 @@
 /** What an operator can do on the overview: commands of the local API, which the agent's pages forward. */
-import type { Ballot, NodeRow, ServiceRow } from "../overview.ts"
+import type { Ballot, NodeRow, ServiceRow, Topology } from "../overview.ts"
 import type { Action } from "../pages/parts.ts"
+import { moveQuestion, resumeQuestion, standbyQuestion, stopQuestion, ticketQuestion } from "./questions.ts"
 
 const command = (body: object): Action["request"] => ({ method: "POST", path: "commands", body })
 
-export function nodeActions({ id, name, state, standby, isHere }: NodeRow): readonly Action[] {
+export function nodeActions(node: NodeRow, topology: Topology): readonly Action[] {
+  const { id, name, state, standby, isHere } = node
   if (!isHere) return []
   if (standby) return [{ label: "Online", about: name, request: command({ kind: "node-online", node: id }) }]
   if (state !== "up") return []
   const request = command({ kind: "node-standby", node: id })
-  return [{ label: "Standby", about: name, request, confirm: `Move all services away from ${name}?` }]
+  return [{ label: "Standby", about: name, request, ...standbyQuestion(node, topology) }]
 }
 
 export function confirmOff({ id, name }: NodeRow): Action {
@@ -20,30 +22,36 @@ export function confirmOff({ id, name }: NodeRow): Action {
   }
 }
 
-export function ticketMoves({ move }: Ballot): readonly Action[] {
+export function ticketMoves({ move }: Ballot, topology: Topology): readonly Action[] {
   if (move === undefined) return []
   const { ticket, targets } = move
   return targets.map((site) => ({
     ...{ label: `Move to ${site}`, about: `ticket ${ticket}` },
     request: command({ kind: "ticket-move", ticket, to: site }),
-    confirm: `Move all services of ticket ${ticket} to site ${site}? They stop here first.`,
+    ...ticketQuestion(ticket, site, topology),
   }))
 }
 
-export function siteMaintenance(isOn: boolean): Action {
+export function siteMaintenance(isOn: boolean, topology: Topology): Action {
   const about = "everything at this site"
-  if (isOn) return { label: "End maintenance", about, request: command({ kind: "maintenance-off" }) }
+  const resumed = topology.services.filter(({ controls }) => controls?.maintenance === false)
+  const end = { label: "End maintenance", about, request: command({ kind: "maintenance-off" }) }
+  if (isOn) return { ...end, ...resumeQuestion(resumed, topology) }
   return {
     ...{ label: "Site maintenance", about, request: command({ kind: "maintenance-on" }) },
-    confirm: "Start maintenance? There is no failover until it ends.",
+    confirm: "Start maintenance? Services keep running, but none is restarted or failed over until it ends.",
   }
 }
 
 /** `first` gets a button of its own, and the others go into the menu. */
-export function serviceActions({ name, controls }: ServiceRow): {
+export function serviceActions(
+  service: ServiceRow,
+  topology: Topology,
+): {
   readonly first: Action | undefined
   readonly others: readonly Action[]
 } {
+  const { name, controls } = service
   if (controls === undefined) return { first: undefined, others: [] }
   const { targets, isOurs, isStopped, maintenance } = controls
   const action = (label: string, kind: string, more: object = {}): Action => ({
@@ -51,17 +59,14 @@ export function serviceActions({ name, controls }: ServiceRow): {
     request: command({ kind, service: name, ...more }),
   })
   const upkeep = maintenance
-    ? action("End maintenance", "maintenance-off")
+    ? { ...action("End maintenance", "maintenance-off"), ...resumeQuestion([service], topology) }
     : action("Maintenance", "maintenance-on")
   if (!isOurs) return { first: undefined, others: [upkeep] }
   if (isStopped) return { first: action("Start", "service-start"), others: [upkeep] }
   const [first, ...moves] = targets.map(({ id, name: node }) => ({
     ...action(`Move to ${node}`, "service-move", { to: id, once: true }),
-    confirm: `Move ${name} to ${node}? Clients are interrupted during the switchover.`,
+    ...moveQuestion(service, node),
   }))
-  const stop = {
-    ...{ ...action("Stop", "service-stop"), isDangerous: true },
-    confirm: `Stop ${name}? It stays stopped until an operator starts it.`,
-  }
+  const stop = { ...action("Stop", "service-stop"), ...stopQuestion(service) }
   return maintenance ? { first: upkeep, others: [stop] } : { first, others: [...moves, upkeep, stop] }
 }

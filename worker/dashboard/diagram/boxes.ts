@@ -75,7 +75,7 @@ export function nodeBox(scene: Scene, node: NodeRow, place?: string): Element {
       h("h4", null, name),
       isSelf === true && !isTile ? tag("this node") : undefined,
       h("span", { class: `state ${look}` }, icon(symbol), h("span", { class: isQuiet && "unseen" }, word)),
-      scene.canOperate ? menu(name, nodeActions(node)) : undefined,
+      scene.canOperate ? menu(name, nodeActions(node, scene)) : undefined,
     ),
     h(
       "div",

@@ -37,7 +37,7 @@ function bar(scene: Scene, ballot: Ballot, more: readonly Action[]): Element {
       word === undefined ? h("span", { class: "unseen" }, `: ${state}`) : undefined,
     ),
   )
-  const all = scene.canOperate ? [...ticketMoves(ballot), ...more] : []
+  const all = scene.canOperate ? [...ticketMoves(ballot, scene), ...more] : []
   // An action that asks no question ends an exceptional state, so it comes first.
   const [first, ...others] = all.toSorted((a, b) => Number("confirm" in a) - Number("confirm" in b))
   return h(

@@ -39,7 +39,7 @@ export function servicesTable(scene: Scene): Element {
       ...columns.map(([title, cell]) =>
         h("td", { "data-name": title }, cell(service) ?? h("span", { class: "soft nothing" }, "\u2013")),
       ),
-      hasActions ? actionsCell(service) : undefined,
+      hasActions ? actionsCell(scene, service) : undefined,
     ),
   )
   const header = h(
@@ -120,8 +120,8 @@ function replicas({ replicas: all, owner, state }: ServiceRow): Child {
   )
 }
 
-function actionsCell(service: ServiceRow): Element {
-  const { first, others } = serviceActions(service)
+function actionsCell(scene: Scene, service: ServiceRow): Element {
+  const { first, others } = serviceActions(service, scene)
   const controls = h("div", { class: "actions" }, first && button(first), menu(service.name, others))
   return h("td", { class: "whole" }, controls)
 }

@@ -23,7 +23,7 @@ export function heartbeats(data: Overview, { canOperate }: { readonly canOperate
     section("Inside the site", ...(links.length === 0 ? [noLinks(data)] : linkTables(links, troubled))),
     betweenSites(data),
     toWitness(data),
-    canOperate && addresses.length > 1 ? section("Links", ...linkForms(addresses)) : undefined,
+    canOperate && addresses.length > 1 ? section("Links", ...linkForms(addresses, data.links)) : undefined,
   )
 }
 
@@ -165,14 +165,28 @@ function toWitness({ from, witness, sites, nodes }: Overview): Child {
   )
 }
 
-function linkForms(addresses: Overview["addresses"]): readonly Element[] {
+function removalQuestion(number: number, links: Overview["links"]): string {
+  const cutOff = [...Map.groupBy(links, ({ from, to }) => [from, to].toSorted().join(" and "))]
+    .filter(([, all]) => {
+      const working = [...Map.groupBy(all, ({ link }) => link)].filter(([, both]) =>
+        both.every(({ state }) => state === "up"),
+      )
+      return working.length === 1 && working[0]?.[0] === number
+    })
+    .map(([pair]) => pair)
+  return cutOff.length === 0
+    ? `Remove link ${number}? The nodes will no longer communicate over it.`
+    : `Remove link ${number}? It is the only working link between ${cutOff.join(", ")}, so services may stop.`
+}
+
+function linkForms(addresses: Overview["addresses"], measured: Overview["links"]): readonly Element[] {
   const count = addresses[0]?.links.length ?? 0
   const rows = Array.from({ length: count }, (_, index): Row => {
     const ends = addresses.map(({ node, links }) => h("code", null, `${node} ${links[index] ?? "-"}`))
     const remove = button({
       ...{ label: "Remove", about: `link ${index + 1}`, isDangerous: true },
       request: { method: "DELETE", path: `links/${index + 1}` },
-      confirm: `Remove link ${index + 1}? The nodes will no longer communicate over it.`,
+      confirm: removalQuestion(index + 1, measured),
     })
     return {
       key: String(index),

@@ -17,7 +17,7 @@ export function overview(data: Overview, options: DiagramOptions): Element {
     verdictBand(verdict, options.now),
     problemList(verdict),
     alerts(data),
-    diagram(data, options, siteMaintenance(data.maintenance)),
+    diagram(data, options, siteMaintenance(data.maintenance, data)),
     h(
       "section",
       { key: "services", class: "panel", "aria-label": "Services" },

@@ -5,6 +5,8 @@ import type { Lane, Past, PastCommand, PastEvent, Span } from "./model.ts"
 export type Cause =
   | { readonly kind: "node" | "site" | "shutdown" | "lease"; readonly name: string }
   | { readonly kind: "failure"; readonly name: string; readonly detail: string }
+  /** The service failed on the way to the node that an operator had named. */
+  | { readonly kind: "failed-move"; readonly command: PastCommand; readonly detail: string }
   | { readonly kind: "command"; readonly command: PastCommand }
   /** `placement`: the cluster itself moved it in order. `earlier`: it began before the range. */
   | { readonly kind: "placement" | "earlier" | "unknown" }
@@ -39,6 +41,8 @@ export interface Absence {
 const near = 2_000
 /** In ms. A longer time without knowledge is more than the doubt of a failover in progress. */
 const blindMax = 5_000
+/** In ms. A shorter time between two posts to the witness says little about the time away. */
+const hearsayMin = 10_000
 /** In ms. A service that is down for less when the records begin is just starting. */
 const firstStartMax = 60_000
 /** In ms. A move between sites waits for the replicas before it stops the service. */
@@ -104,6 +108,7 @@ function absenceOf(gap: Gap, past: Past): Absence | undefined {
     if (end <= begin) return undefined
     if (heard !== undefined) return isBlind || cause.kind === "site" ? "at most" : "exact"
     if (isBlind) return stop === undefined ? undefined : "at most"
+    if (past.isHearsay) return cause.kind === "site" || end - begin < hearsayMin ? undefined : "about"
     if (cause.kind === "failure" || cause.kind === "lease") return "at least"
     if (stop !== undefined) return before?.node === started?.node ? "exact" : "about"
     if (silent !== undefined) return "about"
@@ -182,11 +187,20 @@ function causeOf(gap: Gap, at: number, { start, reason }: Records, past: Past): 
     past.lanes.some(
       (lane) =>
         kinds.includes(lane.kind) &&
-        lane.name === name &&
+        // The witness has one lane for each pair of sites.
+        (lane.name === name || (after?.site !== site && lane.name.split(" and ").includes(name))) &&
         lane.spans.some(({ state, from, to }) => state === "down" && from <= until && to > at),
     )
 
-  const failed = event(({ kind, subject }) => kind === "service-failed" && subject === service, at)
+  const isFailure = ({ kind, subject }: PastEvent): boolean =>
+    kind === "service-failed" && subject === service
+  const command = commandOf(gap, at, reason === "revoked", past)
+  const [verb, moved, target] = command?.what.split(" ") ?? []
+  const isAstray = verb === "service-move" && moved === service && after?.node !== target
+  const onTheWay = isAstray ? event(isFailure, end) : undefined
+  if (command !== undefined && onTheWay !== undefined)
+    return { kind: "failed-move", command, detail: onTheWay.detail }
+  const failed = event(isFailure, at)
   if (failed !== undefined) return { kind: "failure", name: service, detail: failed.detail }
   const left = event(
     ({ kind, subject, severity }) => kind === "node-down" && subject === node && severity === "info",
@@ -199,7 +213,6 @@ function causeOf(gap: Gap, at: number, { start, reason }: Records, past: Past): 
   if (!isInOrder && goesDown(["node"], node, at)) return { kind: "node", name: node }
   const lapsed = event(({ kind, subject }) => kind === "service-lapsed" && subject === service)
   if (reason === "lapsed" || lapsed !== undefined) return { kind: "lease", name: node }
-  const command = commandOf(gap, at, isInOrder, past)
   if (command !== undefined) return { kind: "command", command }
   if (isInOrder) return { kind: "placement" }
   const taken = event(({ kind }) => kind === "mandate-moved" && after?.site !== site, end)

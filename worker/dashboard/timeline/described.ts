@@ -1,5 +1,5 @@
 /** Reads what the timeline needs from `GET /v1/clusters/:cluster`. */
-import type { Witnessed } from "./from-events.ts"
+import type { WitnessEvent, Witnessed } from "./from-events.ts"
 import { type State, unknown } from "./model.ts"
 
 export interface DescribedPast {
@@ -33,6 +33,7 @@ export interface DescribedPast {
     readonly at_ms: number
     readonly node?: string | undefined
     readonly site?: string | undefined
+    readonly running?: WitnessEvent["running"]
   }[]
 }
 

@@ -62,7 +62,8 @@ function interruptionOf(absences: readonly [Absence, ...Absence[]], past: Past):
   const isPlanned = ["command", "shutdown", "placement"].includes(cause.kind)
   const isStop = absences.every(({ wasStopped }) => wasStopped) && (isPlanned || cause.kind === "unknown")
   const isMove = isPlanned || (cause.kind === "unknown" && hasMoved)
-  const kind = isStop ? "stop" : isOver && isMove ? "switchover" : isOver && hasMoved ? "failover" : "outage"
+  const isFailover = isOver && hasMoved && cause.kind !== "failed-move"
+  const kind = isStop ? "stop" : isOver && isMove ? "switchover" : isFailover ? "failover" : "outage"
   return { kind, begin, end, isOver, cause, absences, hadVote: hadVote(begin, end, past), wasHarmless: false }
 }
 

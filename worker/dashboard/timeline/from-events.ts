@@ -2,6 +2,7 @@
  * The past as the witness knows it. It hears of a change only with the next post, so it knows the order of
  * things and long interruptions, but not the length of a failover.
  */
+import { interruptions } from "../../../protocol/events/interruptions.ts"
 import {
   argumentsOf,
   commandsIn,
@@ -22,6 +23,8 @@ export interface WitnessEvent extends PastEvent {
   readonly node?: string | undefined
   /** The site that reported it. */
   readonly site?: string | undefined
+  /** For an interruption: the post that brought it reported the service as running again. */
+  readonly running?: { readonly on: string; readonly at_ms: number } | undefined
 }
 
 export interface Witnessed {
@@ -39,7 +42,10 @@ const atRest: State = { state: "stopped" }
 
 export function pastOfEvents(witnessed: Witnessed, range: Pick<Past, "from" | "until">): Past {
   const { layout, nameOf, present } = witnessed
-  const events = witnessed.events.map(backdated).toSorted((a, b) => a.at - b.at)
+  const recorded = witnessed.events.map(backdated).toSorted((a, b) => a.at - b.at)
+  const events = [...recorded, ...recoveries(recorded, witnessed, range.until)].toSorted(
+    (a, b) => a.at - b.at,
+  )
   const subjects = subjectsOf(layout, events)
   const states = firstStates(subjects, events, witnessed)
   const points = new Map(subjects.map((subject) => [subject, [] as (State & { at: number })[]]))
@@ -64,12 +70,39 @@ export function pastOfEvents(witnessed: Witnessed, range: Pick<Past, "from" | "u
   return {
     ...range,
     lanes,
-    events,
+    events: recorded,
+    isHearsay: true,
     commands: commandsIn(events, nameOf),
     starts: [],
     stops: [],
     silences: [],
   }
+}
+
+/**
+ * The ends of interruptions that no `service-started` tells, as events for `apply`. The service came back at
+ * an unknown time before the report that had it running. `events` are in order of time.
+ */
+function recoveries(
+  events: readonly WitnessEvent[],
+  { present }: Witnessed,
+  until: number,
+): readonly WitnessEvent[] {
+  const last = new Map<string, WitnessEvent>()
+  for (const event of events)
+    if (interruptions.includes(event.kind) || (event.kind === "service-started" && isOwn(event)))
+      last.set(event.subject, event)
+  return events.flatMap((event) => {
+    if (!interruptions.includes(event.kind)) return []
+    // Events of older witnesses, and those from a node whose clock is ahead, end with the present state.
+    const on = last.get(event.subject) === event ? present.get(`service ${event.subject}`)?.node : undefined
+    const running = event.running ?? (on === undefined ? undefined : { on, at_ms: until - 1 })
+    if (running === undefined) return []
+    return [
+      { ...event, kind: "service-unseen", at: event.at + 1 },
+      { ...event, kind: "service-seen", at: Math.max(running.at_ms, event.at + 2), node: running.on },
+    ]
+  })
 }
 
 /** A site is silent from its last post on, although the witness says so only later. */
@@ -153,12 +186,12 @@ function apply(event: WitnessEvent, states: States, witnessed: Witnessed): boole
       // The key ends with `EPOCH-OWNER-TIME`.
       if (isOwn(event)) states.set(`service ${subject}`, runsOn(nameOf(Number(id.split("-").at(-2))), layout))
       break
-    case "service-failed":
-    case "service-down":
-    case "service-blocked":
-    case "service-lapsed":
-      // A site that has lost the ticket may report this after the other one has started the service.
-      if ((states.get(`service ${subject}`)?.site ?? site) === site) states.set(`service ${subject}`, down)
+    case "service-unseen":
+      if (states.get(`service ${subject}`) === down) states.set(`service ${subject}`, unknown)
+      break
+    case "service-seen":
+      if (states.get(`service ${subject}`) === unknown)
+        states.set(`service ${subject}`, runsOn(event.node ?? "", layout))
       break
     case "operator-command":
       if (subject === "service-stop") states.set(`service ${argumentsOf(event).service}`, atRest)
@@ -197,7 +230,9 @@ function apply(event: WitnessEvent, states: States, witnessed: Witnessed): boole
       states.delete(subject)
       break
     default:
-      return false
+      if (!interruptions.includes(kind)) return false
+      // A site that has lost the ticket may report this after the other one has started the service.
+      if ((states.get(`service ${subject}`)?.site ?? site) === site) states.set(`service ${subject}`, down)
   }
   return true
 }

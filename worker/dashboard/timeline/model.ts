@@ -49,6 +49,8 @@ export interface Past {
   readonly until: number
   readonly lanes: readonly Lane[]
   readonly events: readonly PastEvent[]
+  /** The times are those at which the witness was told, so they bound nothing. */
+  readonly isHearsay?: boolean
   readonly commands: readonly PastCommand[]
   readonly starts: readonly (OnNode & StartSteps)[]
   readonly stops: readonly (OnNode & { readonly reason: string })[]
@@ -92,9 +94,10 @@ export function commandsIn(
 ): readonly PastCommand[] {
   return events.flatMap((event) => {
     if (event.kind !== "operator-command") return []
-    const { service, ticket, node } = argumentsOf(event)
+    const { service, ticket, node, to } = argumentsOf(event)
     const name = service ?? ticket ?? (node === undefined ? "" : nameOf(node))
-    return [{ at: event.at, what: `${event.subject} ${name}` }]
+    const target = to === undefined ? "" : ` ${typeof to === "number" ? nameOf(to) : to}`
+    return [{ at: event.at, what: `${event.subject} ${name}${target}` }]
   })
 }
 
@@ -102,6 +105,8 @@ interface CommandArguments {
   readonly service?: string
   readonly ticket?: string
   readonly node?: number
+  /** A node, or a site. */
+  readonly to?: number | string
 }
 
 /** The detail of an `operator-command` is the command as JSON, unless it was cut. */

@@ -52,6 +52,8 @@ export function causeText(cause: Cause): string {
       return `${cause.name} could not renew its lease`
     case "failure":
       return `${cause.name} failed${cause.detail === "" ? "" : ` (${cause.detail})`}`
+    case "failed-move":
+      return `${causeText({ ...cause, kind: "command" })}, which failed${cause.detail === "" ? "" : ` (${cause.detail})`}`
     case "command":
       return `${cause.command.by || "an operator"} ran ${cause.command.what}`
     case "placement":
@@ -98,6 +100,8 @@ export function titleText(episode: Episode): string {
     case "stop":
       return `${services} stopped`
     case "outage":
+      if (cause.kind === "failed-move")
+        return `Move of ${services} failed, ${isOver ? `runs on ${successorsText(episode)}` : "not running"}`
       if (cause.kind === "failure") return `${fault}, ${isOver ? "restarted" : "not running"}`
       return `${fault === undefined ? "" : `${fault}, `}${services} ${isOver ? "interrupted" : "not running"}`
     case "node":
@@ -123,7 +127,7 @@ export function summaryText({ absences, cause, hadVote, wasHarmless }: Episode):
   const more =
     times.length > 0 && absences.length > times.length ? [`${absences.length - times.length} more`] : []
   return [
-    cause.kind === "command" ? `by ${cause.command.by || "an operator"}` : "",
+    "command" in cause ? `by ${cause.command.by || "an operator"}` : "",
     cause.kind === "shutdown" && absences.length > 0 ? causeText(cause) : "",
     hadVote && absences.length === 0 ? "witness voted" : "",
     wasHarmless ? "nothing stopped" : "",
@@ -169,9 +173,11 @@ export function headlineOf(
       : `, ${faults.length === 1 ? "over in" : "the longest"} ${away}`
   const none = isComplete ? `no failover in ${period}` : `no known failover in ${period}`
   const votes = episodes.filter(({ hadVote }) => hadVote).length
+  const unexplained = moves.filter(({ cause }) => cause.kind === "unknown").length
   const troubles = ofKind("node", "wan", "site").length
   const summary = [
-    moves.length > 0 ? counted(moves.length, "switchover") : "",
+    moves.length > unexplained ? counted(moves.length - unexplained, "switchover") : "",
+    unexplained > 0 ? `${counted(unexplained, "move")} without a recorded cause` : "",
     troubles > 0 ? `a node or site was away ${timesText(troubles)} without a failover` : "",
     votes > 0 ? `the witness\u2019s vote was needed ${timesText(votes)}` : "",
     isComplete ? "" : "for a part of this time, the state of a service is unknown",

@@ -23,8 +23,8 @@ export async function readRegistered({
     if (!document)
       return simulated ? v.parse(simulatedSchema, JSON.parse(await inflated(simulated))) : undefined
     const { plain }: { readonly plain: unknown } = JSON.parse(await inflated(document))
-    // No checksum is needed, because there is no other configuration to compare with.
-    const config = parseConfig(plain, kinds, () => "")
+    // The simulated witness needs a well-formed checksum, but has no other configuration to compare with.
+    const config = parseConfig(plain, kinds, () => "0".repeat(64))
     return config.kind === "ok" ? config.value : undefined
   } catch {
     return undefined

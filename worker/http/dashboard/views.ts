@@ -34,7 +34,7 @@ export type PageName = (typeof pages)[number]["name"]
 const pollEvery = 15_000
 /** For a page that is left open, for example on a wall. */
 const idleEvery = 60_000
-/** Four unanswered polls. */
+/** For a page that has not polled, as in a hidden tab. A failed poll makes it stale at once. */
 const staleAfter = 60_000
 const shownMax = 100
 
@@ -70,8 +70,9 @@ async function contentOf(
   query: Asked["query"],
 ): Promise<Content | undefined> {
   const now = readClock()
+  const visit: Visit = { ...viewer }
   if (name === "overview") {
-    const described = await describe(viewer)
+    const described = await describe(visit)
     if (described === undefined) return undefined
     // The page dates old reports itself.
     const picture = overviewOf(described, now)
@@ -79,10 +80,9 @@ async function contentOf(
       page: { kind: "overview", picture, canOperate: false },
       now,
       state: conditionLooks[picture.verdict.condition].word,
-      openIncidents: picture.incidents?.length,
+      openIncidents: visit.openIncidents,
     }
   }
-  const visit: Visit = { ...viewer }
   const page = await listOf(visit, name, query)
   return page && { page, now, openIncidents: visit.openIncidents }
 }

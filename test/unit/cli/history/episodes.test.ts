@@ -108,6 +108,24 @@ it("a switchover names its operator, and lasts from the stop to the start", () =
   expect(told(past)).toEqual(["web moved to a2: by ada \u00b7 web away about 410 ms"])
 })
 
+it("a move whose start fails is no switchover", () => {
+  const steps = [
+    { step: "assigned", at_ms: 50_400 },
+    { step: "running", at_ms: 50_466 },
+  ] as const
+  const past = pastOf({
+    a1: [
+      ...whole(0),
+      command(50_000, "service-move web a2"),
+      change(50_010, "stop", "web", ">a1", { REASON: "revoked" }),
+      started(50_466, "a1", { steps }),
+    ],
+    a2: [...whole(0), event(50_300, "2-1-1", "service-failed", "web")],
+  })
+  expect(told(past)).toEqual(["Move of web failed, runs on a1: by ada \u00b7 web away 456 ms"])
+  expect(pageText(past)).toContain("One outage")
+})
+
 it("a restart that no status showed is an outage from when the failure was noticed", () => {
   const steps = [
     { step: "assigned", at_ms: 50_000 },

@@ -1,10 +1,13 @@
 import { createServer, type RequestListener } from "node:http"
 import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
+import { deflateRawSync } from "node:zlib"
 import { expect, test } from "vitest"
 import { placeNote, registerCluster } from "../../../../node-agent/host/witness/registration.ts"
+import { registrationOf } from "../../../../protocol/configuration/registration.ts"
+import { parseConfiguration } from "../../../../worker/arbiter/configuration.ts"
 import { readRegistered } from "../../../../worker/http/dashboard/configuration.ts"
-import { accepted, oneSite, parse, service } from "../../../support/config-builder.ts"
+import { accepted, oneSite, parse, service, witness } from "../../../support/config-builder.ts"
 import { configOf } from "../../../support/layouts.ts"
 
 async function registeredAt(answer: RequestListener, config = configOf("1x2")) {
@@ -38,6 +41,13 @@ test("a registration lets the witness simulate the cluster, without its commands
   const read = await readRegistered(sent as never)
   expect(read).toMatchObject({ checksum: config.checksum, services: [{ name: "pump" }] })
   expect(JSON.stringify([sent, read])).not.toContain("hush")
+})
+
+test("the simulated witness accepts the configuration of a live change", async () => {
+  const document = deflateRawSync(JSON.stringify({ plain: { ...oneSite(2), witness } })).toString("base64")
+  const read = await readRegistered({ document } as never)
+  const registration = JSON.stringify(read && { ...registrationOf(read), preferred_nodes: [] })
+  expect(parseConfiguration(registration)).toMatchObject({ kind: "ok" })
 })
 
 test("a refusal is reported with the witness's message", async () => {

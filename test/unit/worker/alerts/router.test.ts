@@ -224,12 +224,12 @@ describe("[A10] an incident that is not sent has a reason", () => {
     const router = new Router().take(signal("site-unreachable", "south", { site: "north", peer: "south" }))
     router.take(signal("site-unreachable", "north", { site: "south", peer: "north" }))
     expect(router.wait(300)).toEqual([
-      "pager trigger: cluster north - south is partitioned: two sites reach the witness but not each other",
+      "pager trigger: sites north and south reach the witness but not each other",
     ])
     router.take(signal("site-reachable", "south", { site: "north", peer: "south" }))
     router.take(signal("site-reachable", "north", { site: "south", peer: "north" }))
     expect(router.wait(60)).toEqual([
-      "pager resolve: cluster north - south is partitioned: two sites reach the witness but not each other",
+      "pager resolve: sites north and south reach the witness but not each other",
     ])
   })
 
