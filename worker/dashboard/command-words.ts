@@ -3,6 +3,10 @@
 const phrases: Readonly<Record<string, (subject: string, target: string) => string>> = {
   "service-start": (service) => `start ${service}`,
   "service-stop": (service) => `stop ${service}`,
+  "service-cleanup": (service) => `clear the failures of ${service}`,
+  "service-automatic": (service) => `let the cluster manage ${service}`,
+  "service-manual": (service) => `leave ${service} to an operator`,
+  "service-remove": (service) => `remove ${service}`,
   "service-move": (service, node) => `move ${service} to ${node}`,
   "service-accept-loss": (service, node) => `promote ${service} on ${node} and accept the loss of data`,
   "ticket-move": (ticket, site) => `move ticket ${ticket} to ${site}`,

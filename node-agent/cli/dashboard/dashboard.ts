@@ -9,7 +9,7 @@ import type { UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
 import { agentOption, fetchConfiguration } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
 import { command } from "../command-line/parse.ts"
 import { operatorName } from "../operator/name.ts"
 import { Operations } from "./operations.ts"
@@ -59,6 +59,8 @@ Each link works once. Press Enter for another one, or type a user's name first: 
     invite(operatorName())
     if (process.stdin.isTTY)
       createInterface({ input: process.stdin }).on("line", (name) => invite(name.trim() || operatorName()))
+    else
+      process.stdin.once("data", () => warn("input is ignored: further links are printed only on a terminal"))
     return interrupted(server)
   },
 })

@@ -40,10 +40,13 @@ function steadyPart({
   ...rest
 }: Overview): ReportedOverview {
   const { condition, sentence, why, fix, problems, answers, rehearsal } = verdict
-  const listed = problems.map((each) => ({ ...each, text: cut(each.text), fix: wholeOrNone(each.fix) }))
+  // At the witness, "this node" would name none.
+  const told = (text: string): string =>
+    cut(text.replace(/\b(t)his node\b/gi, (_, t) => `${t === "T" ? "N" : "n"}ode ${rest.from}`))
+  const listed = problems.map((each) => ({ ...each, text: told(each.text), fix: wholeOrNone(each.fix) }))
   return {
     verdict: {
-      ...{ condition, sentence: cut(sentence), why: why && cut(why), fix: wholeOrNone(fix), rehearsal },
+      ...{ condition, sentence: told(sentence), why: why && told(why), fix: wholeOrNone(fix), rehearsal },
       problems: firstOf(listed, (text) => ({ text, fix: undefined })),
       answers: [...answers],
     },

@@ -1,6 +1,7 @@
 /** The overview of a node says what `judge` and the forecast say, in each state of a simulated cluster. */
 import { describe, expect, test } from "vitest"
 import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
+import { reportedOverview } from "../../../node-agent/cli/dashboard/reported.ts"
 import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import type { DiagramOptions } from "../../../worker/dashboard/diagram/scene.ts"
@@ -218,6 +219,16 @@ test("asks before an action what it will do, and marks one that stops a service"
   ])
   expect(asked("maintenance", "Put n1")).toEqual([expect.stringContaining("When maintenance ends, web")])
   expect(asked("maintenance", "Stop web")).toEqual([expect.stringMatching(/^! .*when maintenance ends/)])
+})
+
+test("says that a service in maintenance may have failed", () => {
+  expect(textOf(row(shown("maintenance").page, "web"))).toContain("a failure goes unnoticed")
+})
+
+test("names the node in what it reports to the witness", () => {
+  const { model } = shown("pair without the witness")
+  const verdict = { ...model.verdict, sentence: "This node cannot reach the witness." }
+  expect(reportedOverview({ ...model, verdict })?.verdict.sentence).toBe("Node n1 cannot reach the witness.")
 })
 
 test("a stale page claims nothing about the present, and offers no action", () => {

@@ -88,6 +88,7 @@ const Event = v.strictObject({
   peer: v.optional(text),
   node: v.optional(text),
   cause: v.optional(text),
+  running: v.optional(v.strictObject({ on: text, at_ms: time })),
   at_ms: time,
   recorded_at_ms: time,
 })

@@ -169,18 +169,19 @@ function block(classes: string, begin: number, share: number): Element {
   )
 }
 
-/** To the right of the bar if there is room, else to its left, and else at its end. */
+/** To the right of the bar if there is room, else to its left, and else above its end. */
 function lengthLabels({ kind, from, to }: Step, width: number): readonly Child[] {
   const label = (screen: string, room: number, rest: string | undefined): Element => {
     const isRight = 1 - to / width >= room
-    const at = isRight || from / width < room ? to : from
+    const isAbove = !isRight && from / width < room
+    const at = isRight || isAbove ? to : from
     return h(
       "text",
       {
         class: screen,
         x: percent(at / width),
         dx: isRight ? 8 : -8,
-        y: 25,
+        y: isAbove ? 9 : 25,
         "text-anchor": isRight ? "start" : "end",
       },
       h("tspan", { class: "strong" }, spanText(to - from)),

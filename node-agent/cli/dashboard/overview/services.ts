@@ -117,7 +117,11 @@ function remarksOf(service: Service, state: string, { not_running, kind }: Verdi
     state !== "down"
   return [
     ...(isNews && !not_running.some(({ text }) => text.includes(reason)) ? [reason] : []),
-    ...failures.map(({ node, count }) => `failures on ${node}: ${count} of ${migration_threshold}`),
+    ...(service.maintenance && state === "running" ? ["a failure goes unnoticed during maintenance"] : []),
+    ...failures.map(
+      ({ node, count }) =>
+        `failures on ${node}: ${count}${count > migration_threshold ? ", limit" : " of"} ${migration_threshold}`,
+    ),
     ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
     ...(site_loss?.commits_cross_sites === true ? [roundTrip] : []),
   ]
