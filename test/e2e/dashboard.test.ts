@@ -318,10 +318,10 @@ describe("the dashboard of the witness", () => {
     const poll = () => view.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
     await view.route("**/data?*", (route) => route.abort())
     await poll()
-    await view.getByRole("heading", { name: "Unknown. The witness does not answer." }).waitFor()
+    await view.locator("h1", { hasText: "Unknown. The witness does not answer." }).waitFor()
     await view.unroute("**/data?*")
     await poll()
-    await view.getByRole("heading", { name: /^No quorum/ }).waitFor()
+    await view.locator("h1", { hasText: /^No quorum/ }).waitFor()
   })
 
   it("acknowledges an incident at the width of a phone, and says who did it", async () => {
