@@ -30,7 +30,7 @@ const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quor
 
 const cutOvers = ["from-keepalived", "from-pacemaker"]
 
-const withContainers = ["readme", "readme-own-witness", "service-add", ...cutOvers]
+const withContainers = ["readme", "readme-own-witness", "service-add", "recipes", ...cutOvers]
 
 const withCorosync = [
   "qnetd",
@@ -147,11 +147,11 @@ export const needs: readonly Need[] = [
     what: "the OCF resource agents",
     isThere: () => existsSync("/usr/lib/ocf/resource.d/heartbeat"),
     package: "resource-agents",
-    tests: ["chaos", "driver-contract", "from-pacemaker", "ocf-agents", "prechecks", "redis"],
+    tests: ["chaos", "driver-contract", "from-pacemaker", "ocf-agents", "prechecks", "recipes", "redis"],
   },
   // The OCF agent for file systems calls it.
   program("modprobe", "kmod", ["ocf-agents"]),
-  program("mkfs.ext4", "e2fsprogs", ["postgresql-hung-disk", "ocf-agents"]),
+  program("mkfs.ext4", "e2fsprogs", ["recipes", "postgresql-hung-disk", "ocf-agents"]),
   {
     what: "libfaketime",
     isThere: () => fakeTimeLibrary() !== undefined,
@@ -264,13 +264,24 @@ export const needs: readonly Need[] = [
   },
   program("prometheus-alertmanager", "prometheus-alertmanager", ["alertmanager"]),
   program("prometheus", "prometheus", ["monitoring"]),
-  program("qemu-system-x86_64", "qemu-system-x86", ["watchdog"]),
-  program("busybox", "busybox-static", ["gate-podman", "watchdog"]),
-  program("podman", "podman", ["gate-podman"]),
-  program("crun", "crun", ["gate-podman"]),
-  program("iptables", "iptables", ["doctor", "gate-podman"]),
-  program("cpio", "cpio", ["watchdog"]),
-  program("xz", "xz-utils", ["watchdog"]),
+  program("qemu-system-x86_64", "qemu-system-x86", ["watchdog", "recipes"]),
+  // These two packages have no units, so installing them starts no daemon.
+  program("libvirtd", "libvirt-daemon", ["recipes"]),
+  program("virsh", "libvirt-clients", ["recipes"]),
+  program("catatonit", "catatonit", ["recipes"]),
+  program("dbus-daemon", "dbus", ["recipes"]),
+  {
+    what: "the network plugins of Podman",
+    isThere: () => existsSync("/usr/lib/cni/bridge"),
+    package: "containernetworking-plugins",
+    tests: ["recipes"],
+  },
+  program("busybox", "busybox-static", ["gate-podman", "watchdog", "recipes"]),
+  program("podman", "podman", ["gate-podman", "recipes"]),
+  program("crun", "crun", ["gate-podman", "recipes"]),
+  program("iptables", "iptables", ["doctor", "gate-podman", "recipes"]),
+  program("cpio", "cpio", ["watchdog", "recipes"]),
+  program("xz", "xz-utils", ["watchdog", "recipes"]),
   {
     what: "a network, or npm's cache with all packages of the program",
     isThere: isNpmCacheComplete,
@@ -321,7 +332,7 @@ export const needs: readonly Need[] = [
     "debian-package",
     ...corosyncPages,
   ]),
-  program("runlevel", "systemd-sysv", ["service-add", ...cutOvers]),
+  program("runlevel", "systemd-sysv", ["service-add", "recipes", ...cutOvers]),
   program("systemd-nspawn", "systemd-container", [
     ...withContainers,
     "ansible",
@@ -334,7 +345,7 @@ export const needs: readonly Need[] = [
     what: "an x64 processor",
     isThere: () => process.arch === "x64",
     package: undefined,
-    tests: ["watchdog"],
+    tests: ["watchdog", "recipes"],
   },
 ]
 

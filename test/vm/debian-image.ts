@@ -18,7 +18,7 @@ import { buildDebianPackage } from "../../node-agent/packaging/debian.ts"
 import { agentPackage } from "../../node-agent/packaging/packages.ts"
 import { type Enrolment, writeToken } from "../../node-agent/qnetd/host/enrolment.ts"
 import type { Workplace } from "../support/cluster/workplace.ts"
-import { fetchKernel, type Image, kernelFile } from "./image.ts"
+import { fetchKernel, fetchPackages, type Image, kernelFile } from "./image.ts"
 
 const wanted = ["systemd", "dpkg", "init-system-helpers", "coreutils", "dash", "sed", "grep", "util-linux"]
 /** Essential packages, which no package declares as a dependency. */
@@ -203,4 +203,11 @@ export function installPackages(root: string, names: readonly string[]): void {
     execFileSync("dpkg-query", ["-s", ...names], { maxBuffer: 1 << 26 }),
   )
   for (const name of names) writeFileSync(join(database, "info", `${name}.list`), "/.\n")
+}
+
+/** Adds the files of packages that this machine need not have, for example because they would start a server. */
+export function unpackPackages(root: string, names: readonly string[]): void {
+  if (names.length === 0) return
+  const merge = 'tar -cf - . | tar -xf - --keep-directory-symlink -C "$0"'
+  execFileSync("sh", ["-c", merge, root], { cwd: fetchPackages(names.join("+"), names) })
 }

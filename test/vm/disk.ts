@@ -3,10 +3,9 @@
  * service is moved, and its primary loses its power and then its cable. A file that was written before must exist each time.
  */
 import { readFileSync } from "node:fs"
-import { join, resolve } from "node:path"
-import { createNodeKey, createRingKey } from "../../node-agent/host/files/key.ts"
-import { made } from "../support/cluster/first-records.ts"
+import { resolve } from "node:path"
 import { PairedMachine } from "./pair.ts"
+import { clusterFiles } from "./pair-files.ts"
 import { makePairImage } from "./pair-image.ts"
 
 const manual = readFileSync(resolve(import.meta.dirname, "../../docs/services.md"), "utf8")
@@ -27,7 +26,8 @@ export async function replicateDisk(
   say: (text: string) => void,
   reported: (text: string) => void,
 ): Promise<void> {
-  const image = await makePairImage(workplace, filesIn(workplace))
+  const files = { ...clusterFiles(workplace, service), "etc/drbd.d/data.res": settings }
+  const image = await makePairImage(workplace, { modules: ["drbd"], fetched: ["drbd-utils"], files })
   const machines = [1, 2].map((number) => new PairedMachine(number === 1 ? 1 : 2, image, workplace, reported))
   const [a1, a2] = machines
   if (a1 === undefined || a2 === undefined) return
@@ -98,12 +98,6 @@ async function isFollowed(primary: PairedMachine, replica: PairedMachine): Promi
   await primary.until("writes wait for both", `[ "$(${last})" != service-alone ]`)
 }
 
-/** In software emulation on a busy machine, a node may not answer for seconds. */
-const slowTimings = {
-  ...{ heartbeat_ms: 4_000, retransmit_ms: 2_000, gather_wait_ms: 2_500, lease_ms: 15_000 },
-  ...{ voice_ttl_ms: 60_000, mandate_ttl_ms: 60_000 },
-}
-
 /** Each file that was written so far has to be there. */
 async function write(machine: PairedMachine, text: string): Promise<void> {
   written.push(text)
@@ -112,32 +106,3 @@ async function write(machine: PairedMachine, text: string): Promise<void> {
   if (found.join() !== written.join()) throw new Error(`${machine.name} has ${found}, expected ${written}`)
 }
 const written: string[] = []
-
-function filesIn(workplace: string): Readonly<Record<string, string>> {
-  const file = (name: string) => join(workplace, name)
-  const publicKeys = ["a1", "a2"].map((name) => made(createNodeKey(file(name))))
-  made(createRingKey(file("ring"), 1))
-  const nodes = publicKeys.map(
-    (publicKey, index) => `
-[[node]]
-id = ${index + 1}
-name = "a${index + 1}"
-site = "here"
-links = ["10.0.0.${index + 1}"]
-public_key = "${publicKey}"
-`,
-  )
-  const timings = Object.entries(slowTimings).map(([name, value]) => `${name} = ${value}\n`)
-  const site = '[[site]]\nname = "here"\ntie_breaker = "a1"\n'
-  const text = (name: string) => readFileSync(file(name), "utf8")
-  return {
-    "etc/quorumbeat/cluster.toml": [
-      'cluster = "vm"\nversion = 1\nprofile = "relaxed"\n[timings]\n',
-      ...[...timings, site, ...nodes, service],
-    ].join(""),
-    "etc/quorumbeat/ring.key": text("ring"),
-    "etc/quorumbeat/a1.key": text("a1"),
-    "etc/quorumbeat/a2.key": text("a2"),
-    "etc/drbd.d/data.res": settings,
-  }
-}

@@ -87,7 +87,7 @@ function usedSeconds(pid: number | undefined): number {
  * One that takes little time to emulate: V8 switches the rights of its code with protection keys where there are some, and
  * an emulator then forgets where all pages are. Node and the kernel want random numbers early.
  */
-const processor = "Nehalem,+rdrand,+rdtscp"
+export const processor = "Nehalem,+rdrand,+rdtscp"
 
 /** USER_HZ, the same on all platforms of Linux that matter here. */
 const ticksPerSecond = 100

@@ -2,6 +2,8 @@
  * `npm run test:vm [-- NAME ...] [--verbose]`: a virtual machine with a watchdog and the real agent in it, broken in
  * every way; half a minute per scenario. Exit status 0 only if each came out as expected.
  */
+import { mkdirSync } from "node:fs"
+import { join } from "node:path"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
 import { missingFor } from "../support/needs.ts"
 import { clockFigures } from "./clock-figures.ts"
@@ -9,20 +11,21 @@ import { makeDebianImage } from "./debian-image.ts"
 import { replicateDisk } from "./disk.ts"
 import { makeImage } from "./image.ts"
 import { runMachine } from "./machine.ts"
+import { serveFiles } from "./nfs.ts"
 import { nameOf, scenarios } from "./scenarios.ts"
 import { serialFigures } from "./serial-figures.ts"
 import { judge } from "./verdict.ts"
 
 async function main(parameters: readonly string[]): Promise<number> {
   const names = parameters.filter((each) => !each.startsWith("--"))
-  const known = [...scenarios.map(nameOf), pairName]
+  const known = [...scenarios.map(nameOf), ...Object.keys(pairs)]
   const unknown = names.filter((name) => !known.includes(name))
   if (unknown.length > 0) {
     say(`unknown: ${unknown.join(", ")}; there are ${known.join(", ")}`)
     return 2
   }
-  const isPairChosen = names.length === 0 || names.includes(pairName)
-  const missing = [...missingFor("watchdog"), ...(isPairChosen ? missingFor("ocf-agents") : [])]
+  const chosenPairs = Object.entries(pairs).filter(([name]) => names.length === 0 || names.includes(name))
+  const missing = [...missingFor("watchdog"), ...(chosenPairs.length > 0 ? missingFor("ocf-agents") : [])]
   if (missing.length > 0) {
     say(`a virtual machine needs ${missing.join(", ")}`)
     return 1
@@ -52,21 +55,28 @@ async function main(parameters: readonly string[]): Promise<number> {
     if (complaints.length > 0 || parameters.includes("--verbose")) say(outcome.lines.join("\n"))
   }
   const isVerbose = parameters.includes("--verbose")
-  if (isPairChosen && !(await isDiskReplicated(workplace.directory, isVerbose))) wrong += 1
+  for (const [name, run] of chosenPairs)
+    if (!(await passes(name, run, join(workplace.directory, name), isVerbose))) wrong += 1
   say(wrong === 0 ? "all as expected" : `${wrong} not as expected`)
   return wrong === 0 ? 0 : 1
 }
 
-/** Two machines, with docs/services.md as their scenario. */
-const pairName = "drbd"
+/** Two machines each, with a page of the manual as their scenario. */
+const pairs = { drbd: replicateDisk, nfs: serveFiles }
 
-async function isDiskReplicated(workplace: string, isVerbose: boolean): Promise<boolean> {
+async function passes(
+  name: string,
+  run: typeof replicateDisk,
+  workplace: string,
+  isVerbose: boolean,
+): Promise<boolean> {
   try {
-    await replicateDisk(workplace, say, isVerbose ? say : () => undefined)
-    say(`ok   ${pairName}`)
+    mkdirSync(workplace)
+    await run(workplace, say, isVerbose ? say : () => undefined)
+    say(`ok   ${name}`)
     return true
   } catch (cause) {
-    say(`FAIL ${pairName}: ${cause instanceof Error ? cause.message : cause}`)
+    say(`FAIL ${name}: ${cause instanceof Error ? cause.message : cause}`)
     return false
   }
 }

@@ -9,6 +9,7 @@ import { join } from "node:path"
 import { Child } from "../support/cluster/child.ts"
 import { waitFor } from "../support/cluster/waiting.ts"
 import type { Image } from "./image.ts"
+import { processor } from "./machine.ts"
 
 /** Time in ms for one command, in software emulation on a busy machine. */
 const timeout = 900_000
@@ -24,9 +25,17 @@ export class PairedMachine {
   #serial: Socket | undefined
   #printed = ""
   readonly #reported: (text: string) => void
+  readonly #sharesData: boolean
 
-  /** The callback gets each command with its output. */
-  constructor(number: 1 | 2, image: Image, folder: string, reported: (text: string) => void) {
+  /** The callback gets each command with its output. With `sharesData`, both machines have the same data disk. */
+  constructor(
+    number: 1 | 2,
+    image: Image,
+    folder: string,
+    reported: (text: string) => void,
+    sharesData = false,
+  ) {
+    this.#sharesData = sharesData
     this.#reported = reported
     this.name = `a${number}`
     this.#number = number
@@ -37,11 +46,11 @@ export class PairedMachine {
   async boot(): Promise<void> {
     const [own, other] = [this.#number, 3 - this.#number].map((number) => this.#path(`cable${number}`))
     const disks = Object.entries(diskBytes).flatMap(([name, bytes]) => {
-      const file = this.#path(`${name}${this.#number}`)
+      const file = this.#path(name === "data" && this.#sharesData ? name : `${name}${this.#number}`)
       if (!existsSync(file)) writeFileSync(file, "")
       truncateSync(file, bytes)
       return [
-        ...["-drive", `file=${file},if=none,id=${name},format=raw`],
+        ...["-drive", `file=${file},if=none,id=${name},format=raw,file.locking=off`],
         ...["-device", `virtio-blk-pci,drive=${name}`],
       ]
     })
@@ -49,11 +58,13 @@ export class PairedMachine {
     const server = (name: string) => `unix:${this.#path(`${name}${this.#number}`)},server=on,wait=off`
     const parameters = [
       // The clocks count instructions, so a busy host makes no timeout of a machine too short.
-      ...["-accel", "tcg,thread=single", "-icount", "shift=0", "-cpu", "max", "-m", "1024"],
+      // Such clocks drift apart by minutes, so a shared disk, which a watchdog protects, needs real time.
+      ...(this.#sharesData ? ["-cpu", processor] : ["-cpu", "max", "-icount", "shift=0"]),
+      ...["-accel", "tcg,thread=single", "-m", "1024"],
       ...["-nodefaults", "-no-user-config"],
       ...["-display", "none", "-serial", server("serial"), "-monitor", server("monitor")],
       ...["-kernel", this.#image.kernel, "-initrd", this.#image.archive],
-      ...["-append", `console=ttyS0 quiet panic=0 pair.${this.#number}`],
+      ...["-append", `console=ttyS0 quiet panic=0 mitigations=off no_timer_check pair.${this.#number}`],
       ...[...disks, "-netdev", `dgram,id=cable,${cable}`],
       ...["-device", `virtio-net-pci,netdev=cable,mac=52:54:00:00:00:0${this.#number}`],
     ]

@@ -17,6 +17,8 @@ export interface Surroundings {
   readonly hosts: string
   /** Variables of their commands, as `NAME=VALUE`. */
   readonly environment: readonly string[]
+  readonly options: readonly string[]
+  readonly isUnified: boolean
 }
 
 /** The hierarchies that systemd uses. */
@@ -56,19 +58,23 @@ export class Container {
 
   /** Resolves when the boot is complete. */
   async turnOn(): Promise<void> {
-    const { image, network, hosts } = this.#around
+    const { image, network, hosts, options, isUnified } = this.#around
     const namespace = `/run/netns/${network.name(this.name)}`
     network.plug(this.name)
     const nspawn = new Child({
       name: this.name,
       logFile: join(this.#folder, "console"),
-      environment: { SYSTEMD_NSPAWN_API_VFS_WRITABLE: "network" },
+      environment: {
+        SYSTEMD_NSPAWN_API_VFS_WRITABLE: "network",
+        ...(isUnified ? { SYSTEMD_NSPAWN_UNIFIED_HIERARCHY: "1" } : {}),
+      },
       program: [
         ...["unshare", "--mount", "sh", "-ec", boot, "boot", this.#folder, image, this.#groups.join(" ")],
         ...["nsenter", `--net=${namespace}`, "systemd-nspawn", "--quiet", "--register=no", "--keep-unit"],
         ...["--boot", "--directory", join(this.#folder, "root"), "--machine", this.name, "--console=passive"],
         ...["--resolv-conf=off", "--timezone=off", "--link-journal=no", `--bind-ro=${hosts}:/etc/hosts`],
         ...[`--network-namespace-path=${namespace}`, "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK"],
+        ...options,
       ],
     })
     this.#nspawn = nspawn

@@ -19,6 +19,10 @@ export interface ContainersPlan extends Software {
   readonly names: readonly string[]
   /** The default is the agent's package. */
   readonly packages?: readonly Package[]
+  /** Further options for systemd-nspawn. */
+  readonly options?: readonly string[]
+  /** Only cgroup v2 inside, also if this machine has both versions. */
+  readonly isUnified?: boolean
 }
 
 /** For `configured`. */
@@ -43,6 +47,7 @@ export class Containers {
       ...{ directory: workplace.directory, network: this.network },
       ...{ image: this.#file("image"), hosts: this.#file("hosts") },
       environment: [`CLOUDFLARE_API_BASE_URL=https://${apiHost}/client/v4`],
+      ...{ options: plan.options ?? [], isUnified: plan.isUnified ?? false },
     }
     this.all = plan.names.map((name, index) => new Container(name, `10.0.0.${index + 1}`, around))
   }

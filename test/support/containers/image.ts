@@ -14,7 +14,13 @@ import { buildDebianPackage } from "../../../node-agent/packaging/debian.ts"
 import { workerdPackages } from "../../../node-agent/packaging/installation.ts"
 import type { Package } from "../../../node-agent/packaging/packages.ts"
 import packageJson from "../../../package.json" with { type: "json" }
-import { basePackages, commit, dependenciesOf, installPackages } from "../../vm/debian-image.ts"
+import {
+  basePackages,
+  commit,
+  dependenciesOf,
+  installPackages,
+  unpackPackages,
+} from "../../vm/debian-image.ts"
 import type { Workplace } from "../cluster/workplace.ts"
 
 const tools = [
@@ -38,12 +44,15 @@ export interface Software {
   readonly copied?: readonly string[]
   /** The same, but each container then runs their scripts in this order, which start their services. */
   readonly configured?: readonly string[]
+  /** Packages that are downloaded and unpacked, without their dependencies. */
+  readonly fetched?: readonly string[]
 }
 
-export function makeImage(root: string, { copied = [], configured = [] }: Software): void {
+export function makeImage(root: string, { copied = [], configured = [], fetched = [] }: Software): void {
   const at = (path: string): string => join(root, path)
   mkdirSync(root)
   installPackages(root, dependenciesOf([...basePackages, ...tools, ...copied, ...configured]))
+  unpackPackages(root, fetched)
   const folders = ["dev", "proc", "sys", "run", "tmp", "root", "var/log", "var/tmp", "etc/ssl/certs"]
   for (const folder of folders) mkdirSync(at(folder), { recursive: true })
   chmodSync(at("tmp"), 0o1777)

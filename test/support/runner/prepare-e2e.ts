@@ -5,7 +5,7 @@
  */
 import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
-import { fetchKernel, isKernelThere } from "../../vm/image.ts"
+import { fetchKernel, fetchPackages, isKernelThere } from "../../vm/image.ts"
 import { builtProgram, createWorkplace } from "../cluster/workplace.ts"
 import { missingFor, needs } from "../needs.ts"
 import { completeNpmCache } from "./npm-cache.ts"
@@ -18,6 +18,8 @@ export async function setup(): Promise<void> {
   if (missing.length > 0 && canInstall) install([...new Set(missing)])
   // The tests themselves have no network to fetch it by.
   if (missingFor("watchdog").length === 0 && !isKernelThere()) fetchKernel()
+  // Installed, it would start libvirt at this machine's next boot.
+  if (missingFor("recipes").length === 0) fetchPackages("libvirt-daemon-system", ["libvirt-daemon-system"])
   completeNpmCache()
   process.env[builtProgram] = (await createWorkplace("program")).program
 }
