@@ -19,32 +19,36 @@ import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { watchdogRisk } from "../operator/watchdog-risk.ts"
 import { askNode } from "../questions.ts"
 import { shellWord } from "./first-node.ts"
+import { awaitResults, runTrial, withoutTrial } from "./trial.ts"
 
 export const applyDraft = action({
   summary: "cut over: add the services of a draft to the running cluster",
   changes: true,
   about: `Without --yes, checks that every node can run the services of DRAFT, and changes nothing. Do this while the old cluster
-still runs. With --yes, adds the services, checks and fence devices, and waits until the services run. Stop the old cluster on
+still runs. Required health checks need --run-checks, which adds them to the cluster until they have a result.
+With --yes, runs these checks too, adds the services, checks and fence devices, and waits until the services run. Stop the old cluster on
 all nodes first: the command refuses while a node runs VRRP or Pacemaker, or has one of the virtual IPs.
 Repeating it changes nothing.`,
   words: ["DRAFT"],
   options: {
     yes: { about: "add the services, with the watchdog that they need, and disable their units at boot" },
+    "run-checks": { about: "run the required health checks on the nodes, without adding the services" },
     force: {
-      about: "with --yes: add them although a node cannot run one",
+      about: "with --yes: add them although a node cannot run one, and do not wait for the checks",
     },
     partial: { about: "with --yes: the old cluster keeps running, and no longer has these services" },
     ...agentOption,
   },
   exitStatus:
-    "0 the services run, or without --yes: every node can run them; 1 refused or failed, with the reason; 2 invalid; 3 agent unreachable.",
-  async run({ words: [file], values: { yes, force, partial, "runtime-dir": runtimeDirectory } }) {
+    "0 the services run, or without --yes: they can run; 1 refused or failed, with the reason; 2 invalid; 3 agent unreachable.",
+  async run({ words: [file], values }) {
+    const { yes, force, partial, "run-checks": runChecks, "runtime-dir": runtimeDirectory } = values
     const draft = readConfiguration(file)
     const { text: current, active } = await currentFile(runtimeDirectory)
     refuseUnfinished(active)
     refuseOtherCluster(draft, active, file)
-    const merged = withDraft(current, active, new TomlEditor(readInput(file)))
-    const text = withVersion(merged, active.version + 1)
+    const merged = withDraft(withoutTrial(current, active), active, new TomlEditor(readInput(file)))
+    let text = withVersion(merged, active.version + 1)
     const read = readEditedText(text)
     if (read.kind === "error") throw usageFailure(read.error)
     const next = read.value
@@ -65,17 +69,42 @@ Repeating it changes nothing.`,
         `nothing was changed, because ${[...doubtful].join(", ")} cannot run every service, or did not answer. Fix that, or add --yes --force`,
       )
     if (isApplied) print(`the cluster already has everything of ${file}`)
+    if (yes && !isApplied && !partial) await refuseOldCluster(runtimeDirectory)
+    const services = next.services.filter(({ name, require }) => names.includes(name) && require?.length)
+    let isPassedByAll = true
+    if (services.length > 0 && !(yes && (force || isApplied))) {
+      if (!yes && !runChecks && !isApplied)
+        throw new CommandFailure(
+          exitStatus.failed,
+          `do not stop the old cluster yet: the required checks of ${services.map(({ name }) => name).join(", ")} have not run. Repeat the command with --run-checks`,
+        )
+      const trial = { next, text, services, file, runtimeDirectory }
+      const { failures, stranded } = await (isApplied ? awaitResults(trial) : runTrial(trial))
+      for (const line of failures) print(`warning: ${line}`)
+      if (stranded.length > 0)
+        throw new CommandFailure(
+          exitStatus.failed,
+          `no service was added, because no node passes the required checks of ${stranded.join(", ")}. Fix that, or add --yes --force`,
+        )
+      isPassedByAll = failures.length === 0
+      const after = await currentFile(runtimeDirectory)
+      const kept = withoutTrial(after.text, after.active)
+      text = withVersion(
+        withDraft(kept, after.active, new TomlEditor(readInput(file))),
+        after.active.version + 1,
+      )
+    }
     if (!yes) {
       const guarded = next.services.find(
         ({ name, proof }) => proof.kind === "watchdog" && names.includes(name),
       )
       if (guarded !== undefined) print(watchdogRisk(next, guarded).join("\n"))
-      print(`every node can run its services: ${names.join(", ") || "none"}`)
-      if (!isApplied)
+      const who = isPassedByAll ? "every node can run its" : "only the nodes that pass the checks can run the"
+      print(`${who} services: ${names.join(", ") || "none"}`)
+      if (!isApplied && names.length > 0)
         print(`stop the old cluster on all nodes, then run: quorumbeat import apply ${shellWord(file)} --yes`)
       return exitStatus.done
     }
-    if (!isApplied && !partial) await refuseOldCluster(runtimeDirectory)
     if (!isApplied)
       await applyText({ text, file, runtimeDirectory, findings: withoutEnabled(findings) }, { yes })
     const enabled = enabledUnits(findings)

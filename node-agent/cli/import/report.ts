@@ -145,7 +145,9 @@ function ledgerLines(ledger: readonly LedgerEntry[]): readonly string[] {
 }
 
 function nextSteps(config: ClusterConfig, draft: Draft, output: string, stop: string): readonly string[] {
+  if (draft.services.length === 0) return ["The draft has no service, so keep the old cluster running."]
   const [first, ...others] = config.nodes
+  const trial = config.services.some(({ require }) => require?.length) ? " --run-checks" : ""
   const file = shellWord(output)
   const invitation = others.length === 1 && hasEvenVotes(draft) ? " INVITATION" : ""
   const here = `on ${first?.name}:`
@@ -159,7 +161,7 @@ function nextSteps(config: ClusterConfig, draft: Draft, output: string, stop: st
     ...aligned([
       ["", here, `quorumbeat init${invitation} --draft ${file} --node ${first?.name}`],
       ...joins,
-      ["", `on ${first?.name}, to check all nodes:`, `quorumbeat import apply ${file}`],
+      ["", `on ${first?.name}, to check all nodes:`, `quorumbeat import apply ${file}${trial}`],
     ]),
     "Then cut over (docs/migrating.md has the way back):",
     ...aligned([

@@ -3,19 +3,28 @@
  * running.
  */
 
+import { kindOf } from "../kinds.ts"
 import { missingProgram, type ProgramAction, ProgramResource, type Programs } from "../program.ts"
 import { programPointer } from "../program-pointer.ts"
 import type { Driver, Finding, PointerDriver } from "../resource.ts"
 import type { CommandResource } from "./description.ts"
 import { CommandReplica } from "./replica.ts"
+import { wrappedProblems } from "./wrapped.ts"
 
 export const commandDriver: Driver<CommandResource> & PointerDriver<CommandResource> = {
   create: (config, context) => new ProgramResource(config, programsOf(config), context),
   pointer: (config, context) => programPointer(config, programsOf(config), context),
   replica: (config, context) => new CommandReplica(config, context),
-  async checkMachine({ start, stop = start, monitor = start, replica = start }) {
+  async checkMachine(config, service) {
+    const { start, stop = start, monitor = start, replica = start } = config
     const programs = new Set([start[0], stop[0], monitor[0], replica[0]])
-    return { problems: [...programs].flatMap((each) => missingProgram(each)?.detail ?? []), warnings: [] }
+    const problems = [...programs].flatMap((each) => missingProgram(each)?.detail ?? [])
+    const hidden = [...new Set([start, stop, monitor, replica].flatMap(wrappedProblems))]
+    // A wrapped program may be on a disk that an earlier resource mounts.
+    const mayAppear =
+      hidden.length > 0 &&
+      service.resources.slice(0, service.resources.indexOf(config)).some((each) => kindOf(each).providesFiles)
+    return mayAppear ? { problems, warnings: hidden } : { problems: [...problems, ...hidden], warnings: [] }
   },
 }
 

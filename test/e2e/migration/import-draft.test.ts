@@ -55,7 +55,7 @@ it.each(["proxy", "router", "dns"] as const)("keepalived knows all of the sample
 it("the cluster runs beside keepalived, and takes the address only when keepalived has stopped everywhere", async () => {
   const files = nodes.map((name, index) => {
     const lines = `advert_int 0.2\nunicast_peer {\n10.0.0.${2 - index}\n}\ntrack_script {\nwell\n}`
-    const script = 'vrrp_script well {\nscript "/bin/true"\nweight 20\nuser root\n}\n'
+    const script = 'vrrp_script well {\nscript "/bin/true"\nuser root\n}\n'
     return written(name, { "main.conf": script + instance(lines, { priority: 100 + 10 * index }) })
   })
   for (const [index, name] of nodes.entries())
@@ -84,6 +84,14 @@ it("the cluster runs beside keepalived, and takes the address only when keepaliv
   expect(await machines.must("a2", commandOf("import apply"))).toContain(
     "every node can run its services: web",
   )
+  expect(await machines.on("a2", "quorumbeat import apply draft.toml")).toMatchObject({
+    status: 1,
+    output: expect.stringContaining("the required checks of web have not run"),
+  })
+  await machines.must("a2", "sed s,/bin/true,/bin/false, draft.toml >failing.toml")
+  const stranded = { status: 1, output: expect.stringContaining("no node passes the required checks of web") }
+  expect(await machines.on("a2", "quorumbeat import apply failing.toml --run-checks")).toMatchObject(stranded)
+  expect((await machines.status("a2"))?.status.checks).toBeUndefined()
   await machines.must("own", "ping -c 1 -W 5 10.0.0.57")
 
   const cutOver = "quorumbeat import apply draft.toml --yes"
@@ -98,6 +106,7 @@ it("the cluster runs beside keepalived, and takes the address only when keepaliv
     output: expect.stringContaining("because keepalived (VRRP) still runs on a1. "),
   })
   await machines.must("a1", stop)
+  expect(await machines.on("a2", cutOver.replace("draft", "failing"))).toMatchObject(stranded)
   expect(await machines.must("a2", cutOver)).toMatch(/web runs on a[12]/)
   await until("the address is on the node with the higher priority", () => holders().join() === "a2")
   await machines.must("own", "ping -c 1 -w 10 10.0.0.57")

@@ -1,5 +1,6 @@
 /** Turns the text of a keepalived script into a program with its arguments. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import { shellWord } from "../first-node.ts"
 import type { Notes } from "./ledger.ts"
 import { type Statement, wordsOf } from "./syntax.ts"
 
@@ -49,12 +50,26 @@ export function programOf(
   const bare = text.replaceAll(/'[^']*'|"[^"]*"/g, "''")
   if (/[|;<>`]|&&|\$\(|\s&|^(exit|if|!|\[\[)\s/.test(bare)) {
     const shell = /\/dev\/(tcp|udp)\/|\[\[/.test(text) ? "/bin/bash" : "/bin/sh"
-    return { words: [shell, "-c", text, "sh"], change: `run by ${shell}, because it has shell syntax` }
+    const line = listsProcesses.test(text) ? hidden(text, [], shell) : [shell, "-c", text, "sh"]
+    return { words: line, change: `run by ${shell}, because it has shell syntax` }
   }
   if (first.startsWith("/")) return { words, change: undefined }
   if (first.includes("/") && !first.includes("="))
     return notes.refuse(statement, "the program has a relative path; give its absolute path")
   return { words: ["/usr/bin/env", ...words], change: "the program is looked up in the agent's PATH" }
+}
+
+const listsProcesses = /\b(pgrep|pkill|ps|pidof|pstree)\b/
+
+/** `words`, run by a `wrapper` that stays alive as their parent. */
+export function wrapped(wrapper: readonly string[], words: readonly string[]): readonly string[] {
+  if (!words.some((word) => listsProcesses.test(word))) return [...wrapper, ...words]
+  return hidden(`exec ${words.map(shellWord).join(" ")}`, wrapper, "/bin/sh")
+}
+
+/** `pgrep -f` would find its pattern in its parent's arguments. `env` replaces itself, so none has it. */
+function hidden(script: string, wrapper: readonly string[], shell: string): readonly string[] {
+  return ["/usr/bin/env", `RUN=${script}`, ...wrapper, shell, "-c", 'eval "$RUN"']
 }
 
 function hasPassword(text: string): boolean {

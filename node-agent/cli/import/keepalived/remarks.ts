@@ -7,6 +7,7 @@ type Remark = Pick<LedgerEntry, "verdict" | "reason">
 const stays = "keep it in keepalived, without the VRRP blocks"
 const loadBalancer = `Quorumbeat is no load balancer; ${stays}`
 const mail = "send notifications with alerts; see `quorumbeat alerts add --help`"
+export const unknownKeyword = "unknown at this place; check it with `keepalived -t`"
 const unused = "not needed: no imported instance tracks it"
 
 /** Everything in these blocks shares their fate. */
@@ -61,7 +62,7 @@ export function remarkOn(statement: Statement): Remark {
   for (let block: Statement | undefined = statement; block !== undefined; block = block.parent)
     reasons.unshift(reasonIn(blocks, block.keyword))
   const reason = reasons.find((each) => each !== undefined)
-  return { verdict: "lost", reason: reason ?? "unknown at this place; check it with `keepalived -t`" }
+  return { verdict: "lost", reason: reason ?? unknownKeyword }
 }
 
 function reasonIn(table: typeof settings, keyword: string): string | undefined {

@@ -3,7 +3,7 @@ import { isLinkLocal, parseAddress } from "../../../../protocol/configuration/ad
 import { inputFailure, type Table } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import type { NodeFile } from "./node-file.ts"
-import { programOf } from "./programs.ts"
+import { programOf, wrapped } from "./programs.ts"
 import { linesOf, named, type Statement, setting } from "./syntax.ts"
 import { asRoot, deviceOf } from "./tracks.ts"
 
@@ -134,6 +134,9 @@ export function commandsOf(
       "changed",
       [role, ...(program.change === undefined ? [] : [program.change])].join("; "),
     )
+    notes.questions.push(
+      `make sure that ${statement.keyword} of ${block.values[0]} exits with 0, also when it has nothing to do. keepalived ignored its exit status, but now a failure ${statement.keyword === "notify_master" ? "moves the service" : "can keep the service down on all nodes"}.`,
+    )
     const [user, group] =
       statement.values.length > 1 ? statement.values.slice(1) : (file.scriptUser?.values ?? [])
     if (user === undefined) notes.questions.push(asRoot)
@@ -144,21 +147,22 @@ export function commandsOf(
         statement,
         "expected a user after the script; put a command with arguments in quotes",
       )
-    return [
-      "/sbin/runuser",
-      "-u",
-      user,
-      ...(group === undefined ? [] : ["-g", group]),
-      "--",
-      ...program.words,
-    ]
+    return wrapped(
+      ["/sbin/runuser", "-u", user, ...(group === undefined ? [] : ["-g", group]), "--"],
+      program.words,
+    )
   }
   const [undo, ...others] = ["notify_backup", "notify_fault", "notify_stop"].flatMap(
     (each) => setting(block, each) ?? [],
   )
   for (const other of others)
     if (other.values.join() === undo?.values.join()) notes.add(other, "changed", stopRole)
-    else notes.add(other, "lost", `a command has one stop, which is ${undo?.keyword}`)
+    else {
+      notes.add(other, "lost", `a command has one stop, which is ${undo?.keyword}`)
+      notes.questions.push(
+        `${block.values[0]} stops with ${undo?.keyword}, and its different ${other.keyword} never runs. Make sure that \`stop\` undoes \`start\`.`,
+      )
+    }
   const start = wordsOf(setting(block, "notify_master"), startRole)
   const stop = wordsOf(undo, stopRole)
   const both = wordsOf(

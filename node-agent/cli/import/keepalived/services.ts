@@ -81,6 +81,13 @@ export function serviceOf(
   }
   const { questions = [] } = roles[0]?.notes ?? {}
   if (nodes.length === 1) questions.push(`only ${nodes[0]} has ${name}, so it cannot fail over.`)
+  if (
+    new Set(roles.map(({ addresses }) => [...new Set(addresses.map(({ host }) => host))].sort().join()))
+      .size > 1
+  )
+    questions.push(
+      `the files give ${name} different addresses, so some disappear when it moves. If that is a mistake, correct the files and import again.`,
+    )
   if (!isGated && resources.length > 0)
     questions.push(
       `${name} runs scripts or adds routes, so a watchdog resets a node that cannot stop it.` +
@@ -94,6 +101,11 @@ export function serviceOf(
     failback_after_s: failback,
     ...checksOf(roles, checks),
   }
+  const isEager = roles.some(({ tracks }) => tracks.some(({ keys }) => keys.fall === 1 && keys.rise === 1))
+  if (isEager && failback === 1)
+    questions.push(
+      `${name} moves when a check fails once, and returns 1 s after it passes. If a check may flap, raise its fall and rise, or failback_after_s.`,
+    )
   return { name, keys, resources }
 }
 

@@ -3,7 +3,8 @@ import { deviceName } from "../../../../protocol/configuration/values.ts"
 import { inputFailure, type Table } from "../draft.ts"
 import type { Notes } from "./ledger.ts"
 import type { NodeFile } from "./node-file.ts"
-import { programOf } from "./programs.ts"
+import { programOf, wrapped } from "./programs.ts"
+import { unknownKeyword } from "./remarks.ts"
 import { linesOf, named, numberOf, type Statement, setting } from "./syntax.ts"
 
 export interface Track {
@@ -63,6 +64,9 @@ export function deviceOf(statement: Statement, text = statement.values[0] ?? "")
   throw inputFailure(statement, `expected ${deviceName.expected}`)
 }
 
+const knownInTracks =
+  /^(script|interval|timeout|weight|fall|rise|user|init_(fail|file)|process|param_match|full_command|quorum(_max)?|(fork_|terminate_)?delay|file)$/
+
 function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | undefined {
   const [probeOf, ...keywords] = definedKinds[line.parent?.keyword ?? ""] ?? []
   const definition = keywords
@@ -75,15 +79,22 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
   const own = weightIn(line, line.values)
   const weight = own.weight ?? usual.weight ?? (probeOf === fileProbe ? 1 : 0)
   const isReversed = own.isReversed ?? usual.isReversed ?? false
-  if (probeOf === fileProbe && (weight > 0 || isReversed))
+  if (probeOf === fileProbe && (weight > 0 || isReversed)) {
+    for (const each of [definition, ...definition.children]) notes.add(each, "lost", "its use is refused")
     return notes.refuse(line, "adds the file's number to the priority, but a check only passes or fails")
+  }
   const probe = probeOf(definition, file, notes)
+  for (const each of probe ? definition.children : [])
+    if (!knownInTracks.test(each.keyword)) notes.add(each, "lost", unknownKeyword)
   if (definition.index < line.index) notes.add(definition, "kept", "a check")
   else
     notes.add(definition, "changed", "a check, although keepalived ignores one that is defined after its use")
   notes.add(given, "kept", "0 makes the check required; other weights order the preferred checks")
   return probe && trackOf(line, line.keyword, probe, weight, isReversed)
 }
+
+/** A program that cannot be run (126, 127) still fails. */
+const negation = ["/bin/sh", "-c", '"$@"; case $? in 0|126|127) exit 1; esac', "sh"]
 
 function trackOf(
   statement: Statement,
@@ -92,7 +103,7 @@ function trackOf(
   weight: number,
   isReversed: boolean,
 ): Track {
-  const run = isReversed ? ["/bin/sh", "-c", '! "$@"', "sh", ...probe.run] : probe.run
+  const run = isReversed ? wrapped(negation, probe.run) : probe.run
   return {
     statement,
     name: isReversed ? `not-${name}` : name,

@@ -58,6 +58,10 @@ export class Constraints {
         "lost",
         "left over from a move or a ban; see `quorumbeat service move SERVICE NODE`",
       )
+      if (!attributes.id?.startsWith("cli-prefer-"))
+        ledger.questions.add(
+          `the ban ${attributes.id} is not imported, so ${attributes.rsc} may run on that node again. To keep it away, set \`nodes\` of its service.`,
+        )
       return
     }
     const sets = childrenOf(element, "resource_set")

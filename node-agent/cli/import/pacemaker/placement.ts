@@ -6,6 +6,7 @@ import type { Location } from "./constraints.ts"
 import type { Node } from "./corosync.ts"
 import type { Primitive } from "./resources.ts"
 import { clamp, durationOf, infinity, roleOf, scoreOf, sumOfScores, truthOf } from "./values.ts"
+import { subtree } from "./xml.ts"
 
 export interface Surroundings {
   readonly cib: Cib
@@ -38,10 +39,11 @@ export function placementOf(
   checkClones(meta, nodes.length)
   const listed = { nodes: isDefault ? undefined : nodes }
   const idle = idleMembers(meta, properties)
+  const questions = locations.flatMap((location) => questionsOn(location, nodes))
   if (isClone) {
     for (const { element } of idle)
       cib.ledger.refuse(element, "is stopped or unmanaged, but a clone always runs", members)
-    return { nodes, keys: { clone: true, ...listed }, questions: [] }
+    return { nodes, keys: { clone: true, ...listed }, questions }
   }
   const stickiness = members.map((member) => {
     const setting = member.meta.get("resource-stickiness") ?? properties.get("default-resource-stickiness")
@@ -58,7 +60,26 @@ export function placementOf(
   }
   const ids = idle.map(({ id }) => id).join(", ")
   const question = `${ids}: stopped or unmanaged in Pacemaker, so the whole service waits for \`quorumbeat service start SERVICE\`.`
-  return { nodes, keys, questions: idle.length > 0 ? [question] : [] }
+  return { nodes, keys, questions: idle.length > 0 ? [...questions, question] : questions }
+}
+
+/** For scores whose effect the operator may not expect. */
+function questionsOn({ element, scores, check }: Location, nodes: readonly string[]): readonly string[] {
+  const { id } = element.attributes
+  if (check !== undefined) {
+    const isCounted = subtree(element).some(({ attributes }) => "score-attribute" in attributes)
+    return isCounted && /\S\s+\S/.test(check.sensor.parameters.get("host_list")?.value ?? "")
+      ? [
+          `${id} preferred the node that reaches the most hosts, but its check passes if one host answers. For an order, write one check for each host.`,
+        ]
+      : []
+  }
+  return [...scores]
+    .filter(([node, score]) => score < 0 && score > -infinity && !nodes.includes(node))
+    .map(
+      ([node]) =>
+        `the negative score of ${id} excludes ${node}, so nothing fails over to it. If it is meant as a last resort, add it to \`nodes\`.`,
+    )
 }
 
 /** The nodes that may run all members, the best first. As in Pacemaker, a negative score excludes a node. */

@@ -11,6 +11,7 @@ import { agentOf, isOcfAgent, questionsOf, resourceKeys } from "./agents.ts"
 import type { Cib, Setting } from "./cib.ts"
 import type { Constraints, Location, Relation } from "./constraints.ts"
 import { connectedSets, inStartOrder } from "./grouping.ts"
+import { lossesOf } from "./losses.ts"
 import { placementOf, type Surroundings } from "./placement.ts"
 import type { Primitive } from "./resources.ts"
 import { checkKeys } from "./rules.ts"
@@ -134,7 +135,9 @@ class Builder {
     if (refusal !== undefined) return
     this.admitted.set(candidate, service)
     const questions = members.flatMap((member, index) => questionsOf(member, resources[index] ?? {}))
-    for (const question of [...questions, ...placement.questions]) cib.ledger.questions.add(question)
+    const losses = lossesOf(service, members, this.#context.properties)
+    for (const question of [...questions, ...placement.questions, ...losses])
+      cib.ledger.questions.add(question)
   }
 
   #relationKeys(candidate: Candidate): Table {

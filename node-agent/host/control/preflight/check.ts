@@ -5,6 +5,7 @@ import { withPointers } from "../../../../protocol/configuration/kind.ts"
 import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { checksOn } from "../../../core/step/check.ts"
+import { wrappedProblems } from "../../../resources/command/wrapped.ts"
 import { anyDriverOf } from "../../../resources/drivers.ts"
 import type { DataCopy, MachineCheck } from "../../../resources/resource.ts"
 import { isUnstoppable, watchdogProblem } from "../../kernel/watchdog-device.ts"
@@ -59,7 +60,7 @@ export async function checkMachine(
       .map(async (check) => {
         const prevents = services.filter((each) => each.require?.includes(check.name)).map(({ name }) => name)
         const subject = `check ${check.name}`
-        return (await checkProblems(check)).map(
+        return [...(await checkProblems(check)), ...wrappedProblems(check.run)].map(
           (text): MachineFinding => ({ level: "problem", subject, text, prevents }),
         )
       }),

@@ -9,6 +9,7 @@ import { draftText } from "../../../../node-agent/cli/import/draft-text.ts"
 import { importKeepalived } from "../../../../node-agent/cli/import/keepalived/keepalived.ts"
 import { readInput } from "../../../../node-agent/cli/input.ts"
 import { plainOfText, readEditedText } from "../../../../node-agent/host/files/toml-file.ts"
+import { wrappedProblems } from "../../../../node-agent/resources/command/wrapped.ts"
 import { instance, sample, spellings } from "../../../support/import/keepalived-files.ts"
 import { temporaryDirectory } from "../../host/fixtures.ts"
 
@@ -242,6 +243,47 @@ describe("meanings", () => {
     const [program = "", ...words] = [draftOf(text).checks[0]?.run].flat().map(String)
     return spawnSync(program, words).status === 0
   }
+
+  it.each([
+    ["/usr/bin/pgrep -f NAME > /dev/null", "", false],
+    ["pgrep -f NAME || exit 1", "", false],
+    ["ps axww | grep -v grep | grep NAME", "", false],
+    ["/usr/bin/pgrep -f NAME", "weight 0 reverse", true],
+    ["pgrep -f 'NAME x' > /dev/null", "weight 0 reverse", true],
+    ["pgrep -f node > /dev/null", "", true],
+    ["pgrep -f node", "weight 0 reverse", false],
+    ["/no/such/script", "weight 0 reverse", false],
+  ])("%s with %j does not find its own wrapper", (script, keys, expected) => {
+    expect(passes(tracking(script.replace("NAME", `absent-${process.pid}`), keys))).toBe(expected)
+  })
+
+  it.each([
+    ["no-such-program -x", "", 1],
+    ["/no/such > /dev/null", "", 1],
+    ["/no/such", "weight 0 reverse", 1],
+    ["/no/pgrep -f x", "weight 0 reverse", 1],
+    ["/no/such || /bin/true", "", 0],
+    ["true", "weight 0 reverse", 0],
+  ])("the preflight looks behind the wrapper of %s with %j", (script, keys, count) => {
+    expect(wrappedProblems([draftOf(tracking(script, keys)).checks[0]?.run].flat().map(String))).toHaveLength(
+      count,
+    )
+  })
+
+  it("asks about exit statuses, a second stop script, different addresses and flapping", () => {
+    const text = instance("notify_master /bin/a\nnotify_backup /bin/a\nnotify_fault /bin/b")
+    const { todo } = draftOf(text, text.replace("10.0.0.57", "10.0.0.58"))
+    for (const part of [
+      "notify_master of web exits",
+      "notify_backup of web exits",
+      "notify_fault never",
+      "different addresses",
+    ])
+      expect(todo).toContain(part)
+    const flapping = draftOf(tracking("/bin/x", "raise 3", { priority: 150 }), tracking("/bin/x"))
+    expect(flapping.todo).toContain("may flap")
+    expect(flapping.ledger).toContain("raise -> unknown")
+  })
 
   it("reverse negates the check", () => {
     expect(["/bin/true", "/bin/false"].map((each) => passes(tracking(each, "weight 0 reverse")))).toEqual([

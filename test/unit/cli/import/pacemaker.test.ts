@@ -269,7 +269,7 @@ describe("passwords", () => {
     ]
     const { draft, ledger } = importPacemaker(cibOf({ properties: {}, resources }))
     expect(draftText(draft) + JSON.stringify(ledger)).not.toContain("hunter2")
-    expect(draft.questions).toEqual([
+    expect(draft.questions.filter((each) => !each.includes("power fencing"))).toEqual([
       expect.stringContaining(`${name.replace("-", "_")}=...`),
       expect.stringContaining(`add ${name} to`),
     ])
@@ -441,4 +441,23 @@ describe("for any input", { timeout: 120_000 }, () => {
       { numRuns: 150 },
     )
   })
+})
+
+it("asks about lost bans, reactions, fencing, nodes and ping counts", () => {
+  const stop = element("operations", {}, element("op", { name: "stop", interval: "0", "on-fail": "block" }))
+  const ping = primitive("ping", "ocf:pacemaker:ping", parameters({ host_list: "192.0.2.1 192.0.2.2" }))
+  const defined = element("expression", { attribute: "pingd", operation: "defined" })
+  const { draft } = importPacemaker(
+    cibOf({
+      properties: {},
+      resources: [primitive("x", "ocf:heartbeat:Dummy", stop), element("clone", {}, ping)],
+      constraints: [
+        element("rsc_location", { id: "cli-ban-x-on-a", rsc: "x", node: "a", score: "-INFINITY" }),
+        element("rsc_location", { rsc: "x", node: "b", score: "-50" }),
+        element("rsc_location", { rsc: "x" }, element("rule", { "score-attribute": "pingd" }, defined)),
+      ],
+    }),
+  )
+  for (const part of ["cli-ban-x-on-a", "on-fail=block", "power fencing", "excludes b", "the most hosts"])
+    expect(draft.questions.join()).toContain(part)
 })
