@@ -152,6 +152,8 @@ function scriptProbe(definition: Statement, file: NodeFile, notes: Notes): Probe
   }
   const user = setting(definition, "user") ?? file.scriptUser
   const [name, group = name] = user?.values ?? []
+  if (user !== undefined && name !== undefined && !/^[A-Za-z_][\w.-]{0,31}$/.test(name))
+    return notes.refuse(user, "expected the name of a user")
   notes.add(
     user,
     group === name ? "kept" : "changed",

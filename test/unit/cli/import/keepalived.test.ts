@@ -285,6 +285,10 @@ describe("meanings", () => {
     expect(flapping.ledger).toContain("raise -> unknown")
   })
 
+  it("refuses a script whose user has no valid name", () => {
+    expect(draftOf(tracking("/bin/x", "user $root")).ledger).toMatch(/^refused .*user -> expected the name/m)
+  })
+
   it("reverse negates the check", () => {
     expect(["/bin/true", "/bin/false"].map((each) => passes(tracking(each, "weight 0 reverse")))).toEqual([
       false,
