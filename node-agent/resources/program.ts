@@ -49,6 +49,8 @@ export class ProgramResource implements Resource {
   #state: "unknown" | "stopped" | "may-run" = "unknown"
   /** What the last probe reported as not installed or not configured. */
   #unavailable: Obstacle | undefined
+  /** Without `monitor`: a stop has failed since the last start, and an operator may have confirmed it. */
+  #failedStop: "unconfirmed" | "confirmed" | undefined
 
   constructor(config: ResourceConfig, programs: Programs, context: DriverContext) {
     this.config = config
@@ -61,6 +63,7 @@ export class ProgramResource implements Resource {
     const missing = this.#missingProgram()
     if (missing !== undefined) throw new Error(missing.detail)
     const stateBefore = this.#state
+    this.#failedStop = undefined
     this.#state = "may-run"
     try {
       await this.#succeed("start", right.epoch, (invocation) =>
@@ -77,11 +80,23 @@ export class ProgramResource implements Resource {
     try {
       await this.#succeed("stop", epoch, (invocation) => this.#context.run({ ...invocation, action: "stop" }))
     } catch (cause) {
-      if (this.#state !== "stopped" || !this.#didNothing(cause)) throw cause
-      const finding = await this.monitor(epoch).catch(() => undefined)
-      if (finding?.kind !== "stopped") throw cause
+      if (this.#failedStop !== "confirmed" && !(await this.#hadNothingToStop(cause, epoch))) {
+        if (this.#programs.line("monitor").length === 0) this.#failedStop ??= "unconfirmed"
+        throw cause
+      }
     }
     this.#state = "stopped"
+  }
+
+  async #hadNothingToStop(cause: unknown, epoch: string): Promise<boolean> {
+    if (this.#state !== "stopped" || !this.#didNothing(cause)) return false
+    return (await this.monitor(epoch).catch(() => undefined))?.kind === "stopped"
+  }
+
+  confirmStopped(): void {
+    if (this.#failedStop !== "unconfirmed") return
+    this.#failedStop = "confirmed"
+    this.#context.log("an operator has confirmed that it has stopped")
   }
 
   async monitor(epoch: string, signal?: AbortSignal): Promise<Finding> {

@@ -38,6 +38,8 @@ export interface Resource {
    * keep a service running. It is never cancelled, and must not undo a start on another node.
    */
   stop(epoch: string): Promise<void>
+  /** An operator's word after a failed stop that no check can confirm. It holds until the next start. */
+  confirmStopped?(): void
   /** Checks the resource without changing it. `epoch` is `neverStarted` if no start is recorded. */
   monitor(epoch: string, signal?: AbortSignal): Promise<Finding>
   /**

@@ -103,6 +103,8 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   ): readonly { readonly path: ConfigPath; readonly value: string | undefined }[]
   /** A few words that tell an operator in the status which resource this is. Never a secret. */
   label(config: Config): string
+  /** No check can tell whether it runs, so an operator must confirm a failed stop (SPEC H7.1). */
+  isUnmonitored?(config: Config): boolean
   /** The storage that it writes, for warnings about services without fencing. */
   storage(config: Config): Storage
   /** Directories whose free space `quorumbeat doctor` checks. */

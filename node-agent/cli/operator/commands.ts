@@ -49,7 +49,13 @@ export const service = command("service", {
     stop: onService("service-stop", "stop the service and keep it stopped"),
     auto: onService("service-automatic", "let the cluster start the service and fail it over"),
     manual: onService("service-manual", "leave the service alone until an operator starts or stops it"),
-    cleanup: onService("service-cleanup", "clear the service's failures and try again"),
+    cleanup: coreAction({
+      summary: "clear the service's failures and try again",
+      about: `Clears the service's failures and tries again. On a node where a command without a monitor has failed to stop, this
+also confirms that it has stopped, and another node may then start it. Make sure of that first.`,
+      words: ["SERVICE"],
+      command: ([name]) => ({ kind: "service-cleanup", service: serviceName(name) }),
+    }),
     move: coreAction({
       summary: "switchover: stop the service, then start it on another node of the same site",
       about: `Stops the service, then starts it on another node of the same site (switchover). The service fails back to that node

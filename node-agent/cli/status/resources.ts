@@ -40,3 +40,12 @@ export function resourcesOf(
     others: present.filter((each) => !isAddress(each)).map(labelOf),
   }
 }
+
+const addressesShown = 3
+
+/** For a table cell. The label of a resource may list many addresses. */
+export function firstAddresses(labels: readonly string[]): string {
+  const all = labels.flatMap((label) => label.split(", "))
+  if (all.length <= addressesShown + 1) return all.join(", ")
+  return `${all.slice(0, addressesShown).join(", ")} and ${all.length - addressesShown} more`
+}

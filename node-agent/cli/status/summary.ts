@@ -10,7 +10,7 @@ import { table } from "../table.ts"
 import { warningsIn } from "./events.ts"
 import { headline, withFix } from "./headline.ts"
 import { linkDoubts, nodeLines, ticketLines, witnessLines } from "./members.ts"
-import { resourcesOf } from "./resources.ts"
+import { firstAddresses, resourcesOf } from "./resources.ts"
 import { failureWords, replicasTable } from "./screen.ts"
 import { judge, type Verdict } from "./verdict.ts"
 import { labelled, listOf, shownReason } from "./words.ts"
@@ -56,7 +56,7 @@ function servicesTable(
   const cells = (name: string): readonly string[] => {
     const found = resourcesOf(name, status, config)
     if (found === undefined) return ["unknown", "unknown"]
-    return [found.addresses.join(", ") || "-", found.others.join(", ") || "-"]
+    return [firstAddresses(found.addresses) || "-", found.others.join(", ") || "-"]
   }
   const services = status.services.map((service) => {
     const { name, state, owner = "-", active_site: site } = service

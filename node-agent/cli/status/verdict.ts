@@ -200,6 +200,8 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): string | u
   if (reason_code === "conflicting-data")
     return "Choose the node whose data to keep. On each other one, stop the agent, empty the data directory, and start the agent."
   if (state === "blocked") return undefined
+  // The reason says what to do, and no obstacle matters before that.
+  if (reason_code === "stop-failed") return undefined
   const forData = reason_code === "no-eligible-node" ? adviceWithoutData(service, status) : undefined
   if (forData !== undefined) return forData
   if (state === "starting" || reason_code === "starting") return undefined

@@ -106,9 +106,12 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
   return outcome
 }
 
-/** After a successful start, the remaining processes are the service. After a failed one, they are killed. */
+/**
+ * After a successful start, the remaining processes are the service. After a failed one, they are killed.
+ * Those of a health check would pile up.
+ */
 function endsGroup({ action }: OperationRecord, outcome: Outcome): boolean {
-  if (outcome.kind === "timed-out" || outcome.kind === "cancelled") return true
+  if (action === "check" || outcome.kind === "timed-out" || outcome.kind === "cancelled") return true
   return action !== "stop" && (outcome.kind !== "exited" || outcome.status !== 0)
 }
 

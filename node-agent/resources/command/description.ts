@@ -58,6 +58,7 @@ export const command = describeKind({
   },
   identities: () => [],
   label: ({ name, monitor }) => (monitor === undefined ? `${name} (not monitored)` : name),
+  isUnmonitored: ({ monitor }) => monitor === undefined,
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
   check({ table, pointer }) {

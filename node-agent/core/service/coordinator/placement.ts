@@ -6,6 +6,7 @@
  */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { kindIn } from "../../../../protocol/configuration/kind.ts"
 import {
   after,
   type Instant,
@@ -273,9 +274,15 @@ function stuck(
   return record.wanted === "running" ? { kind: "nowhere", reason } : hold(reason)
 }
 
-function stopFailed(node: ServiceState, { name }: ServiceConfig, member: NodeId): Reason {
+function stopFailed(node: ServiceState, { name, resources }: ServiceConfig, member: NodeId): Reason {
   const detail = node.view?.phases.get(member)?.get(name)?.reason ?? ""
-  return { code: "stop-failed", node: nameOf(node, member), detail }
+  const isUnmonitored = resources.some((each) => kindIn(node.kinds, each).isUnmonitored?.(each))
+  return {
+    code: "stop-failed",
+    node: nameOf(node, member),
+    detail,
+    ...(isUnmonitored && { toConfirm: name }),
+  }
 }
 
 function isStopped(view: View, service: ServiceConfig, member: NodeId): boolean {

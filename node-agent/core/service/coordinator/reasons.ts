@@ -13,7 +13,13 @@ export type Reason =
       readonly code: "stopping" | "stop-unconfirmed" | "starting" | "awaiting-lease-expiry" | "fencing-owner"
       readonly node: string
     }
-  | { readonly code: "stop-failed"; readonly node: string; readonly detail: string }
+  /** `toConfirm`: the service, if it has a resource without a monitor. */
+  | {
+      readonly code: "stop-failed"
+      readonly node: string
+      readonly detail: string
+      readonly toConfirm?: ServiceName
+    }
   | { readonly code: "fencing" | "needs-confirmation" | "data-elsewhere"; readonly nodes: readonly string[] }
   | { readonly code: "starts-after" | "stops-after"; readonly service: ServiceName }
   | { readonly code: "active-elsewhere"; readonly site: SiteId }
@@ -98,6 +104,8 @@ export function reasonText(reason: Reason): string {
     case "fencing-owner":
       return `${reason.node} cannot stop it and is being fenced`
     case "stop-failed":
+      if (reason.toConfirm !== undefined)
+        return `${reason.node} cannot stop it (${reason.detail}): make sure that it has stopped, then run on ${reason.node}: quorumbeat service cleanup ${reason.toConfirm}`
       return `${reason.node} cannot stop it (${reason.detail}): stop it there manually, or power ${reason.node} off`
     case "fencing":
       return `waiting for fence devices to power off ${reason.nodes.join(", ")}`

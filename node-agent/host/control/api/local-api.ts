@@ -14,6 +14,7 @@ import {
   type AdjustedInstant,
   elapsed,
   nodeId,
+  type ServiceName,
   serviceName,
   siteId,
   ticketName,
@@ -102,6 +103,8 @@ export class LocalApi {
   /** Called when an operator's command arrives. Returns the function that records its result. */
   noteCommand: (by: string, command: OperatorCommand) => (result?: CommandResult) => void = () => () =>
     undefined
+  /** Called when a `service cleanup` that was given on this node has been accepted. */
+  cleanedUp: (service: ServiceName) => void = () => undefined
   /** Reads this node's history. */
   historySince: (from: WallTime) => Promise<readonly HistoryEntry[]> = async () => []
   /** Reports a request that failed because of an internal error. */
@@ -237,7 +240,10 @@ export class LocalApi {
       return
     }
     const note = this.noteCommand(by, command)
-    note(await this.#answerWith(response, (number) => this.#command(number, command), timeoutFor(command)))
+    const ask = (number: number): void => this.#command(number, command)
+    const result = await this.#answerWith(response, ask, timeoutFor(command))
+    note(result)
+    if (command.kind === "service-cleanup" && result?.kind === "done") this.cleanedUp(command.service)
   }
 
   async #answerWith(

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { isSameData } from "../../../../protocol/canonical.ts"
 import type { CheckConfig, ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
-import { elapsed } from "../../../../protocol/units.ts"
+import { elapsed, millis } from "../../../../protocol/units.ts"
 import { checksOn, noRuns, withRun } from "../../../core/step/check.ts"
 import { missingProgram } from "../../../resources/program.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
@@ -25,6 +25,9 @@ type Options = Pick<RunnersOptions, "config" | "node" | "runtimeDirectory" | "em
 
 /** Minimum time in ms between reports that differ only in their output, which may contain a timestamp. */
 const outputInterval = 10_000
+
+/** A user is looked up once, before the first run. Meanwhile the core keeps the check's last result. */
+const lookupLimit = millis(30_000)
 
 export class HealthChecks {
   readonly #options: Options
@@ -130,7 +133,7 @@ class CheckRunner {
     const missing = missingProgram(run[0])
     if (missing !== undefined) return missing.detail
     if (user !== undefined && this.#account === undefined) {
-      const account = await accountOf(user, signal)
+      const account = await accountOf(user, signal, lookupLimit)
       if (account.kind === "error") return account.error
       this.#account = account.value
     }

@@ -15,9 +15,13 @@ export interface Account {
 /** A user may come from a directory server. */
 const timeLimit = millis(5_000)
 
-export async function accountOf(user: string, signal?: AbortSignal): Promise<Result<Account, string>> {
+export async function accountOf(
+  user: string,
+  signal?: AbortSignal,
+  limit = timeLimit,
+): Promise<Result<Account, string>> {
   try {
-    const { status, stdout } = await ask({ program: ["getent", "passwd", user], timeLimit, signal })
+    const { status, stdout } = await ask({ program: ["getent", "passwd", user], timeLimit: limit, signal })
     if (status !== 0) return err(`there is no user ${user}`)
     const [, , id, group, , home = "/"] = stdout.trim().split(":")
     const environment = { USER: user, LOGNAME: user, HOME: home }

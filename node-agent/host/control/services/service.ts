@@ -183,6 +183,11 @@ export class ServiceRunner {
     })
   }
 
+  /** An operator ran `service cleanup` on this node. The core's next stop may then succeed (SPEC H7.1). */
+  confirmStopped(): void {
+    for (const resource of this.#resources) resource.confirmStopped?.()
+  }
+
   /** The result of the latest precheck. */
   get expected(): FoundService["expected"] {
     return this.#prechecks.expected

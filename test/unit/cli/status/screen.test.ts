@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest"
+import { firstAddresses } from "../../../../node-agent/cli/status/resources.ts"
 import { formatDetails } from "../../../../node-agent/cli/status/screen.ts"
 import { formatSummary } from "../../../../node-agent/cli/status/summary.ts"
 import { type NodeStatus, statusOf } from "../../../../node-agent/core/status.ts"
@@ -153,4 +154,10 @@ test("the last reply of the witness is shown on the node that reports to it", ()
     ).split("\n")
   expect(shown("n1")).toContain("witness        ok, reporter n1, last reply 1.3 s ago")
   expect(shown("n2")).toContain("witness        ok, reporter n2")
+})
+
+test("the summary shows the first of many addresses, and counts the others", () => {
+  const addresses = Array.from({ length: 44 }, (_, index) => `192.0.2.${index + 1}/24`)
+  expect(firstAddresses([addresses.join(", ")])).toBe("192.0.2.1/24, 192.0.2.2/24, 192.0.2.3/24 and 41 more")
+  expect(firstAddresses(addresses.slice(0, 4))).toBe(addresses.slice(0, 4).join(", "))
 })

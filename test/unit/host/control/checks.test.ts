@@ -1,7 +1,7 @@
 /** SPEC CK2: the control process runs the health checks of its node, with real programs. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { expect, onTestFinished, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { noRuns, withRun } from "../../../../node-agent/core/step/check.ts"
 import { HealthChecks } from "../../../../node-agent/host/control/checks/checks.ts"
@@ -73,6 +73,26 @@ test("[CK2] a run that hangs is killed with its children before the next one, ev
   await checks.close()
   expect(reported[0]).toMatch(/^timed out after 400 ms/)
   expect([lines("overlaps"), lines("pids").filter(isAlive)]).toEqual([[], []])
+})
+
+test("[CK2] the background children of a run that passes are killed", async () => {
+  const { reported, lines } = running("sleep 60 & echo $! >> pids")
+  await eventually(() => lines("pids").length > 2)
+  expect([reported, lines("pids").slice(0, 2).filter(isAlive)]).toEqual([["passes"], []])
+})
+
+test("a user is looked up once, and a slow lookup does not fail the check", { timeout: 60_000 }, async () => {
+  const directory = temporaryDirectory()
+  const entry = `slow:x:${process.getuid?.()}:0::/:/bin/sh`
+  const mock = `#!/bin/sh\necho >> ${directory}/lookups; sleep 5.2; echo ${entry}\n`
+  writeFileSync(join(directory, "getent"), mock, { mode: 0o755 })
+  vi.stubEnv("PATH", `${directory}:${process.env.PATH}`)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const { reported, lines } = running("echo >> runs", { user: "slow" }, directory)
+  await vi.waitUntil(() => reported.length > 0, { timeout: 40_000 })
+  expect(reported).toEqual(["passes"])
+  await eventually(() => lines("runs").length > 2)
+  expect(lines("lookups")).toHaveLength(1)
 })
 
 test("[CK2] a new control process kills the run that the previous one left behind", async () => {

@@ -68,6 +68,29 @@ describe("a service", () => {
     expect(printed).toEqual(["one: (output will not be logged: ENOSPC: no space left on device, write)"])
   })
 
+  it("[H7] takes an operator's word only for a failed stop without monitor, and until the next start", async () => {
+    const broken = shellResource("one", { start: "exit 0", stop: "exit 5" })
+    const { runner, outcome, note } = serviceOf(() => [{ ...broken, monitor: undefined }])
+    const failed = { kind: "service-stop-failed", reason: "stop of one: exit status 5" }
+    for (const first of [1, 4]) {
+      runner.start(first, "1", inMilliseconds(20_000))
+      await outcome(first)
+      runner.confirmStopped()
+      runner.stop(first + 1)
+      expect(await outcome(first + 1)).toMatchObject(failed)
+      runner.confirmStopped()
+      runner.stop(first + 2)
+      expect(await outcome(first + 2)).toMatchObject({ kind: "service-stopped" })
+      expect(note()).toBeUndefined()
+    }
+    const monitored = serviceOf(() => [broken])
+    for (const operation of [1, 2]) {
+      monitored.runner.stop(operation)
+      expect(await monitored.outcome(operation)).toMatchObject({ reason: "stop of one: exit status 5" })
+      monitored.runner.confirmStopped()
+    }
+  })
+
   it("[DR2] stops what uses a replicated disk before the disk", async () => {
     const limits = { startTimeout: millis(100), stopTimeout: millis(100), monitorTimeout: millis(100) }
     const agent = { agent: replicatedDisk, parameters: { drbd_resource: "no-such-disk" } }
