@@ -7,7 +7,7 @@ import type { ClusterConfig, ServiceConfig } from "../../../protocol/configurati
 import { elapsed } from "../../../protocol/units.ts"
 import { checksOf } from "../../core/step/check.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
-import { fetchStatus } from "../agent-client.ts"
+import { fetchConfiguration, fetchStatus } from "../agent-client.ts"
 import { print } from "../command.ts"
 import { applyText } from "../config/apply.ts"
 import { pathOf, withVersion } from "../config/text/cluster-text.ts"
@@ -89,8 +89,11 @@ export async function awaitResults(
     ({ interval, timeout, fall }) => Math.max(interval, timeout) * (fall + 1),
   )
   const [begin, limit] = [monotonicNow(), Math.min(Math.max(...times), 120_000) + reportTime]
+  const { version } = await fetchConfiguration(runtimeDirectory)
   for (;;) {
-    const { checks = [] } = (await fetchStatus(runtimeDirectory)).status
+    const { status } = await fetchStatus(runtimeDirectory)
+    // The status follows a change with a delay, so it may still have the results of an earlier trial.
+    const checks = status.configuration.version < version ? [] : (status.checks ?? [])
     const unpassed = services.flatMap((service) =>
       nodesOf(next, service).flatMap((node) =>
         (service.require ?? []).flatMap((check) => {
