@@ -176,7 +176,7 @@ export interface ServiceRow {
     readonly targets: readonly { readonly id: number; readonly name: string }[]
     /** This site holds its ticket. Otherwise it is not started, stopped or moved from here. */
     readonly isOurs: boolean
-    /** An operator has stopped it. */
+    /** An operator has stopped it. In maintenance it may still be running. */
     readonly isStopped: boolean
     /** It is in maintenance by itself, and not just with its site. */
     readonly maintenance: boolean

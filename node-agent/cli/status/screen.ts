@@ -13,7 +13,7 @@ import { hostLines } from "./host.ts"
 import { lastRunLines } from "./last-run.ts"
 import { forecastTable } from "./next-failure.ts"
 import { resourcesOf } from "./resources.ts"
-import { duration, labelled, shownReason } from "./words.ts"
+import { deferredWords, duration, labelled, shownReason } from "./words.ts"
 
 /** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
 export function formatDetails(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {
@@ -224,6 +224,7 @@ function remarksOn(service: NodeStatus["services"][number]): readonly string[] {
     ...failureWords(service),
     ...(preferred === undefined ? [] : [`prefers ${preferred}`]),
     ...(reason === undefined ? [] : [reason]),
+    ...deferredWords(service),
     ...(service.active_site === undefined ? [] : [`active at site ${service.active_site}`]),
   ]
 }

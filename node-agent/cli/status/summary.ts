@@ -13,7 +13,7 @@ import { linkDoubts, nodeLines, ticketLines, witnessLines } from "./members.ts"
 import { firstAddresses, resourcesOf } from "./resources.ts"
 import { failureWords, replicasTable } from "./screen.ts"
 import { judge, type Verdict } from "./verdict.ts"
-import { labelled, listOf, shownReason } from "./words.ts"
+import { deferredWords, labelled, listOf, shownReason } from "./words.ts"
 
 /** `config` is undefined if the agent did not send it. `now` is the wall-clock time in ms. */
 export function formatSummary(answer: StatusAnswer, config: ClusterConfig | undefined, now: number): string {
@@ -94,6 +94,7 @@ function remarksOn(service: Service, { sites, services }: NodeStatus, verdict: V
   const hasChoice = sites.length > 1 && services.some((each) => each.ticket !== ticket)
   return [
     ...(reason === undefined || isAbove ? [] : [reason]),
+    ...deferredWords(service),
     ...(site === undefined || isElsewhere(service) ? [] : [`active at site ${site}`]),
     ...(isUnknown ? ["unknown whether it runs at another site"] : []),
     ...failureWords(service),

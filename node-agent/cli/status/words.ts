@@ -19,6 +19,15 @@ export function shownReason({
   return code === "no-ticket" ? reasonText({ code }) : reason
 }
 
+/** An operator has stopped the service, and only maintenance keeps it on its node (SPEC S17). */
+export function isStopDeferred({ reason_code, owner, expected }: NodeStatus["services"][number]): boolean {
+  return reason_code === "maintenance" && owner !== undefined && expected === false
+}
+
+export function deferredWords(service: NodeStatus["services"][number]): readonly string[] {
+  return isStopDeferred(service) ? ["stops when maintenance ends"] : []
+}
+
 /** The names of nodes, or their number if there are more than `max`. */
 export function listOf(names: readonly string[], max: number): string {
   return names.length > max ? `${names.length} nodes` : names.join(", ")

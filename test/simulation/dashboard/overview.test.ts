@@ -258,7 +258,7 @@ test("offers the actions that can succeed, Move first and Stop last", () => {
     "Move to south\u2026",
     "Site maintenance\u2026",
   ])
-  expect(buttons(shown("maintenance").page)[0]).toBe("End maintenance")
+  expect(buttons(shown("maintenance").page)[0]).toBe("End maintenance\u2026")
   expect(buttons(shown("blocked", undefined, { canOperate: false }).page)).toEqual([])
 })
 

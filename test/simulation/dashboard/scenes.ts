@@ -122,6 +122,8 @@ export type SceneName = keyof typeof scenes
 export function played(
   name: SceneName,
   prepare?: (world: World) => void,
+  /** Done after what the scene does. */
+  more?: (world: World) => void,
 ): { readonly answer: StatusAnswer; readonly config: ClusterConfig } {
   const { file, done, at = 1, age = 0 }: Scene = scenes[name]
   const config = accepted(
@@ -135,8 +137,9 @@ export function played(
   if (config.witness !== undefined)
     for (const id of world.hosts.keys()) world.event(id, { kind: "uplink-checked", problem: undefined })
   world.run(config.sites.length > 1 ? 20_000 : 5_000)
-  if (done !== undefined) {
-    done(world)
+  for (const act of [done, more]) {
+    if (act === undefined) continue
+    act(world)
     world.run(config.sites.length > 1 ? 30_000 : 8_000)
   }
   const status = statusOf(world.core(at), localTime(world.host(at), world.now))

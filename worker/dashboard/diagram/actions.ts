@@ -34,7 +34,7 @@ export function ticketMoves({ move }: Ballot, topology: Topology): readonly Acti
 
 export function siteMaintenance(isOn: boolean, topology: Topology): Action {
   const about = "everything at this site"
-  const resumed = topology.services.filter(({ controls }) => controls?.maintenance === false)
+  const resumed = topology.services.filter(({ controls }) => controls?.maintenance !== true)
   const end = { label: "End maintenance", about, request: command({ kind: "maintenance-off" }) }
   if (isOn) return { ...end, ...resumeQuestion(resumed, topology) }
   return {

@@ -80,10 +80,17 @@ export function ticketQuestion(ticket: string, site: string, { sites }: Topology
   ])
 }
 
-/** Undefined unless a standby has waited for the end of the maintenance of these services. */
-export function resumeQuestion(services: readonly ServiceRow[], { nodes }: Topology): Question | undefined {
-  const waiting = services.filter(
-    (service) => isActive(service) && nodes.some(({ name, standby }) => standby && name === service.owner),
-  )
-  return waiting.length === 0 ? undefined : asked("End maintenance?", waiting.map(eviction))
+/** Stops and standbys that were ordered during the maintenance of these services take effect at its end. */
+export function resumeQuestion(services: readonly ServiceRow[], { nodes }: Topology): Question {
+  const isStandby = (node: string | undefined) => nodes.some(({ name, standby }) => standby && name === node)
+  const effects = services.flatMap((service): readonly Effect[] => {
+    const { name, owner, instances, controls } = service
+    if (!isActive(service)) return []
+    if (instances?.every(({ node, runs }) => !runs || isStandby(node)) === true)
+      return [{ text: `${name} stops: it runs only on nodes in standby.`, stops: true }]
+    if (controls?.isStopped === true) return [{ text: `${name} stops, as an operator ordered.`, stops: true }]
+    return controls !== undefined && isStandby(owner) ? [eviction(service)] : []
+  })
+  const rest = "The cluster acts again on failures, and on commands that were given during maintenance."
+  return asked("End maintenance?", [...effects, { text: rest }])
 }

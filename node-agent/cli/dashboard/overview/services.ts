@@ -11,7 +11,7 @@ import { kinds } from "../../../resources/kinds.ts"
 import { roundTrip } from "../../status/site-loss.ts"
 import type { Verdict } from "../../status/verdict.ts"
 import { idleAtHolder } from "../../status/whereabouts.ts"
-import { shownReason } from "../../status/words.ts"
+import { deferredWords, isStopDeferred, shownReason } from "../../status/words.ts"
 import { answerFor, forecastOf, standbyAnswers } from "./losses.ts"
 import { atMost } from "./words.ts"
 
@@ -44,7 +44,7 @@ export function serviceRows(
     const controls = {
       targets: targetsOf(service, status, nodes, successors),
       isOurs: status.rights.mandates.find((each) => each.ticket === service.ticket)?.held ?? true,
-      isStopped: isStoppedByHand(service),
+      isStopped: isStoppedByHand(service) || isStopDeferred(service),
       maintenance: maintenance && !status.maintenance,
     }
     return {
@@ -117,6 +117,7 @@ function remarksOf(service: Service, state: string, { not_running, kind }: Verdi
     state !== "down"
   return [
     ...(isNews && !not_running.some(({ text }) => text.includes(reason)) ? [reason] : []),
+    ...deferredWords(service),
     ...(service.maintenance && state === "running" ? ["a failure goes unnoticed during maintenance"] : []),
     ...failures.map(
       ({ node, count }) =>
