@@ -13,7 +13,7 @@ import { createHttpServer } from "../../host/http/http-server.ts"
 import { CommandFailure, complain, exitStatus } from "../command.ts"
 import type { Operations } from "./operations.ts"
 import type { Sessions } from "./sessions.ts"
-import type { PageName, Views } from "./views.ts"
+import { type LivePage, livePages, type PageName, type Views } from "./views.ts"
 
 export interface DashboardOptions {
   readonly sessions: Sessions
@@ -75,8 +75,8 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
   })
 
   app.get("/live", ({ req, env }) => {
-    const name = req.query("page")
-    if (name !== "overview" && name !== "heartbeats") return page(404, "No such page")
+    const name = livePages.find((each) => each === req.query("page"))
+    if (name === undefined) return page(404, "No such page")
     const isWanted = (): boolean => !env.closed.aborted && sessions.isOpen(req.header("cookie"))
     return secured(200, "text/event-stream", ReadableStream.from(liveViews(views, name, isWanted)))
   })
@@ -137,7 +137,7 @@ function signIn(cookie: string | undefined): Response {
 }
 
 /** Server-sent events. A slow browser skips views, because each is fetched on demand. */
-async function* liveViews(views: Views, name: "overview" | "heartbeats", isWanted: () => boolean) {
+async function* liveViews(views: Views, name: LivePage, isWanted: () => boolean) {
   let last: View | undefined
   while (isWanted()) {
     const view = await views.live(name).catch(() => undefined)

@@ -18,6 +18,9 @@ import { timelineOf } from "./timeline.ts"
 
 export type PageName = "overview" | "heartbeats" | "timeline" | "what-if" | "changes"
 
+export const livePages = ["overview", "heartbeats", "what-if"] as const
+export type LivePage = (typeof livePages)[number]
+
 /** Pages are updated several times a second. */
 const staleAfter = 5_000
 
@@ -42,23 +45,24 @@ export class Views {
     switch (name) {
       case "overview":
       case "heartbeats":
+      case "what-if":
         return this.live(name)
       case "timeline":
         return this.#still(await this.#timeline(query))
       case "changes":
         return this.#still(await this.#changes())
-      case "what-if":
-        return this.#still(whatIfOf(await this.#configuration()))
     }
   }
 
   /** A view that is updated continuously. */
-  async live(name: "overview" | "heartbeats"): Promise<View> {
+  async live(name: LivePage): Promise<View> {
     const answer = await fetchStatus(this.#runtimeDirectory, "often")
     const { checksum } = answer.status.configuration
     if (this.#config?.checksum !== checksum) await this.#configuration()
     const config = this.#config ?? (await this.#configuration())
     const now = this.#now()
+    const live = { kind: "stream", path: `live?page=${name}` } as const
+    if (name === "what-if") return { page: whatIfOf(config), now, age: answer.age_ms, staleAfter, live }
     const own = overviewOf(answer, config, now)
     const reports = name === "overview" ? await this.#otherSites.reports(answer.status) : new Map()
     const overview = withOtherSites(own, answer.status, reports)
@@ -66,7 +70,7 @@ export class Views {
       page: { kind: name, picture: overview, canOperate: true },
       ...{ now, age: answer.age_ms, staleAfter },
       state: conditionLooks[overview.verdict.condition].word,
-      live: { kind: "stream", path: `live?page=${name}` },
+      live,
     }
   }
 
