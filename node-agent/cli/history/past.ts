@@ -8,6 +8,7 @@ import {
   type Lane,
   type Layout,
   type Past,
+  type Span,
   type State,
   siteOfNode,
   spansOf,
@@ -48,7 +49,10 @@ export function pastOfNodes(
 ): Past {
   const layout = layoutOf(config)
   const sources = all.filter(({ name }) => siteOfNode(layout, name) !== undefined)
-  const changes = sources.flatMap(changesOf).toSorted((a, b) => a.at - b.at)
+  const changes = sources
+    .map(changesOf)
+    .flatMap(withQuorumLostAtOnce)
+    .toSorted((a, b) => a.at - b.at)
   const entries = all.flatMap((source) => source.entries).toSorted((a, b) => a.at_ms - b.at_ms)
   const events = entries.flatMap((entry) =>
     entry.kind === "event" ? [{ ...entry.event, at: entry.at_ms }] : [],
@@ -97,6 +101,21 @@ function changesOf({ name: by, entries }: Source): readonly Seen[] {
   return changes
 }
 
+/** In ms: how much later than a new ring a node records that it has no quorum in it. */
+const quorumLagMax = 1_000
+
+/** A node that never gets quorum in a ring has none from the start of that ring, and proves nothing there. */
+function withQuorumLostAtOnce(changes: readonly Seen[]): readonly Seen[] {
+  const turns = changes.filter(({ what, to }) => what === "voice" || (what === "view" && to !== "none"))
+  const lostAt = new Map<Seen, number>()
+  for (const [index, loss] of turns.entries()) {
+    const [ring, next] = [turns[index - 1], turns[index + 1]]
+    const isForGood = loss.what === "voice" && loss.from === "held" && next?.what !== "voice"
+    if (isForGood && ring?.what === "view" && loss.at - ring.at <= quorumLagMax) lostAt.set(loss, ring.at)
+  }
+  return changes.map((each) => ({ ...each, at: lostAt.get(each) ?? each.at }))
+}
+
 interface Rule extends Pick<Lane, "kind" | "name"> {
   /** Whether the state may depend on a change. */
   readonly needs: (change: Change) => boolean
@@ -125,7 +144,40 @@ function laneOf(
     else if (what !== "view" || to !== "none" || from === "") view.set(`${what} ${subject}`, change)
     return relevant[index + 1]?.at === at ? [] : [{ ...stateIn(views), at }]
   })
-  return { kind, name, spans: spansOf(points, range) }
+  const spans = spansOf(points, range)
+  const records = relevant.filter(({ subject }) => subject === name)
+  return { kind, name, spans: kind === "service" ? withoutFalseGaps(spans, records) : spans }
+}
+
+/** A service that is found running with the same owner and epoch, without a stop or start, was not away. */
+function withoutFalseGaps(spans: readonly Span[], records: readonly Seen[]): readonly Span[] {
+  const isRun = ({ what, to }: Seen): boolean => what === "service" && to === "running"
+  const ranOn = ({ node, to: begin }: Span, { from: end }: Span): boolean => {
+    const [was, is] = [begin - 1, end].map((time) =>
+      records.findLast((each) => isRun(each) && each.more.OWNER === node && each.at <= time),
+    )
+    const isBreak = ({ what, from, to, by }: Seen): boolean =>
+      what === "start" ||
+      what === "stop" ||
+      (what === "service" &&
+        (to === "running" ? from === "starting" : by === node || (to !== "stopped" && to !== "blocked")))
+    return (
+      Boolean(was?.more.EPOCH) &&
+      was?.more.EPOCH === is?.more.EPOCH &&
+      !records.some((each) => each.at >= begin && each.at <= end && isBreak(each))
+    )
+  }
+  const kept: Span[] = []
+  for (const span of spans) {
+    const index = span.state === "up" ? kept.findLastIndex(({ state }) => state === "up") : -1
+    const before = kept[index]
+    const between = before === undefined ? [] : kept.slice(index + 1).map(({ state }) => state)
+    const isDoubted = between.includes("down") && !between.includes("stopped")
+    if (before !== undefined && isDoubted && before.node === span.node && ranOn(before, span))
+      kept.splice(index, kept.length, { ...before, to: span.to })
+    else kept.push(span)
+  }
+  return kept
 }
 
 function rulesOf(layout: Layout, home: string, changes: readonly Seen[]): readonly Rule[] {

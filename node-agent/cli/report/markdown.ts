@@ -83,15 +83,24 @@ export function reportText(report: Report): string {
   ].join("\n")
 }
 
-function impactLines({ episodes, unknown }: Related): readonly string[] {
+function impactLines({ incident, episodes, unknown }: Report): readonly string[] {
+  const splits = episodes.flatMap(({ cause, begin }) =>
+    cause.kind === "split-brain" ? [`Split brain, found at ${time(begin)}: ${causeText(cause)}.`] : [],
+  )
+  // The history may lack the event.
+  if (incident.kind === "dual-active" && splits.length === 0)
+    splits.push(`Split brain, reported at ${time(incident.since_ms)}: ${incident.title}.`)
   const absences = episodes.flatMap((episode) => episode.absences)
   const doubtful = unknown.filter((name) => absences.every(({ service }) => service !== name))
   return [
+    ...splits.map((line) => `${line} Check its data.`),
     ...absences.map(
       (each) => `${absenceText(each)}. It began at ${time(each.begin)}: ${causeText(each.cause)}.`,
     ),
     ...(doubtful.length > 0 ? [`The state of ${doubtful.join(", ")} at that time is not known.`] : []),
-    ...(absences.length + doubtful.length === 0 ? ["No service was interrupted by this incident."] : []),
+    ...(splits.length + absences.length + doubtful.length === 0
+      ? ["No service was interrupted by this incident."]
+      : []),
   ]
 }
 

@@ -1,4 +1,6 @@
 /** Selects what belongs to an incident: the episodes with its subject at its time, and their entries. */
+import { endsOf } from "../../../protocol/events/catalogue.ts"
+import { interruptions } from "../../../protocol/events/interruptions.ts"
 import { type Episode, episodesIn } from "../../../worker/dashboard/timeline/episodes.ts"
 import { type Layout, type Past, siteOfNode } from "../../../worker/dashboard/timeline/model.ts"
 import type { HistoryLine } from "../history/merge.ts"
@@ -15,6 +17,8 @@ export interface Related {
 export const leadMaxMs = 300_000
 /** Any other incident begins within seconds of what it is about. */
 const leadMs = 10_000
+/** What begins this soon after the end of a fault is a part of the recovery. */
+const recoveryMs = 5_000
 /** Entries this close to an episode belong to it. */
 const marginMs = 1_500
 
@@ -32,16 +36,28 @@ export function relatedTo(
   const sites = layout.sites.map(({ name }) => name)
   const own = kind === "wan-cut" ? sites : namesIn(subject)
   const overlapping = episodesIn(past).filter(
-    (each) => each.begin <= until && each.end >= from && !isAfterReturn(each, incident, past),
+    (each) =>
+      each.begin <= until &&
+      each.end >= from &&
+      !isAfterReturn(each, incident, past) &&
+      !isAfterEnd(each, incident, past),
   )
   const isConcerned = (episode: Episode): boolean =>
     subjectsOf(episode, layout).some((name) => own.includes(name)) ||
     (kind === "mandate-moved" && changesSite(episode))
   // These incidents are about one move, and stay open for a while.
-  const episodes =
+  const direct =
     kind === "takeover" || kind === "mandate-moved"
-      ? overlapping.filter((each) => isConcerned(each) && each.begin <= since + marginMs).slice(-1)
+      ? overlapping
+          .filter(
+            (each) => isConcerned(each) && each.kind !== "split-brain" && each.begin <= since + marginMs,
+          )
+          .slice(-1)
       : overlapping.filter((each) => isConcerned(each) && !isPlanned(each, own))
+  const away = direct.flatMap(({ absences }) => absences.map(({ service }) => service))
+  const episodes = overlapping.filter(
+    (each) => direct.includes(each) || (each.cause.kind === "split-brain" && away.includes(each.cause.name)),
+  )
   const names = new Set([
     ...own,
     ...episodes.flatMap((episode) => [
@@ -79,6 +95,19 @@ function isAfterReturn({ begin, cause }: Episode, { kind, subject }: ReportedInc
   const lane = past.lanes.find((each) => each.kind === laneKind && namesIn(subject).includes(each.name))
   if (lane === undefined || ("name" in cause && cause.name === lane.name)) return false
   return lane.spans.some(({ state, from, to }) => state === "up" && from <= begin && to > begin + leadMs)
+}
+
+/** Whether the latest occurrence of the incident's fault had ended when the episode began. */
+function isAfterEnd({ begin }: Episode, { kind, subject, since_ms }: ReportedIncident, past: Past): boolean {
+  const isOwn = (name: string): boolean => subject === name || subject.endsWith(` ${name}`)
+  const events = past.events.filter((each) => isOwn(each.subject) && each.at <= begin + recoveryMs)
+  const last = events.findLast((each) => each.kind === kind && each.at >= since_ms - leadMaxMs)
+  const opened = last?.at ?? since_ms
+  const runs = past.lanes
+    .filter((lane) => interruptions.includes(kind) && lane.kind === "service" && isOwn(lane.name))
+    .flatMap(({ spans }) => spans.filter(({ state }) => state === "up").map(({ from }) => from))
+  const ends = events.filter((each) => endsOf(kind).includes(each.kind)).map(({ at }) => at)
+  return [...ends, ...runs].some((at) => at >= opened && at + recoveryMs < begin)
 }
 
 /** A switchover or stop is not the effect of a fault, unless the incident is about that shutdown. */

@@ -4,7 +4,7 @@ import type { Lane, Past, PastCommand, PastEvent, Span } from "./model.ts"
 
 export type Cause =
   | { readonly kind: "node" | "site" | "shutdown" | "lease"; readonly name: string }
-  | { readonly kind: "failure"; readonly name: string; readonly detail: string }
+  | { readonly kind: "failure" | "split-brain"; readonly name: string; readonly detail: string }
   /** The service failed on the way to the node that an operator had named. */
   | { readonly kind: "failed-move"; readonly command: PastCommand; readonly detail: string }
   | { readonly kind: "command"; readonly command: PastCommand }

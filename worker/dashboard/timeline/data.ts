@@ -99,14 +99,14 @@ function recordedText(ms: number): string {
   return minutes < 2_880 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / 1_440)} days`
 }
 
-/** By default the latest failover or outage, or else the latest episode. */
+/** By default the latest split brain, failover or outage, or else the latest episode. */
 function chosenOf(episodes: readonly Episode[], at: number | undefined): number | undefined {
   if (episodes.length === 0) return undefined
   if (at !== undefined) {
     const distances = episodes.map(({ begin }) => Math.abs(begin - at))
     return distances.indexOf(Math.min(...distances))
   }
-  const fault = episodes.findLastIndex(({ kind }) => kind === "failover" || kind === "outage")
+  const fault = episodes.findLastIndex(({ kind }) => ["split-brain", "failover", "outage"].includes(kind))
   return fault < 0 ? episodes.length - 1 : fault
 }
 

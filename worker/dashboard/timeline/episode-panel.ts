@@ -41,7 +41,9 @@ export function episodePanel(episode: Episode, number: number, data: TimelineDat
   )
 }
 
-function troubleFacts({ wasHarmless, hadVote }: Episode): readonly string[] {
+function troubleFacts({ cause, wasHarmless, hadVote }: Episode): readonly string[] {
+  if (cause.kind === "split-brain")
+    return [`${causeText(cause)}.`, "It was found at this time and may have begun earlier. Check its data."]
   return [
     wasHarmless
       ? "No service stopped or moved."

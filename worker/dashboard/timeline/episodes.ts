@@ -7,7 +7,7 @@ import type { Lane, Past, Span } from "./model.ts"
 
 export interface Episode {
   /** `node`, `wan` and `site` are troubles that are not known to have interrupted a service. */
-  readonly kind: "failover" | "switchover" | "outage" | "stop" | "node" | "wan" | "site"
+  readonly kind: "failover" | "switchover" | "outage" | "stop" | "split-brain" | "node" | "wan" | "site"
   readonly begin: number
   readonly end: number
   readonly isOver: boolean
@@ -43,7 +43,9 @@ export function episodesIn(past: Past): readonly Episode[] {
         each.begin <= end &&
         each.end + togetherMs >= begin,
     )
-  return [...interruptions, ...troubles.filter((each) => !isTold(each))].toSorted((a, b) => a.begin - b.begin)
+  return [...interruptions, ...splitBrainsIn(past), ...troubles.filter((each) => !isTold(each))].toSorted(
+    (a, b) => a.begin - b.begin,
+  )
 }
 
 function belongsTo(group: readonly [Absence, ...Absence[]], { service, begin, cause }: Absence): boolean {
@@ -90,6 +92,26 @@ function troublesOf({ kind, name, spans }: Lane, past: Past): readonly Episode[]
       { kind, begin, end, isOver, cause, absences: [], hadVote: hadVote(begin, end, past), wasHarmless },
     ]
   })
+}
+
+/** Each begins when it was found, because the records do not tell how long both copies had been active. */
+function splitBrainsIn({ events, from, until }: Past): readonly Episode[] {
+  const found: Episode[] = []
+  const ends = new Map<string, number>()
+  for (const { kind, subject: name, at: begin, detail } of events) {
+    // Several nodes and the witness can report the same one.
+    if (kind !== "dual-active" || begin <= (ends.get(name) ?? Number.NEGATIVE_INFINITY)) continue
+    const ended = events.find(
+      (each) => each.kind === "dual-active-ended" && each.subject === name && each.at >= begin,
+    )
+    const end = ended?.at ?? until
+    ends.set(name, Math.max(end, begin + togetherMs))
+    found.push({
+      ...{ kind: "split-brain", cause: { kind: "split-brain", name, detail }, begin, end },
+      ...{ isOver: ended !== undefined, absences: [], hadVote: false, wasHarmless: false },
+    })
+  }
+  return found.filter(({ end }) => end >= from)
 }
 
 function during({ spans }: Lane, begin: number, end: number): readonly Span[] {

@@ -42,7 +42,7 @@ const atRest: State = { state: "stopped" }
 
 export function pastOfEvents(witnessed: Witnessed, range: Pick<Past, "from" | "until">): Past {
   const { layout, nameOf, present } = witnessed
-  const recorded = witnessed.events.map(backdated).toSorted((a, b) => a.at - b.at)
+  const recorded = withoutRefuted(witnessed.events.map(backdated).toSorted((a, b) => a.at - b.at))
   const events = [...recorded, ...recoveries(recorded, witnessed, range.until)].toSorted(
     (a, b) => a.at - b.at,
   )
@@ -66,6 +66,11 @@ export function pastOfEvents(witnessed: Witnessed, range: Pick<Past, "from" | "u
       states.set(`service ${name}`, now)
   }
   note(range.until)
+  for (const [{ kind, name }, all] of points) {
+    const now = present.get(`${kind} ${name}`)
+    if (now?.state !== "up" || (kind !== "service" && kind !== "node")) continue
+    if (present.get(`node ${now.node}`)?.state !== "down") endWith(now, all, range.until)
+  }
   const lanes = [...points].map(([subject, all]): Lane => ({ ...subject, spans: spansOf(all, range) }))
   return {
     ...range,
@@ -103,6 +108,40 @@ function recoveries(
       { ...event, kind: "service-seen", at: Math.max(running.at_ms, event.at + 2), node: running.on },
     ]
   })
+}
+
+/** What is up now is not away any more, even if no event tells when it came back. */
+function endWith(now: State, points: (State & { at: number })[], until: number): void {
+  const last = points.at(-1)
+  if (last?.state !== "down" && last?.state !== "stopped") return
+  // A stop that was ordered has not happened yet.
+  if (last.state === "stopped" || last.at + 2 >= until) points.splice(-1, 1, { ...now, at: last.at })
+  else points.push({ ...unknown, at: last.at + 1 }, { ...now, at: until - 1 })
+}
+
+/** In ms: how long after a cut the side that gets the vote has reported. */
+const voteMax = 5_000
+
+/**
+ * After a cut, the witness follows the side that posts first until one side has quorum. A node that is then
+ * reported up in a ring of the same sequence, or by the post that got the vote, was never down.
+ */
+function withoutRefuted(events: readonly WitnessEvent[]): readonly WitnessEvent[] {
+  // The key ends with `SEQUENCE-TIME`.
+  const sequenceOf = ({ id }: WitnessEvent): string | undefined => /:(\d+)-\d+$/.exec(id)?.[1]
+  const own = (kind: string) => events.filter((each) => each.kind === kind && isOwn(each))
+  const [losses, votes] = [own("node-down"), own("voice-granted")]
+  const refuted = new Set<WitnessEvent>()
+  for (const back of own("node-up")) {
+    const sequence = sequenceOf(back)
+    const loss = losses.findLast(
+      (each) => each.subject === back.subject && each.at <= back.at && !refuted.has(each),
+    )
+    if (sequence === undefined || loss === undefined || back.at - loss.at > voteMax) continue
+    const hasWon = votes.some(({ subject, at }) => subject === `voice:${back.site}` && at === back.at)
+    if (hasWon || sequenceOf(loss) === sequence) refuted.add(loss).add(back)
+  }
+  return events.filter((each) => !refuted.has(each))
 }
 
 /** A site is silent from its last post on, although the witness says so only later. */

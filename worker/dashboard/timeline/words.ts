@@ -52,6 +52,8 @@ export function causeText(cause: Cause): string {
       return `${cause.name} could not renew its lease`
     case "failure":
       return `${cause.name} failed${cause.detail === "" ? "" : ` (${cause.detail})`}`
+    case "split-brain":
+      return `${cause.name} was active on two nodes${cause.detail === "" ? "" : ` (${cause.detail})`}`
     case "failed-move":
       return `${causeText({ ...cause, kind: "command" })}, which failed${cause.detail === "" ? "" : ` (${cause.detail})`}`
     case "command":
@@ -97,6 +99,8 @@ export function titleText(episode: Episode): string {
       return absences.every(({ from, to }) => from === to)
         ? `${services} restarted`
         : `${services} moved to ${successorsText(episode)}`
+    case "split-brain":
+      return `Split brain: ${name} active on two nodes`
     case "stop":
       return `${services} stopped`
     case "outage":
@@ -116,7 +120,8 @@ export function titleText(episode: Episode): string {
 const servicesNamedMax = 2
 
 /** The line below the title. */
-export function summaryText({ absences, cause, hadVote, wasHarmless }: Episode): string {
+export function summaryText({ absences, cause, hadVote, wasHarmless, isOver }: Episode): string {
+  if (cause.kind === "split-brain") return isOver ? "check its data" : "not known to be over"
   const longest = absences.toSorted((a, b) => b.end - b.begin - (a.end - a.begin))
   const times = longest.slice(0, servicesNamedMax).flatMap((absence, index) => {
     const away = absence.isUnknownNow ? undefined : awayText(absence)
@@ -157,12 +162,14 @@ export function headlineOf(
 ): { readonly title: string; readonly summary: string } {
   const ofKind = (...kinds: readonly Episode["kind"][]) => episodes.filter(({ kind }) => kinds.includes(kind))
   const [failovers, outages, moves] = [ofKind("failover"), ofKind("outage"), ofKind("switchover")]
-  const faults = [...failovers, ...outages]
+  const splits = ofKind("split-brain")
+  const faults = [...splits, ...failovers, ...outages]
   const absences = faults.flatMap((each) => each.absences)
   const [longest] = absences.toSorted((a, b) => b.end - b.begin - (a.end - a.begin))
   const isMeasured = absences.every(({ precision }) => precision !== undefined)
-  const away = longest && isMeasured ? awayText(longest) : undefined
+  const away = longest && isMeasured && splits.length === 0 ? awayText(longest) : undefined
   const counts = [
+    ...(splits.length > 0 ? [counted(splits.length, "split brain")] : []),
     ...(failovers.length > 0 ? [counted(failovers.length, "failover")] : []),
     ...(outages.length > 0 ? [counted(outages.length, "outage")] : []),
   ].join(" and ")

@@ -187,3 +187,29 @@ it("a quiet range begins with the states from before it", () => {
   const past = pastOf({ a2: withStatesAt(failover(1_100), 900_000) })
   expect([lane(past, "web")?.at(-1), lane(past, "a1")?.at(-1)]).toEqual(["100640 a2", "100312 down"])
 })
+
+describe("the loser of a cut", () => {
+  const cut = (lag: number) => [
+    ...whole(0),
+    change(100_000, "view", "north", "1.1.1>2.2.1", { MEMBERS: "a2" }),
+    change(100_023, "service", "web", "running>stopped", { OWNER: "a1", EPOCH: "e-a1" }),
+    change(100_023, "whereabouts", "web", "here>nowhere"),
+    change(100_000 + lag, "voice", "north", "held>not-held"),
+  ]
+  const healed = [
+    change(108_000, "view", "north", "2.2.1>3.1.1", { MEMBERS: "a1 a2 a3" }),
+    change(108_030, "voice", "north", "not-held>held"),
+    runs(108_030, "a1", "stopped"),
+  ]
+  const absences = (past: Past) => episodesIn(past).flatMap((each) => each.absences)
+
+  it("proves no outage without quorum", () => {
+    expect(absences(pastOf({ a2: cut(23) }))).toEqual([])
+    expect(absences(pastOf({ a2: [...cut(23), ...healed], a1: whole(0), a3: whole(0) }))).toEqual([])
+  })
+
+  it("counts no outage of a service that still has its owner and epoch", () => {
+    const past = pastOf({ a2: [...cut(1_500), ...healed], a1: whole(0), a3: whole(0) })
+    expect(lane(past, "web")).toEqual(["0 a1"])
+  })
+})

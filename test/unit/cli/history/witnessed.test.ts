@@ -69,3 +69,27 @@ it("leaves a failure after a node's return out of the report of its loss", () =>
   const { episodes } = relatedTo(incident as never, { past, layout, lines: [] })
   expect(episodes.map(({ begin }) => begin)).toEqual([50_000])
 })
+
+it.each([779, 780])("does not believe the loser of a cut that posts first (winner's ring %i)", (ring) => {
+  const own = (kind: string, node: number, sequence: number, at = 50_000) =>
+    event(at, kind, `a${node}`, { id: `${kind}:${node}:${sequence}-${at}` })
+  const vote = event(50_000, "voice-granted", `voice:${site}`)
+  const cut = [own("node-down", 1, 779), vote, own("node-up", 1, ring), own("node-down", 2, ring)]
+  const events = [...cut, started(50_000, 1)]
+  for (const order of [events, events.toReversed()])
+    expect(told(pastOf([...order, own("node-up", 2, 781, 58_000)]))).toEqual([
+      "a2 down for 8 s: witness voted \u00b7 nothing stopped",
+    ])
+})
+
+it("calls no service still away that runs now", () => {
+  const past = pastOf([event(50_000, "node-down", "a1")], { state: "up", node: "a1", site })
+  expect(episodesIn(past)).toMatchObject([{ isOver: true, absences: [{ to: "a1", precision: undefined }] }])
+})
+
+it("shows a split brain once", () => {
+  const found = [event(50_000, "dual-active", "web"), event(50_050, "dual-active", "web")]
+  expect(told(pastOf([...found, event(50_100, "dual-active-ended", "web")]))).toEqual([
+    "Split brain: web active on two nodes: check its data",
+  ])
+})

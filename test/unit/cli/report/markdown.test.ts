@@ -81,3 +81,16 @@ it("does not blame an incident for the failover that another node caused", () =>
 it("does not call a service uninterrupted if nothing is known of it", () => {
   expect(chaptersOf(incident, []).Impact).toEqual(["- The state of web at that time is not known."])
 })
+
+it("begins with a split brain, and leaves out what began after its end", () => {
+  const split = { ...incident, kind: "dual-active", subject: "service web", since_ms: 60_000 }
+  const found = event(60_000, "2-1-1", "dual-active", "web", "on a1 and a2")
+  const ended = (at: number) => event(at, "2-1-2", "dual-active-ended", "web")
+  const line =
+    "- Split brain, found at 1970-01-01 00:01:00 UTC: web was active on two nodes (on a1 and a2). Check its data."
+  expect(chaptersOf(split, [found, ended(60_100), ...failover(1_100)]).Impact).toEqual([line])
+  expect(chaptersOf(split, [found, ended(100_000), ...failover(1_100)]).Impact).toEqual([
+    line,
+    expect.stringContaining("web was away for 640 ms"),
+  ])
+})
