@@ -191,6 +191,7 @@ it("a quiet range begins with the states from before it", () => {
 describe("the loser of a cut", () => {
   const cut = (lag: number) => [
     ...whole(0),
+    change(0, "whereabouts", "web", ">here"),
     change(100_000, "view", "north", "1.1.1>2.2.1", { MEMBERS: "a2" }),
     change(100_023, "service", "web", "running>stopped", { OWNER: "a1", EPOCH: "e-a1" }),
     change(100_023, "whereabouts", "web", "here>nowhere"),
@@ -205,7 +206,7 @@ describe("the loser of a cut", () => {
 
   it("proves no outage without quorum", () => {
     expect(absences(pastOf({ a2: cut(23) }))).toEqual([])
-    expect(absences(pastOf({ a2: [...cut(23), ...healed], a1: whole(0), a3: whole(0) }))).toEqual([])
+    expect(absences(pastOf({ a2: cut(23), a1: whole(0), a3: whole(0) }))).toEqual([])
   })
 
   it("counts no outage of a service that still has its owner and epoch", () => {
