@@ -24,6 +24,8 @@ export interface Overview extends Topology {
   /** The active silences. Only the witness has them. */
   readonly silences?: readonly { readonly text: string; readonly until: number }[]
   readonly links: readonly LinkRow[]
+  /** Of the configuration. Only a node has it. */
+  readonly checksum?: string
   /** The link addresses of each node at this site, in link order. */
   readonly addresses: readonly { readonly node: string; readonly links: readonly string[] }[]
 }
@@ -119,6 +121,8 @@ export interface NodeRow {
   readonly heardAt: number | undefined
   /** An operator must confirm that the node is off. */
   readonly needsConfirmation: boolean
+  /** Set with `needsConfirmation`. It differs for each loss of the node. */
+  readonly lostIn?: string | undefined
   /** Whether the page's agent can set it to standby. */
   readonly isHere: boolean
   /** The page's agent runs on it. */

@@ -14,6 +14,7 @@ import type {
 } from "../../../worker/dashboard/overview.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { membershipOf } from "../operator/membership.ts"
 import { judge, type Verdict } from "../status/verdict.ts"
 import { briefOf } from "./overview/brief.ts"
 import { standbyAnswers } from "./overview/losses.ts"
@@ -54,6 +55,7 @@ export function overviewOf(answer: StatusAnswer, config: ClusterConfig, now: num
     verdict: { ...brief, notes: [] },
     maintenance: status.maintenance,
     links: linkRows(status),
+    checksum: config.checksum,
     addresses: config.nodes
       .filter(({ site }) => site === status.node.site)
       .map((each) => ({ node: each.name, links: linksOf(each).map(formatLink) })),
@@ -148,12 +150,15 @@ function nodeRows(source: Source): readonly NodeRow[] {
     const { id, name, site, state, standby, heard_ms } = peer
     const isSilent = sites.some((each) => each.name === site && each.state === "silent")
     const broken = state === "alive" ? peer.links.filter((link) => link.state === "down") : []
+    const isAwaited = state !== "alive" && services.some((service) => waitsFor(service, name))
+    const lostIn = isAwaited ? membershipOf(status) : undefined
     return {
       ...{ id, name, site, standby, isHere: site === node.site },
       state: isSilent ? "unknown" : nodeStates[state],
       // The nodes of another site are mostly heard of through their coordinator.
       heardAt: site === node.site ? before(source.now, heard_ms) : undefined,
-      needsConfirmation: state !== "alive" && services.some((service) => waitsFor(service, name)),
+      needsConfirmation: lostIn !== undefined,
+      lostIn,
       remark: broken.map(({ link }) => `link ${link} is down`).join(", ") || undefined,
       toWitness: nodeLeg(status, peer),
       ifLost: ifLost(source, "node", name),

@@ -4,8 +4,10 @@ import type { Server } from "node:http"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { Hono } from "hono/tiny"
+import { basisHeader, offers, situationChanged } from "../../../worker/dashboard/basis.ts"
 import { plainDocument, viewDocument } from "../../../worker/dashboard/document.ts"
 import { h } from "../../../worker/dashboard/element.ts"
+import { draw } from "../../../worker/dashboard/pages/index.ts"
 import { answered, html, isOwnPage, secured } from "../../../worker/dashboard/responses.ts"
 import type { View } from "../../../worker/dashboard/view.ts"
 import { type Connection, serveWith } from "../../host/http/fetch-handler.ts"
@@ -106,8 +108,10 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
 
   app.on(["POST", "DELETE"], "*", async ({ req, get }) => {
     const body: unknown = await req.json().catch(() => undefined)
-    const outcome = await operations.carryOut(get("user"), `${req.method} ${req.path.slice(1)}`, body)
-    return answered(200, outcome)
+    const request = { method: req.method, path: req.path.slice(1), body }
+    const refusal = await refusalOf(views, request, req.header(basisHeader))
+    if (refusal !== undefined) return answered(200, { message: refusal, isDone: false })
+    return answered(200, await operations.carryOut(get("user"), `${request.method} ${request.path}`, body))
   })
 
   app.notFound(() => page(404, "No such page"))
@@ -121,6 +125,23 @@ function routesOf({ sessions, views, operations, assets }: DashboardOptions) {
   })
 
   return app
+}
+
+/** A button acts only if a page drawn now would have it too, with the same question on the same basis. */
+async function refusalOf(
+  views: Views,
+  request: { readonly method: string; readonly path: string; readonly body: unknown },
+  basis: string | undefined,
+): Promise<string | undefined> {
+  // The form for a new link asks nothing, and its fields say all that it does.
+  if (request.method === "POST" && request.path === "links") return undefined
+  try {
+    const view = await views.live(request.path === "commands" ? "overview" : "heartbeats", "fresh")
+    return offers(draw(view.page, view.now), JSON.stringify(request), basis) ? undefined : situationChanged
+  } catch (cause) {
+    if (cause instanceof CommandFailure) return cause.message
+    throw cause
+  }
 }
 
 /**

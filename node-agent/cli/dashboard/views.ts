@@ -7,7 +7,7 @@ import { wantedBy } from "../../../worker/dashboard/timeline/data.ts"
 import type { View } from "../../../worker/dashboard/view.ts"
 import { whatIfOf } from "../../../worker/dashboard/what-if.ts"
 import type { HistoryEntry } from "../../host/control/history/history.ts"
-import { fetchConfiguration, fetchHistory, fetchStatus } from "../agent-client.ts"
+import { fetchConfiguration, fetchFreshStatus, fetchHistory, fetchStatus } from "../agent-client.ts"
 import { gatherHistory } from "../history/gather.ts"
 import { askNode } from "../questions.ts"
 import { readPastTime } from "../time.ts"
@@ -54,9 +54,10 @@ export class Views {
     }
   }
 
-  /** A view that is updated continuously. */
-  async live(name: LivePage): Promise<View> {
-    const answer = await fetchStatus(this.#runtimeDirectory, "often")
+  /** A view that is updated continuously. A `fresh` one is from a status taken after this call. */
+  async live(name: LivePage, how?: "fresh"): Promise<View> {
+    const directory = this.#runtimeDirectory
+    const answer = await (how === "fresh" ? fetchFreshStatus(directory) : fetchStatus(directory, "often"))
     const { checksum } = answer.status.configuration
     if (this.#config?.checksum !== checksum) await this.#configuration()
     const config = this.#config ?? (await this.#configuration())

@@ -6,7 +6,14 @@ import { assert } from "../../../protocol/assert.ts"
 import { printable } from "../../../protocol/printable.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { OperatorCommand } from "../../core/step/events.ts"
-import { agentOption, commandAgent, fetchStatus, isFirstRelease, OlderAgent } from "../agent-client.ts"
+import {
+  agentOption,
+  commandAgent,
+  fetchFreshStatus,
+  fetchStatus,
+  isFirstRelease,
+  OlderAgent,
+} from "../agent-client.ts"
 import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import {
   action,
@@ -34,9 +41,11 @@ export function coreAction<const Described extends Options, const Names extends 
       status: () => Promise<NodeStatus>,
       values: Values<Described>,
     ) => OperatorCommand | Promise<OperatorCommand>
+    /** What the answer at the prompt rests on. It must be known, and the same before and after the prompt. */
+    readonly basis?: (status: NodeStatus) => string | undefined
   },
 ): Description {
-  const { command: commandOf, risk, options, ...text } = description
+  const { command: commandOf, risk, basis, options, ...text } = description
   const common = { ...(risk && confirmation), ...agentOption }
   for (const name of Object.keys(common))
     assert(options?.[name] === undefined, `an action does not redefine --${name}`)
@@ -51,7 +60,7 @@ export function coreAction<const Described extends Options, const Names extends 
         async () => (await fetchStatus(directory)).status,
         values as Values<Described>,
       )
-      if (risk !== undefined && !yes) await confirmed(risk(words))
+      if (risk !== undefined && !yes) await confirmedOn(basis, risk(words), directory)
       // An agent of 0.1.0 would ignore the option.
       if ("once" in command && isFirstRelease(await fetchStatus(directory))) throw new OlderAgent()
       await checkTargetSite(directory, command)
@@ -62,6 +71,18 @@ export function coreAction<const Described extends Options, const Names extends 
       return exitStatus.done
     },
   })
+}
+
+async function confirmedOn(
+  basis: ((status: NodeStatus) => string | undefined) | undefined,
+  risk: string,
+  runtimeDirectory: string,
+): Promise<void> {
+  if (basis === undefined || !hasTerminal()) return confirmed(risk)
+  const before = basis((await fetchFreshStatus(runtimeDirectory)).status)
+  await confirmed(risk)
+  if (before === undefined || basis((await fetchFreshStatus(runtimeDirectory)).status) !== before)
+    throw new CommandFailure(exitStatus.failed, "the situation has changed; nothing was done")
 }
 
 /** An action that needs several requests to the agent. */

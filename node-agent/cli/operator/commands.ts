@@ -21,6 +21,7 @@ import { extendTicket } from "../joining/extend-ticket.ts"
 import { agentAction, confirmation, coreAction } from "./action.ts"
 import { addService } from "./add-service.ts"
 import { Instances } from "./instances.ts"
+import { membershipOf } from "./membership.ts"
 import { removeNode } from "./remove-node.ts"
 import { reinitReplica, restartInstances } from "./replicas.ts"
 import { removeService } from "./services.ts"
@@ -213,6 +214,7 @@ the node's agent nor a later grant of the ticket.`,
       words: ["NODE"],
       examples: ["fence confirm a2 --yes"],
       risk: ([name]) => `if ${name} still runs a service, that service will run twice`,
+      basis: membershipOf,
       command: async ([name], status) => ({ kind: "fence-confirm", node: findNode(await status(), name) }),
     }),
   },

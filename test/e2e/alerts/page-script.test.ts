@@ -172,6 +172,18 @@ describe("an action", () => {
     expect(requests).toEqual(["POST /incidents/i2/resolve"])
   })
 
+  it("on a node is withdrawn when an update changes its question, and only then", async () => {
+    await open(services("db", "web"))
+    const dialog = page.getByRole("dialog")
+    await page.getByLabel("Actions for web").click()
+    await button("Stop: web").click()
+    await update({ page: services("web", "mail"), now: noon + 5_000 })
+    expect(await dialog.isVisible()).toBe(true)
+    await update({ page: services("mail") })
+    await page.getByRole("alert").getByText("The situation has changed; nothing was done.").waitFor()
+    expect([await dialog.isVisible(), requests]).toEqual([false, []])
+  })
+
   it("leads to the sign-in when the session has ended", async () => {
     await open(incidents([1]))
     answer = "signed-out"

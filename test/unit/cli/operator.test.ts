@@ -1,4 +1,5 @@
 /** The operator commands against the agent's real local API, with a core that only records requests. */
+import { PassThrough } from "node:stream"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { CommandFailure } from "../../../node-agent/cli/command.ts"
 import type { Command } from "../../../node-agent/cli/command-line/parse.ts"
@@ -45,7 +46,7 @@ async function agent(result: CommandResult = { kind: "done", message: "done" }, 
   onTestFinished(() => write.mockRestore())
   const run = (command: Command, words: readonly string[]) =>
     command.run([...words, "--runtime-dir", directory])
-  return { asked, run }
+  return { asked, run, api }
 }
 
 describe("an operator command asks the core for", () => {
@@ -103,4 +104,35 @@ it("a refusal ends the command with status 1 and the reason", async () => {
   const { run } = await agent({ kind: "refused", reason: "no-quorum", message: "not now" })
   const failure = await run(service, ["start", "ledger"]).catch((cause) => cause)
   expect(failure).toMatchObject({ status: 1, message: "refused (no-quorum): not now" })
+})
+
+it.each([
+  ["the same ring", "2.2.1", 4, true],
+  ["another ring", "2.4.1", 4, false],
+  ["another grant of the ticket", "2.2.1", 6, false],
+])("`fence confirm` checks the membership again after its prompt: %s", async (_, id, epoch, isSent) => {
+  const { asked, run, api } = await agent()
+  const setStatus = (id: string, epoch: number): void => {
+    const more = { ring: { id }, rights: { mandates: [{ ticket: "main", held: true, epoch }] } }
+    api.lookAgain = () =>
+      void Object.assign(api.status ?? {}, { at: monotonicNow(), status: { ...status, ...more } })
+  }
+  const keyboard = Object.assign(new PassThrough(), { isTTY: true })
+  const stdin = vi.spyOn(process, "stdin", "get").mockReturnValue(keyboard as unknown as typeof process.stdin)
+  const { isTTY } = process.stdout
+  process.stdout.isTTY = true
+  onTestFinished(() => {
+    stdin.mockRestore()
+    process.stdout.isTTY = isTTY
+  })
+  setStatus("2.2.1", 4)
+  // The prompt starts to read.
+  keyboard.once("resume", () => {
+    setStatus(id, epoch)
+    keyboard.write("y\n")
+  })
+  const outcome = run(fence, ["confirm", "a2"])
+  if (isSent) await outcome
+  else await expect(outcome).rejects.toThrow("the situation has changed; nothing was done")
+  expect(asked).toEqual(isSent ? [{ kind: "fence-confirm", node: 2 }] : [])
 })

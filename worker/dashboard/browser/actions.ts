@@ -1,4 +1,5 @@
 /** Sends the requests of buttons and forms, after a question if they have one, and closes menus. */
+import { basisHeader, basisOf, situationChanged } from "../basis.ts"
 import type { Answered } from "../view.ts"
 import { dismissResults, Result } from "./results.ts"
 
@@ -8,6 +9,18 @@ const repeatPause = 500
 const requestTimeout = 180_000
 
 const underWay = new Set<string>()
+/** The request whose question is open. */
+let asked: { readonly request: string; readonly basis: string | undefined } | undefined
+
+/** Closes an open question that the page would no longer ask in the same way. */
+export function closeOutdatedQuestion(): void {
+  if (asked === undefined) return
+  const { request, basis } = asked
+  const holds = [...document.querySelectorAll<HTMLElement>("[data-confirm]")].some(
+    ({ dataset }) => dataset.request === request && basisOf(dataset.confirm, dataset.basis) === basis,
+  )
+  if (!holds) document.querySelector<HTMLDialogElement>("#question")?.close("outdated")
+}
 
 /** `changed` is called after each request, to update the page. */
 export function handleActions(changed: () => void): void {
@@ -74,14 +87,20 @@ async function perform(
   const key = request + JSON.stringify(fields)
   if (underWay.has(key)) return false
   const result = new Result(control)
-  if (confirm !== undefined && !(await isConfirmed(confirm, button))) return false
+  const basis = basisOf(confirm, source.dataset.basis)
+  const reply = confirm === undefined ? "yes" : await ask(confirm, button, { request, basis })
+  if (reply === "no") return false
   underWay.add(key)
   const pause = new Promise((resolve) => setTimeout(resolve, repeatPause))
   dismissResults()
   result.wait()
-  const answer = await send(JSON.parse(request), fields)
+  const answer =
+    reply === "yes"
+      ? await send(JSON.parse(request), fields, basis)
+      : { isDone: false, message: situationChanged }
   result.show(answer)
-  void pause.then(() => underWay.delete(key))
+  if (reply === "yes") void pause.then(() => underWay.delete(key))
+  else underWay.delete(key)
   return answer.isDone
 }
 
@@ -91,11 +110,18 @@ interface WantedRequest {
   readonly body?: object
 }
 
-async function send({ method, path, body }: WantedRequest, fields: Fields): Promise<Answered> {
+async function send(
+  { method, path, body }: WantedRequest,
+  fields: Fields,
+  basis: string | undefined,
+): Promise<Answered> {
   try {
     const response = await fetch(path, {
       method,
-      headers: { "content-type": "application/json" },
+      headers: {
+        "content-type": "application/json",
+        ...(basis === undefined ? {} : { [basisHeader]: basis }),
+      },
       redirect: "manual",
       signal: AbortSignal.timeout(requestTimeout),
       ...(method === "DELETE" ? {} : { body: JSON.stringify({ ...body, ...fields }) }),
@@ -119,9 +145,9 @@ export function isSignedOut({ status, type }: Response): boolean {
 }
 
 /** Cancel has the focus, so that Enter confirms nothing. The browser returns the focus afterwards. */
-function isConfirmed(question: string, button: HTMLElement): Promise<boolean> {
+function ask(question: string, button: HTMLElement, about: typeof asked): Promise<"yes" | "no" | "outdated"> {
   const dialog = document.querySelector<HTMLDialogElement>("#question")
-  if (dialog === null || dialog.open) return Promise.resolve(false)
+  if (dialog === null || dialog.open) return Promise.resolve("no")
   const text = Object.assign(document.createElement("p"), { id: "question-text", textContent: question })
   const form = Object.assign(document.createElement("form"), { method: "dialog", className: "actions" })
   form.append(
@@ -140,7 +166,13 @@ function isConfirmed(question: string, button: HTMLElement): Promise<boolean> {
   dialog.replaceChildren(text, form)
   dialog.returnValue = "no"
   dialog.showModal()
+  asked = about
   return new Promise((resolve) => {
-    dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes"), { once: true })
+    const closed = (): void => {
+      const { returnValue } = dialog
+      asked = undefined
+      resolve(returnValue === "yes" || returnValue === "outdated" ? returnValue : "no")
+    }
+    dialog.addEventListener("close", closed, { once: true })
   })
 }

@@ -9,7 +9,7 @@ import { type Choices, draw } from "../pages/index.ts"
 import { Polling } from "../polling.ts"
 import type { View } from "../view.ts"
 import { durationText } from "../words.ts"
-import { handleActions, isSignedOut } from "./actions.ts"
+import { closeOutdatedQuestion, handleActions, isSignedOut } from "./actions.ts"
 import { drawInto } from "./draw.ts"
 import { followWhatIf } from "./what-if-controls.ts"
 import { followZone } from "./zone.ts"
@@ -54,6 +54,8 @@ function start({ frame, ...first }: View & { readonly frame: Frame }, main: HTML
     simulate(view.page)
     checkAge()
     show()
+    // The questions on the other pages are about one incident or notification, whatever becomes of it.
+    if (view.page.kind === "overview" || view.page.kind === "heartbeats") closeOutdatedQuestion()
   }
   const fail = (reason: string): void => {
     failure = reason

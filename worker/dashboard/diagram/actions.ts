@@ -14,11 +14,12 @@ export function nodeActions(node: NodeRow, topology: Topology): readonly Action[
   return [{ label: "Standby", about: name, request, ...standbyQuestion(node, topology) }]
 }
 
-export function confirmOff({ id, name }: NodeRow): Action {
+export function confirmOff({ id, name, lostIn }: NodeRow): Action {
   return {
     ...{ label: "Confirm that it is off", about: name, isDangerous: true },
     request: command({ kind: "fence-confirm", node: id }),
     confirm: `Is ${name} off? If it is still running a service, that service will run on two nodes.`,
+    basis: lostIn,
   }
 }
 

@@ -23,7 +23,7 @@ export function heartbeats(data: Overview, { canOperate }: { readonly canOperate
     section("Inside the site", ...(links.length === 0 ? [noLinks(data)] : linkTables(links, troubled))),
     betweenSites(data),
     toWitness(data),
-    canOperate && addresses.length > 1 ? section("Links", ...linkForms(addresses, data.links)) : undefined,
+    canOperate && addresses.length > 1 ? section("Links", ...linkForms(data)) : undefined,
   )
 }
 
@@ -165,7 +165,8 @@ function toWitness({ from, witness, sites, nodes }: Overview): Child {
   )
 }
 
-function removalQuestion(number: number, links: Overview["links"]): string {
+function removalQuestion(number: number, ends: readonly string[], links: Overview["links"]): string {
+  const question = `Remove link ${number} (${ends.join(", ")})?`
   const cutOff = [...Map.groupBy(links, ({ from, to }) => [from, to].toSorted().join(" and "))]
     .filter(([, all]) => {
       const working = [...Map.groupBy(all, ({ link }) => link)].filter(([, both]) =>
@@ -175,22 +176,28 @@ function removalQuestion(number: number, links: Overview["links"]): string {
     })
     .map(([pair]) => pair)
   return cutOff.length === 0
-    ? `Remove link ${number}? The nodes will no longer communicate over it.`
-    : `Remove link ${number}? It is the only working link between ${cutOff.join(", ")}, so services may stop.`
+    ? `${question} The nodes will no longer communicate over it.`
+    : `${question} It is the only working link between ${cutOff.join(", ")}, so services may stop.`
 }
 
-function linkForms(addresses: Overview["addresses"], measured: Overview["links"]): readonly Element[] {
+function linkForms({ addresses, links: measured, checksum }: Overview): readonly Element[] {
   const count = addresses[0]?.links.length ?? 0
   const rows = Array.from({ length: count }, (_, index): Row => {
-    const ends = addresses.map(({ node, links }) => h("code", null, `${node} ${links[index] ?? "-"}`))
+    const ends = addresses.map(({ node, links }) => `${node} ${links[index] ?? "-"}`)
+    const codes = ends.map((end) => h("code", null, end))
     const remove = button({
       ...{ label: "Remove", about: `link ${index + 1}`, isDangerous: true },
       request: { method: "DELETE", path: `links/${index + 1}` },
-      confirm: removalQuestion(index + 1, measured),
+      confirm: removalQuestion(index + 1, ends, measured),
+      basis: checksum,
     })
     return {
       key: String(index),
-      cells: [`Link ${index + 1}`, h("span", { class: "matchers" }, ...ends), count > 1 ? remove : undefined],
+      cells: [
+        `Link ${index + 1}`,
+        h("span", { class: "matchers" }, ...codes),
+        count > 1 ? remove : undefined,
+      ],
     }
   })
   const fields = addresses.map(({ node }) =>

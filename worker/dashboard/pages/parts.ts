@@ -12,6 +12,8 @@ export interface Action {
   /** Method and path, relative to the page, and the body. */
   readonly request: { readonly method: string; readonly path: string; readonly body?: object }
   readonly confirm?: string
+  /** What the question rests on beyond its text. A node refuses the answer if either has changed. */
+  readonly basis?: string | undefined
   /** It interrupts a service or risks data, and is shown in red. */
   readonly isDangerous?: boolean
 }
@@ -32,7 +34,8 @@ export function menu(about: string, actions: readonly Action[]): Child {
   )
 }
 
-function actionButton({ label, about, request, confirm, isDangerous }: Action, classes: string): Element {
+function actionButton(action: Action, classes: string): Element {
+  const { label, about, request, confirm, basis, isDangerous } = action
   return h(
     "button",
     {
@@ -43,6 +46,7 @@ function actionButton({ label, about, request, confirm, isDangerous }: Action, c
       "aria-label": `${label}: ${about}`,
       "data-request": JSON.stringify(request),
       "data-confirm": confirm,
+      "data-basis": basis,
     },
     confirm === undefined ? label : `${label}\u2026`,
   )
