@@ -1,5 +1,5 @@
 /**
- * A node's verdict as it travels with a post (SPEC A2). It is only displayed, and must never cost a vote: the
+ * A node's verdict as it travels with a post (SPEC A2). It decides no vote, and must never cost one: the
  * sender shortens it to fit, and the witness ignores one that it cannot read.
  */
 import * as v from "valibot"
@@ -10,6 +10,7 @@ import { entriesMax, lineCharactersMax, linesMax, reportedOverviewSchema } from 
 
 const line = v.pipe(v.string(), v.maxLength(lineCharactersMax), v.transform(oneLine))
 const outcome = v.picklist(outcomes)
+const numbers = listOf(v.number(), entriesMax)
 
 export const reportedVerdictSchema = v.object({
   state: v.picklist(verdictStates),
@@ -23,6 +24,13 @@ export const reportedVerdictSchema = v.object({
   /** As in the status. */
   virtual_ips: v.optional(
     listOf(v.object({ service: line, addresses: listOf(line, entriesMax) }), entriesMax),
+  ),
+  /** The number of links at the site, and by peer the numbers of the sender's links to it (SPEC A6.6). */
+  links: v.optional(
+    v.object({
+      count: v.number(),
+      peers: listOf(v.object({ name: line, up: numbers, impaired: numbers }), entriesMax),
+    }),
   ),
   /** The verdict stays readable if a later version extends this. */
   overview: v.optional(v.fallback(v.optional(reportedOverviewSchema), undefined)),

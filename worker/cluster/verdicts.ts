@@ -48,7 +48,7 @@ export function verdictOfSite(site: string, reporting: Reporting): ShownVerdict 
     const why = report.answered === undefined ? "its agents report no verdict" : "it has just changed"
     return unknownBecause(`run quorumbeat status at site ${site}, because ${why}`)
   }
-  const { overview: _, ...verdict } = report.verdict
+  const { overview: _, links: __, ...verdict } = report.verdict
   return { ...verdict, nodes: [nameOfNode(configuration, report.node)], age_ms: Math.max(0, now - at) }
 }
 

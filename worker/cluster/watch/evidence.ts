@@ -101,6 +101,12 @@ export function standingOf(
       const isReplaced = reported !== undefined && runsOn !== undefined && runsOn !== reported.node
       return isReplaced && later.some(({ services }) => services.includes(name)) ? "ended" : "unknown"
     }
+    case "link-down":
+    case "link-suspect": {
+      const standing = linkStanding(condition, reports[labels.site], configuration)
+      if (standing !== undefined) return standing
+      break
+    }
     case "witness-unreachable": {
       const report = node && reports[node.site]
       if (node === undefined || report?.node === node.node) return "ended"
@@ -113,6 +119,28 @@ export function standingOf(
   const isAboutItself = reported?.node === node?.node || kind === "witness-quarantined"
   if (reported === undefined || !isAboutItself) return "unknown"
   return (watch.nodes[reported.node]?.incarnation ?? 0) > reported.incarnation ? "restarted" : "unknown"
+}
+
+/** An earlier report may come from a node that does not know of the link or its fault yet. */
+const linkKnownAfterMs = 10_000
+
+/** A link incident names a number, which a live change may remove or give to another link. */
+function linkStanding(
+  { kind, subject, labels, beginnings }: Condition,
+  report: SiteReport | undefined,
+  configuration: WitnessConfiguration,
+): Standing | undefined {
+  const links = report?.verdict?.links
+  if (report === undefined || links === undefined) return undefined
+  if (report.at < (beginnings.at(-1) ?? 0) + linkKnownAfterMs) return undefined
+  const number = Number(/ link (\d+)$/.exec(subject)?.[1])
+  const sender = nameOfNode(configuration, report.node)
+  const other = sender === labels.node ? labels.peer : sender === labels.peer ? labels.node : undefined
+  const { up = [], impaired = [] } = links.peers.find(({ name }) => name === other) ?? {}
+  // The fault may live on under a lower number, for which no event comes.
+  if (number > links.count) return impaired.length === 0 ? "removed" : undefined
+  // The other end may rate a working link better than the node that reported it.
+  return up.includes(number) && (kind === "link-down" || sender === labels.node) ? "ended" : undefined
 }
 
 /** Whether the incident is about a site, node, ticket or service that has left the configuration. */

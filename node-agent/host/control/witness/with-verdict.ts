@@ -1,5 +1,6 @@
 /** Adds this node's verdict to a post that is made anyway. Pure. */
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import { linksOf } from "../../../../protocol/configuration/spare-links.ts"
 import type { WallTime } from "../../../../protocol/units.ts"
 import { ringKey } from "../../../../protocol/units.ts"
 import type { VerdictSummary } from "../../../../protocol/verdict.ts"
@@ -43,6 +44,19 @@ export function withVerdict(summary: Summary, answer: StatusAnswer, judge: Judge
     addresses: [...addresses],
   }))
   const whole = { ...summary, verdict: { ...shortened(judge(answer)), ...(virtual_ips && { virtual_ips }) } }
+  return fits(whole) ? whole : summary
+}
+
+/** Adds the links to the verdict. No event tells that a link was removed, or that it has another number. */
+export function withLinks(summary: Summary, { status }: StatusAnswer, config: ClusterConfig): Summary {
+  if (summary.verdict === undefined || status.configuration.checksum !== config.checksum) return summary
+  const isLocal = ({ site }: { readonly site: string }): boolean => site === status.node.site
+  const count = Math.max(0, ...config.nodes.filter(isLocal).map((node) => linksOf(node).length))
+  const peers = status.peers.filter(isLocal).map(({ name, state, links }) => {
+    const up = links.filter((each) => state === "alive" && each.state === "up").map(({ link }) => link)
+    return { name, up, impaired: links.map(({ link }) => link).filter((link) => !up.includes(link)) }
+  })
+  const whole = { ...summary, verdict: { ...summary.verdict, links: { count, peers } } }
   return fits(whole) ? whole : summary
 }
 
