@@ -178,6 +178,8 @@ export interface ServiceRow {
   readonly controls?: {
     /** Nodes of this site to which an operator can move the service. */
     readonly targets: readonly { readonly id: number; readonly name: string }[]
+    /** A target is known to be ready for a planned move, even if a failover would need an operator. */
+    readonly canSwitchOver?: boolean
     /** This site holds its ticket. Otherwise it is not started, stopped or moved from here. */
     readonly isOurs: boolean
     /** An operator has stopped it. In maintenance it may still be running. */

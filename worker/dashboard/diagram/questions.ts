@@ -29,6 +29,8 @@ function eviction({ name, controls, successors = [] }: ServiceRow): Effect {
     const unless = site === undefined ? "" : `, unless site ${site} takes over`
     return { text: `${name} stops${unless}: no other node of this site can run it.`, stops: true }
   }
+  if (next === undefined && controls?.canSwitchOver === true)
+    return { text: `${name} moves to another node.` }
   return next === undefined
     ? { text: `${name} may stop: no other node is known to be ready for it.`, stops: true }
     : { text: `${name} moves to ${next}.` }

@@ -31,6 +31,7 @@ export function serviceRows(
       resources = [],
       pointers = [],
       nodes = [],
+      onlyWith = [],
     } = config.services.find((each) => each.name === name) ?? {}
     const whereabouts = verdict.services.find((each) => each.name === name) ?? { name, runs: "unknown" }
     const place = placeOf(service, whereabouts, { status, verdict })
@@ -41,8 +42,11 @@ export function serviceRows(
     const standby = standbys.find((each) => each.service === name)
     const successors =
       standby === undefined ? successorsOf(service, forecast, status) : [standbyOf(standby, status)]
+    // Without quorum, a node does not know where the service runs, and refuses a move.
+    const targets = verdict.kind === "no-rights" ? [] : targetsOf(service, status, nodes, successors)
     const controls = {
-      targets: targetsOf(service, status, nodes, successors),
+      targets,
+      canSwitchOver: onlyWith.length === 0 && targets.some((each) => isReadyOn(service, each.name)),
       isOurs: status.rights.mandates.find((each) => each.ticket === service.ticket)?.held ?? true,
       isStopped: isStoppedByHand(service) || isStopDeferred(service),
       maintenance: maintenance && !status.maintenance,
@@ -65,6 +69,15 @@ export function serviceRows(
 function kindsOf(resources: readonly ResourceConfig[]): readonly string[] {
   const others = resources.filter((each) => virtualIpsOf({ resources: [each] }, kinds).length === 0)
   return [...new Set(others.map(({ kind }) => kind))]
+}
+
+/** Only the forecast knows whether a replica could be promoted. */
+function isReadyOn({ replicas, unable, failures, migration_threshold }: Service, name: string): boolean {
+  return (
+    replicas === undefined &&
+    !unable.some(({ node }) => node === name) &&
+    !failures.some(({ node, count }) => node === name && count >= migration_threshold)
+  )
 }
 
 function isStoppedByHand({ reason_code: code, maintenance, owner, expected }: Service): boolean {
