@@ -66,7 +66,14 @@ async function askNodes(
   const { status } = await fetchStatus(runtimeDirectory)
   const entries = withStatesAt(await fetchHistory(runtimeDirectory, withStates ? wallTime(0) : since), since)
   const question = { kind: "history", since_ms: since, with_states: withStates } as const
-  const others = await Promise.all(status.peers.map((peer) => askPeer(runtimeDirectory, peer, question)))
+  const others = await Promise.all(
+    status.peers.map((peer) =>
+      // Nothing is known about a node of a site that is cut off.
+      peer.state === "down" && peer.site !== status.node.site
+        ? { name: peer.name, entries: [], gap: `${peer.name} is unreachable` }
+        : askPeer(runtimeDirectory, peer, question),
+    ),
+  )
   return [{ name: status.node.name, entries, gap: undefined }, ...others]
 }
 

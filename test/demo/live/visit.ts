@@ -32,6 +32,9 @@ export async function visit(page: Page, dashboards: Dashboards, viewer: Viewer, 
   await page.context().addCookies(cookies)
   const response = await page.goto(new URL(path, origin + (viewer === "witness" ? homeOf(viewer) : "/")).href)
   if (response?.ok() !== true) throw new Error(`${page.url()} answers with status ${response?.status()}`)
+  // The services appear when the simulator has placed them.
+  if (path === "what-if")
+    await page.locator("main").getByText("web", { exact: true }).first().waitFor({ timeout: 100_000 })
 }
 
 /** Serves the pages with the demo's bar on a free port. `link` returns a new single-use link. */
