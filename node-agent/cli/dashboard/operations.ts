@@ -19,6 +19,19 @@ const offered = [
   ...["node-standby", "node-online", "fence-confirm", "ticket-move"],
 ]
 
+const linkToRemove = (route: string): string | undefined => /^DELETE links\/(\d)$/.exec(route)?.[1]
+
+function commandIn(route: string, body: unknown): ReturnType<typeof parseCommand> {
+  const command = route === "POST commands" ? parseCommand(JSON.stringify(body)) : undefined
+  return command !== undefined && offered.includes(command.kind) ? command : undefined
+}
+
+/** The page with the button for this operation. Undefined for the form that adds a link, or no operation. */
+export function pageWithButton(route: string, body: unknown): "overview" | "heartbeats" | undefined {
+  if (linkToRemove(route) !== undefined) return "heartbeats"
+  return commandIn(route, body) === undefined ? undefined : "overview"
+}
+
 export class Operations {
   readonly #runtimeDirectory: string
 
@@ -27,12 +40,11 @@ export class Operations {
   }
 
   async carryOut(user: string, route: string, body: unknown): Promise<Answered> {
-    const [, number] = /^DELETE links\/(\d)$/.exec(route) ?? []
+    const number = linkToRemove(route)
     if (number !== undefined) return this.#run(user, ["link", "remove", number, "--yes"])
     if (route === "POST links") return this.#run(user, ["link", "add", ...addressesIn(body)])
-    const command = route === "POST commands" ? parseCommand(JSON.stringify(body)) : undefined
-    if (command === undefined || !offered.includes(command.kind))
-      return { message: "there is no such operation", isDone: false }
+    const command = commandIn(route, body)
+    if (command === undefined) return { message: "there is no such operation", isDone: false }
     let isSent = false
     try {
       await checkTargetSite(this.#runtimeDirectory, command)

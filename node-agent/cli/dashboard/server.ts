@@ -13,7 +13,7 @@ import type { View } from "../../../worker/dashboard/view.ts"
 import { type Connection, serveWith } from "../../host/http/fetch-handler.ts"
 import { createHttpServer } from "../../host/http/http-server.ts"
 import { CommandFailure, complain, exitStatus } from "../command.ts"
-import type { Operations } from "./operations.ts"
+import { type Operations, pageWithButton } from "./operations.ts"
 import type { Sessions } from "./sessions.ts"
 import { type LivePage, livePages, type PageName, type Views } from "./views.ts"
 
@@ -133,10 +133,10 @@ async function refusalOf(
   request: { readonly method: string; readonly path: string; readonly body: unknown },
   basis: string | undefined,
 ): Promise<string | undefined> {
-  // The form for a new link asks nothing, and its fields say all that it does.
-  if (request.method === "POST" && request.path === "links") return undefined
+  const name = pageWithButton(`${request.method} ${request.path}`, request.body)
+  if (name === undefined) return undefined
   try {
-    const view = await views.live(request.path === "commands" ? "overview" : "heartbeats", "fresh")
+    const view = await views.live(name, "fresh")
     return offers(draw(view.page, view.now), JSON.stringify(request), basis) ? undefined : situationChanged
   } catch (cause) {
     if (cause instanceof CommandFailure) return cause.message

@@ -4,7 +4,6 @@ import { request } from "node:http"
 import type { AddressInfo } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it, onTestFinished, vi } from "vitest"
-import { CommandFailure, exitStatus } from "../../../node-agent/cli/command.ts"
 import { Operations } from "../../../node-agent/cli/dashboard/operations.ts"
 import { createDashboard } from "../../../node-agent/cli/dashboard/server.ts"
 import { Sessions } from "../../../node-agent/cli/dashboard/sessions.ts"
@@ -14,10 +13,7 @@ import { temporaryDirectory } from "../host/fixtures.ts"
 async function dashboard() {
   const sessions = new Sessions(() => 0, false)
   // Always the same view, so only the first one is sent.
-  const live = vi.fn(async (_name: string, how?: "fresh") => {
-    if (how === "fresh") throw new CommandFailure(exitStatus.failed, "no status")
-    return { now: 1, age: 0 }
-  })
+  const live = vi.fn(async () => ({ now: 1, age: 0 }))
   const folder = temporaryDirectory()
   const views = { live } as unknown as Views
   const server = createDashboard({
