@@ -87,6 +87,8 @@ Repeating it changes nothing.`,
           `no service was added, because no node passes the required checks of ${stranded.join(", ")}. Fix that, or add --yes --force`,
         )
       isPassedByAll = failures.length === 0
+      // The checks may have taken minutes.
+      if (yes && !partial) await refuseOldCluster(runtimeDirectory)
       const after = await currentFile(runtimeDirectory)
       const kept = withoutTrial(after.text, after.active)
       text = withVersion(

@@ -67,6 +67,10 @@ export interface Imported {
 /** The addresses of `--link`, by node. They replace those that the files give. */
 export type GivenLinks = ReadonlyMap<string, readonly string[]>
 
+/** The URL of a webhook or a bot is its password. */
+export const secretUrl =
+  /:\/\/(hooks?\.|hc-ping\.|api\.telegram\.|[^\s/]{0,253}\/(api\/)?(webhook|hooks\/|push\/))/i
+
 /** For input that cannot be read. The message must not quote the line, which may hold a password. */
 export function inputFailure({ file, line }: Place, message: string): CommandFailure {
   return usageFailure(`${file}:${line}: ${message}`)

@@ -1,5 +1,6 @@
 /** Turns the text of a keepalived script into a program with its arguments. */
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import { secretUrl } from "../draft.ts"
 import { shellWord } from "../first-node.ts"
 import type { Notes } from "./ledger.ts"
 import { type Statement, wordsOf } from "./syntax.ts"
@@ -17,6 +18,7 @@ const passwords = [
   /:\/\/[^\s/@:]*:[^\s/@]*@/,
   /\s(-[a-zA-Z]{0,8}[uU]\s*|--(proxy-)?user[ =])["']?[^\s:/]*:/,
   /authorization:|bearer\s/i,
+  secretUrl,
 ]
 /** Options that mean something else to other programs. */
 const passwordOptions = [

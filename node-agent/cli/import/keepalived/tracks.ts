@@ -84,6 +84,13 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
     return notes.refuse(line, "adds the file's number to the priority, but a check only passes or fails")
   }
   const probe = probeOf(definition, file, notes)
+  if (probe !== undefined && watchesKeepalived(probe)) {
+    for (const each of [definition, ...definition.children]) notes.add(each, "lost", "its use is refused")
+    return notes.refuse(
+      line,
+      "watches keepalived, which stops at the cut-over; import a copy without this line",
+    )
+  }
   for (const each of probe ? definition.children : [])
     if (!knownInTracks.test(each.keyword)) notes.add(each, "lost", unknownKeyword)
   if (definition.index < line.index) notes.add(definition, "kept", "a check")
@@ -91,6 +98,11 @@ function definedTrack(line: Statement, file: NodeFile, notes: Notes): Track | un
     notes.add(definition, "changed", "a check, although keepalived ignores one that is defined after its use")
   notes.add(given, "kept", "0 makes the check required; other weights order the preferred checks")
   return probe && trackOf(line, line.keyword, probe, weight, isReversed)
+}
+
+/** It names the process, the unit or the pid file. A script in `/etc/keepalived` does not count. */
+function watchesKeepalived({ run }: Probe): boolean {
+  return /(?<![\w/.-])keepalived(\.service)?(?![\w/.-])|\/keepalived\.pid\b/.test(run.join(" "))
 }
 
 /** A program that cannot be run (126, 127) still fails. */

@@ -1,4 +1,5 @@
 /** Pacemaker's spellings of booleans, scores, durations and roles. Other text gives undefined. */
+import { secretUrl } from "../draft.ts"
 
 export const infinity = 1_000_000
 
@@ -76,12 +77,12 @@ export function matcherOf(pattern: string): ((name: string) => boolean) | undefi
 }
 
 const secretWord =
-  /pass(?!ive|through)|pwd|secret|token|credential|community|bearer|authorization|(?:^|[^a-z])(?:pw|pin|psk)(?![a-z])|keys?(?![a-z])/i
+  /pass(?!ive|through)|pwd|secret|token|credential|community|bearer|authorization|(?:^|[^a-z])(?:pw|pin|psk|kg)(?![a-z])|keys?(?![a-z])/i
 
 /** Errs towards yes, because a parameter that is left out is named, and a password that is copied is not. */
 export function looksSecret(name: string, value: string): boolean {
   // `cibsecret` leaves this in place of the value.
-  if (value === "lrm://") return true
+  if (value === "lrm://" || secretUrl.test(value)) return true
   const isPath = /^\/[\w./-]*$/.test(value)
   if (secretWord.test(name) || /^auth./i.test(name)) return !(isPath && /file|path|dir|script/i.test(name))
   if (isPath) return false

@@ -361,6 +361,15 @@ describe("meanings", () => {
     expect(ledger).not.toMatch(/^(kept|changed) vrrp_instance web/m)
   })
 
+  it.each([
+    "killall -0 keepalived",
+    "/bin/systemctl is-active keepalived.service",
+    "test -f /run/keepalived.pid",
+  ])("refuses %j, which fails after the cut-over", (script) => {
+    expect(draftOf(tracking(script)).ledger).toMatch(/^refused .*watches keepalived/m)
+    expect(draftOf(tracking("/etc/keepalived/check-keepalived.sh")).services).toHaveLength(1)
+  })
+
   it("refuses a check that differs between the nodes, and the 33rd service", () => {
     expect(draftOf(tracking("/bin/x 1"), tracking("/bin/x 2")).ledger).toMatch(
       /^refused .*runs another command on a1/m,
@@ -385,6 +394,8 @@ describe("passwords", () => {
       "/usr/bin/curl -H 'Authorization: hunter2' http://h/",
       "PGPASSWORD=hunter2 psql",
       "/bin/check --password hunter2",
+      "/usr/bin/curl -d up https://hooks.example.org/services/T0/B0/hunter2",
+      "/usr/bin/curl -d up https://chat.example.org/api/webhooks/1/hunter2",
     ].flatMap((script) => [tracking(script), instance(`notify_master "${script}"`)]),
   ])("%# is in no output", (text) => {
     expect(JSON.stringify(imported([text]))).not.toContain("hunter")

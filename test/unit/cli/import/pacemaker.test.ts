@@ -256,6 +256,8 @@ describe("passwords", () => {
       "password_file",
     ].map((name) => [name, "hunter2"]),
     ["password", "/hunter2"],
+    ["hexadecimal_kg", "hunter2"],
+    ["notify_url", "https://hooks.example.org/services/hunter2"],
     ["options", "rw,username=ha,password=hunter2"],
     ["url", "https://ha:hunter2@example.org/"],
     ["connect", "ha/hunter2@db"],
