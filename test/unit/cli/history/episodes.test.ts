@@ -214,3 +214,10 @@ describe("the loser of a cut", () => {
     expect(lane(past, "web")).toEqual(["0 a1"])
   })
 })
+
+it("a link that failed has a lane, which shows from when to when", () => {
+  const link = (at: number, fromTo: string) => change(at, "link", "a2/1", fromTo)
+  const past = pastOf({ a1: [...whole(0), link(0, ">up"), link(10_000, "up>down"), link(30_000, "down>up")] })
+  const names = past.lanes.filter(({ kind }) => kind === "link").map(({ name }) => name)
+  expect(names.map((name) => lane(past, name))).toEqual([["0 up", "10000 down", "30000 up"]])
+})
