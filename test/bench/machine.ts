@@ -1,6 +1,7 @@
 /** Describes the machine that the figures were measured on. */
 import { existsSync, readFileSync } from "node:fs"
 import { cpus, loadavg, release, totalmem, version } from "node:os"
+import { describePeers } from "./peers.ts"
 
 export function describeMachine(): readonly string[] {
   const [first] = cpus()
@@ -9,6 +10,7 @@ export function describeMachine(): readonly string[] {
     `memory     ${Math.round(totalmem() / 2 ** 30)} GiB`,
     `kernel     ${release()} ${version()}`,
     `node       ${process.versions.node}`,
+    `peers      ${describePeers()}`,
     `user       ${process.getuid?.() === 0 ? "root" : "not root: no SCHED_FIFO unless it has CAP_SYS_NICE"}`,
     `load       ${loadavg()
       .map((value) => value.toFixed(2))

@@ -3,11 +3,14 @@ import { mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { Cluster, type ClusterPlan } from "../support/cluster/cluster.ts"
 import type { Workplace } from "../support/cluster/workplace.ts"
+import type { Figure } from "./summary.ts"
 
 export interface Section {
   /** As chosen on the command line. */
   readonly name: string
   readonly title: string
+  /** The default of `--repeats`, if it is not 30. */
+  readonly repeats?: number
   readonly measure: (bench: Bench) => Promise<void>
 }
 
@@ -18,6 +21,8 @@ export interface Bench {
   /** Clusters of the `witness` section. */
   readonly clusters: number
   readonly say: (line: string) => void
+  /** Adds a row to the table at the end of the run. */
+  readonly summarize: (figure: Figure) => void
 }
 
 export const formationLimit = 30_000

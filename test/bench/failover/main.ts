@@ -69,7 +69,14 @@ async function main(): Promise<number> {
     if (positionals.length > 0 && !positionals.includes(system.name)) continue
     say(`\n${system.name}: ${system.title}`)
     const directory = join(workplace.directory, system.name)
-    const stage = new Stage({ ...system.equipment, number: 20 + index, nodes, directory, isMeasured: true })
+    const stage = new Stage({
+      ...system.equipment,
+      number: 20 + index,
+      nodes,
+      directory,
+      isMeasured: true,
+      families: ["ipv4"],
+    })
     try {
       await measure(system, stage, chosenFaults, repeats)
     } catch (cause) {

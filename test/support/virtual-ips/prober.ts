@@ -8,7 +8,7 @@
  * the node whose hardware address a frame was sent to, or `-`. TIME is CLOCK_MONOTONIC in milliseconds.
  *
  * Started with the milliseconds between two probes, the client's own addresses, the virtual IPs, and NAME=HARDWARE-ADDRESS for
- * each node.
+ * each node. Frames cost one packet for each node, so they are sent at most every 5 ms.
  */
 import "../runner/keep-compiled.ts"
 import { createSocket } from "node:dgram"
@@ -30,6 +30,8 @@ link.writeUInt16LE(17, 0)
 link.writeInt32LE(client.index, 4)
 link.writeUInt8(6, 11)
 
+const frameIntervalMin = 5
+
 let lines = ""
 const now = (): number => Number(process.hrtime.bigint()) / 1e6
 
@@ -49,9 +51,12 @@ for (const address of floating.split(",")) {
     const packet = datagram(addressBytes(from), addressBytes(address), port, `frame ${name}`)
     return { to, frame: frameOf(to, client.hardwareAddress, isIpv6, packet) }
   })
+  const probe = Buffer.from("kernel -")
+  const probesPerFrame = Math.ceil(frameIntervalMin / Number(interval))
+  let probes = 0
   setInterval(() => {
-    socket.send("kernel -", probePort, address, () => undefined)
-    for (const { to, frame } of frames) sendFrame(to, frame)
+    socket.send(probe, probePort, address)
+    if (probes++ % probesPerFrame === 0) for (const { to, frame } of frames) sendFrame(to, frame)
   }, Number(interval))
 }
 setInterval(() => {

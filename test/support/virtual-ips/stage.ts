@@ -19,6 +19,10 @@ export interface StagePlan extends Equipment {
   readonly hasSecondLink?: boolean
   /** Client and responders at realtime priority: what is measured is the system between them, not this machine's load. */
   readonly isMeasured?: boolean
+  /** Milliseconds between two ordinary probes of the client: 10, or 1 if it is measured. */
+  readonly probeInterval?: number
+  /** The addresses that the client probes (both). Each costs the same processor time. */
+  readonly families?: readonly Family[]
 }
 
 export class Stage {
@@ -30,14 +34,17 @@ export class Stage {
   readonly answers: Answers
   readonly #number: number
   readonly #before: readonly string[]
-  /** Milliseconds between two probes of the client. */
   readonly #interval: number
+  readonly #families: readonly Family[]
 
-  constructor({ number, nodes, directory, hasSecondLink, isMeasured = false, ...equipment }: StagePlan) {
+  constructor(plan: StagePlan) {
+    const { number, nodes, directory, hasSecondLink, isMeasured, probeInterval, families, ...equipment } =
+      plan
     this.directory = directory
     this.nodes = nodes
     this.#number = number
-    this.#interval = isMeasured ? 5 : 10
+    this.#interval = probeInterval ?? (isMeasured ? 1 : 10)
+    this.#families = families ?? ["ipv4", "ipv6"]
     this.#before = isMeasured ? ["chrt", "--rr", "--reset-on-fork", "60"] : []
     this.floating = { ipv4: `10.78.${number}.100`, ipv6: `fd78:${number}::100` }
     this.answers = new Answers(join(directory, "answers.log"))
@@ -73,7 +80,8 @@ export class Stage {
       return `${node}=${entry.address}`
     })
     const own = this.#addresses(clientNumber).map((address) => address.split("/")[0])
-    const prober = script("prober.ts", `${this.#interval}`, own.join(), `${ipv4},${ipv6}`, ...nodes)
+    const probed = this.#families.map((family) => this.floating[family])
+    const prober = script("prober.ts", `${this.#interval}`, own.join(), probed.join(), ...nodes)
     const logFile = join(this.directory, "answers.log")
     this.machines.of("client").startOnNetwork("prober", [...this.#before, ...prober], logFile)
     await waitFor({ what: "the client is ready", limit: 10_000 }, () => {
@@ -82,11 +90,11 @@ export class Stage {
     })
   }
 
-  /** The node that answers at both addresses now, and no other. */
+  /** The node that answers at the probed addresses now, and no other. */
   async settled(
     limit: number,
     nodes: readonly string[] = this.nodes,
-    families: readonly Family[] = ["ipv4", "ipv6"],
+    families: readonly Family[] = this.#families,
   ): Promise<string> {
     let said = ""
     return waitFor({ what: "one node answers", limit, interval: 50, instead: () => said }, () => {
@@ -116,6 +124,7 @@ export class Stage {
 /** The host number of the first guest. */
 const clientNumber = 250
 
+/** Only the main thread gets the real-time priority, so it must not wait for helper threads to collect garbage. */
 function script(name: string, ...parameters: readonly string[]): readonly string[] {
-  return [process.execPath, join(import.meta.dirname, name), ...parameters]
+  return [process.execPath, "--single-threaded-gc", join(import.meta.dirname, name), ...parameters]
 }
