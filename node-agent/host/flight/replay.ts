@@ -123,7 +123,7 @@ function differencesOf(
   effects: readonly NodeEffect[],
   sealed: readonly Uint8Array[],
 ): readonly Found[] {
-  const [then, now] = [recorded.effects.map(comparable), effects.map(comparable)]
+  const [then, now] = [decisionsIn(recorded.effects), decisionsIn(effects)]
   const kinds = (list: readonly { readonly kind: string }[]): string =>
     list.map(({ kind }) => kind).join(", ") || "nothing"
   if (kinds(then) !== kinds(now))
@@ -137,6 +137,11 @@ function differencesOf(
   const [sealedThen, sealedNow] = [frames(recorded.sealed), frames(sealed)]
   if (sealedThen === sealedNow) return fields
   return [...fields, { what: "content of datagrams", recorded: sealedThen, found: sealedNow }]
+}
+
+/** Hints decide nothing, and records of 0.2.0 have none. */
+function decisionsIn(effects: readonly NodeEffect[]): readonly { readonly kind: string }[] {
+  return effects.filter(({ kind }) => kind !== "prepare-service").map(comparable)
 }
 
 /** Compares a datagram by its header and length, because the rest is sealed. */

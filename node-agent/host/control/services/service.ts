@@ -13,7 +13,7 @@ import type {
   ServiceConfig,
 } from "../../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
-import type { AdjustedInstant, Millis, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import type { AdjustedInstant, Millis, NodeId, ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import type { FoundService } from "../../../core/step/events.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
@@ -212,6 +212,11 @@ export class ServiceRunner {
 
   see(status: NodeStatus): void {
     for (const resource of this.#resources) resource.see?.(status)
+  }
+
+  /** A start will probably follow, because the service is about to leave the member `from` (SPEC S32). */
+  prepareStart(_from: NodeId): void {
+    // No resource has anything to prepare.
   }
 
   /** Reports whether anything keeps this node from starting the service, without starting it. */
