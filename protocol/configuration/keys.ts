@@ -11,7 +11,7 @@
  */
 
 import { lossMax } from "../frames/frame.ts"
-import { millis, nodeId, siteId, ticketName } from "../units.ts"
+import { type Millis, millis, nodeId, siteId, ticketName } from "../units.ts"
 import { changesServices, firstRelease } from "../version.ts"
 import { bounds } from "./bounds.ts"
 import type { Kinds } from "./kind.ts"
@@ -65,6 +65,11 @@ const siteName = name(siteId)
  * unit.
  */
 const ofRing = milliseconds(10, 60_000)
+/** A retransmission that is late does less harm, so it may be shorter. */
+const ofRetransmission: Value<Millis> = {
+  ...milliseconds(5, 60_000),
+  addition: (found) => (Number(found) < 10 ? { name: `retransmit_ms = ${found}`, since: 4 } : undefined),
+}
 const ofBudget = milliseconds(1, 60_000)
 const betweenSites = milliseconds(100, 3_600_000)
 const partsPerMillion = 1_000_000
@@ -85,7 +90,11 @@ export const timingKeys = {
     ofRing,
     "Interval between token rounds. Each round proves that all members are alive.",
   ),
-  retransmit: timing("retransmit_ms", ofRing, "Time to wait for a reply before a frame is retransmitted."),
+  retransmit: timing(
+    "retransmit_ms",
+    ofRetransmission,
+    "Time to wait for a reply before a frame is retransmitted.",
+  ),
   // One lost datagram must not be enough to suspect a node, so the minimum is two.
   misses: timing("misses", integer(2, 10), "Unanswered transmissions before a node is suspected."),
   /** Measured from the first transmission of the token that proved it. */
@@ -368,6 +377,11 @@ export const checkKeys = {
   ).with(live),
 }
 
+const profileName: Value<"industrial" | "energy" | "fast" | "relaxed"> = {
+  ...oneOf("industrial", "energy", "fast", "relaxed"),
+  addition: (found) => (found === "fast" ? { name: 'profile = "fast"', since: 4 } : undefined),
+}
+
 /** The top level of the file, without its arrays of tables. */
 export const clusterKeys = {
   name: required("cluster", clusterName, "Name of the cluster. It cannot be changed later."),
@@ -378,7 +392,7 @@ export const clusterKeys = {
   ),
   profile: withDefault(
     "profile",
-    oneOf("industrial", "energy", "relaxed"),
+    profileName,
     defaults.profile,
     "Predefined set of consistent timings. See the table below.",
   ).with({ liveSince: changesServices }),

@@ -1,5 +1,5 @@
 /**
- * The defaults of the configuration with their reasons: the timings of the three profiles, the ports, and
+ * The defaults of the configuration with their reasons: the timings of the profiles, the ports, and
  * the defaults of services. `timings.ts` has the inequalities between the
  * timings (SPEC T). The figures on lateness were measured on a loaded guest with two CPUs.
  */
@@ -91,6 +91,19 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     gatherWait: millis(60),
     ...betweenSites,
   },
+  /** For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 4 * 6 + 7 = 45. */
+  fast: {
+    heartbeat: millis(10),
+    /** Short enough that the gate stays open if a datagram is lost. */
+    retransmit: millis(6),
+    misses: 4,
+    lease: millis(45),
+    /** Five nodes at a third of a millisecond a hop (SPEC T17). */
+    pass: millis(2),
+    lateness: millis(7),
+    gatherWait: millis(15),
+    ...betweenSites,
+  },
   /** Under 2.5 s: for shared, oversubscribed or wireless machines. 1000 + 2 * 50 + 3 * 250 + 150 = 2000. */
   relaxed: {
     heartbeat: millis(1_000),
@@ -104,6 +117,17 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     gatherWait: millis(500),
     ...betweenSites,
   },
+}
+
+/** What the profile `fast` requires. */
+export const fastProfile = {
+  /** The longest kernel tick: 250 Hz. With a longer one the gate closes between two renewals (SPEC T19). */
+  tick: millis(4),
+} as const
+
+/** Without SCHED_FIFO, a busy machine exceeds the `lateness_ms` of these profiles (SPEC H10). */
+export function needsRealTime(profile: string): boolean {
+  return profile === "energy" || profile === "fast"
 }
 
 /**

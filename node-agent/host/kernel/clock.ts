@@ -6,7 +6,7 @@
  * slew by up to 10%. Only `RightsClock` converts a deadline from the raw clock to the adjusted one (SPEC Q6).
  * The wall clock is for display.
  */
-import { type BothClocks, handedOver } from "../../../protocol/handover.ts"
+import { type BothClocks, handedOver, tickMax } from "../../../protocol/handover.ts"
 import {
   type AdjustedInstant,
   adjustedInstant,
@@ -14,12 +14,14 @@ import {
   elapsed,
   type Instant,
   instant,
+  type Millis,
+  millis,
   shown,
   type WallTime,
   wallTime,
 } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
-import type { Native } from "./native.ts"
+import { attempt, type Native } from "./native.ts"
 
 /** CLOCK_MONOTONIC. */
 export function monotonicNow(): AdjustedInstant {
@@ -36,7 +38,18 @@ export function nanosecondsOf(at: Instant | AdjustedInstant): bigint {
 }
 
 const clockMonotonicRaw = 4
+const clockMonotonicCoarse = 6
 export const clockBoottime = 7
+
+/** The length of the kernel's tick, which is the resolution of its coarse clocks. Undefined if unknown. */
+export function kernelTick(native: Native | string | undefined): Millis | undefined {
+  if (typeof native !== "object") return undefined
+  const bytes = Buffer.alloc(16)
+  attempt(() => native.declare("clock_getres", "int", ["int", "bytes"])(clockMonotonicCoarse, bytes))
+  const tick = bytes.readUInt32LE(0) * 1000 + bytes.readUInt32LE(8) / 1e6
+  // Linux has 100 to 1000 ticks a second. Any other value comes from an emulator, and proves nothing.
+  return tick >= 1 && tick <= tickMax ? millis(tick) : undefined
+}
 
 /** Reads one of the kernel's clocks, in milliseconds. */
 export function clockReader(native: Native, clock: number): () => number {

@@ -25,7 +25,7 @@ Parts (default: all but stress):
   hostile    100,000 datagrams per second of each hostile kind: what they cost, and whether the ring keeps its lease
 
   --sizes=LIST       nodes (3,8,16,30)
-  --profiles=LIST    any of industrial, energy, relaxed (industrial,energy)
+  --profiles=LIST    any of industrial, energy, fast, relaxed (industrial,energy)
   --repeats=N        kills (10)
   --minutes=N        duration of stress for each size and profile (10)
   --seconds=N        duration of each hostile kind (10)
@@ -95,7 +95,7 @@ function isPart(name: string): name is Part {
 }
 
 function isProfile(name: string): name is ProfileName {
-  return ["industrial", "energy", "relaxed"].includes(name)
+  return ["industrial", "energy", "fast", "relaxed"].includes(name)
 }
 
 function say(line: string): void {

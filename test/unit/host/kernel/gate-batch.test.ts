@@ -2,20 +2,29 @@
 import { expect, test } from "vitest"
 import { openBatch } from "../../../../node-agent/host/kernel/gate/batch.ts"
 import { attributesIn, attributesOf } from "../../../../node-agent/host/kernel/netlink.ts"
-import { adjustedInstant, wallTime } from "../../../../protocol/units.ts"
+import { adjustedInstant, millis, wallTime } from "../../../../protocol/units.ts"
 
-/** First and last nanosecond of the element for an address with `left` ms. `undefined` if it gets none. */
-function intervalOf(wall: number, left: number): readonly [bigint, bigint] | undefined {
-  const at = { wall: wallTime(wall), monotonic: adjustedInstant(1_000) }
+interface Element {
+  readonly first: bigint
+  readonly last: bigint
+  readonly timeout: number
+}
+
+/** The element for an address with `left` ms: its interval in ns, and its timeout in ms. */
+function elementOf(wall: number, left: number, tick?: number): Element | undefined {
+  const known = tick === undefined ? undefined : millis(tick)
+  const at = { wall: wallTime(wall), monotonic: adjustedInstant(1_000), tick: known }
   const batch = Buffer.from(openBatch([{ what: "fd00::1", deadline: adjustedInstant(1_000 + left) }], at))
   const inside = (bytes: Uint8Array | undefined, type: number) =>
     attributesIn(bytes ?? new Uint8Array()).get(type)
   for (let offset = 0; offset < batch.length; offset += batch.readUInt32LE(offset)) {
     const message = batch.subarray(offset, offset + batch.readUInt32LE(offset))
-    // The list of elements, its first entry, and there the start (1) and the end (10) of the key.
+    // The first entry of the list has the timeout (4), and the start (1) and end (10) of the key.
     const element = inside(attributesOf(message, 4).get(3), 1)
+    if (element === undefined) continue
     const time = (type: number) => Buffer.from(inside(inside(element, type), 1) ?? []).readBigUInt64BE(16)
-    if (element !== undefined) return [time(1), time(10)]
+    const timeout = Number(Buffer.from(inside(element, 4) ?? []).readBigUInt64BE())
+    return { first: time(1), last: time(10), timeout }
   }
   return undefined
 }
@@ -30,25 +39,38 @@ function blocksOf(first: bigint, last: bigint): number {
 
 const walls = Array.from({ length: 50 }, (_, index) => 1_800_000_000_000 + 7 * index)
 
-test.each([21, 40.5, 161.82, 359.6])(
-  "[G3] with %f ms left, an interval has begun, ends within the lease, and is cheap",
+test.each([12, 21, 40.5, 161.82, 359.6])(
+  "[G3] with %f ms left, an interval has begun, ends shortly before the lease, and is cheap",
   (left) => {
     for (const wall of walls) {
-      const [first, last] = intervalOf(wall, left) ?? [0n, 0n]
+      const { first = 0n, last = 0n } = elementOf(wall, left, 4) ?? {}
       const now = BigInt(wall) * 1_000_000n
       const early = Number(now - last) / 1e6 + left
       expect(first).toBeLessThanOrEqual(now)
       expect(early).toBeGreaterThan(0)
-      // The timeout closes the address 20 ms early anyway.
-      expect(early).toBeLessThan(20)
+      expect(early).toBeLessThan(Math.min(left / 8, 17))
       // With any nanosecond as its ends, an interval has about thirty.
       expect(blocksOf(first, last)).toBeLessThanOrEqual(12)
     }
   },
 )
 
-test("[G2] a lease that expires within the margin of the timeout opens nothing", () => {
-  expect(intervalOf(1_800_000_000_000, 20.9)).toBeUndefined()
+test.each([
+  [1, 38],
+  [10 / 3, 33],
+  [4, 32],
+  [10, 20],
+  [undefined, 20],
+])("[G2] with a tick of %s ms, the timeout for 40.5 ms is two ticks shorter", (tick, timeout) => {
+  expect(elementOf(1_800_000_000_000, 40.5, tick)?.timeout).toBe(timeout)
+})
+
+test.each([
+  [4, 11.9],
+  [undefined, 29.9],
+])("[G2] with a tick of %s ms, %f ms open nothing, because the timeout might never expire", (tick, left) => {
+  expect(elementOf(1_800_000_000_000, left, tick)).toBeUndefined()
+  expect(elementOf(1_800_000_000_000, left + 0.2, tick)).toBeDefined()
 })
 
 test("[G3] a shared interval ends with the earliest lease of its group, and other leases keep their own", () => {

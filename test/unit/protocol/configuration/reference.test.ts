@@ -16,7 +16,7 @@ import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import { accepted, oneSite, parse } from "../../../support/config-builder.ts"
 
 const path = join(import.meta.dirname, "../../../../docs/configuration.md")
-const profileNames = ["industrial", "energy", "relaxed"] as const
+const profileNames = ["industrial", "energy", "fast", "relaxed"] as const
 const isRecording = process.env.RECORD === "1"
 const described = describeTables({ heading: "cluster.toml", groups: fileOf(kinds).groups })
 

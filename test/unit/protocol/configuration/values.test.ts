@@ -51,8 +51,8 @@ const shapes: readonly Refusal[] = [
   { path: ["version"], value: "1", message: 'found "1", expected a whole number from 1 to 4294967295' },
   {
     path: ["profile"],
-    value: "fast",
-    message: 'found "fast", expected "industrial" or "energy" or "relaxed"',
+    value: "quick",
+    message: 'found "quick", expected "industrial" or "energy" or "fast" or "relaxed"',
   },
   { path: ["timings"], value: [], message: "found an array of 0, expected a table" },
   {
