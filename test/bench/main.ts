@@ -13,11 +13,13 @@ import { qnetd } from "./qnetd.ts"
 import type { Section } from "./section.ts"
 import { siteSections } from "./sites.ts"
 import { type Figure, summaryTable } from "./summary.ts"
+import { switchover } from "./switchover.ts"
 import { witnessLoad } from "./witness-load.ts"
 
 /** What runs if no section is named. */
 const headline: readonly Section[] = [
   // A virtual IP
+  switchover,
 
   // Cost
   idle,
