@@ -1,14 +1,19 @@
 /**
- * `npm run bench`: measures the figures of docs/performance.md. Prints the machine and, for each part, the minimum,
- * median, 95th percentile and maximum of its repeats. There is no pass or fail: results depend on the machine.
+ * `npm run bench`: measures the figures of docs/performance.md. Prints the machine, the figures of each section, and a summary
+ * beside the peers. There is no pass or fail: results depend on the machine. Exits with 1 if something could not be measured.
  */
+import { spawnSync } from "node:child_process"
 import { parseArgs } from "node:util"
+import { reasonOf } from "../../protocol/result.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
+import { mayCreateNamespaces } from "../support/needs.ts"
+import { throughOwnMachine } from "../support/runner/own-machine.ts"
 import { alertsSection } from "./alerts.ts"
 import { clients } from "./clients.ts"
-import { failoverSections } from "./failover.ts"
+import { failover } from "./failover/section.ts"
 import { idle } from "./idle.ts"
 import { describeMachine } from "./machine.ts"
+import { countOption, helpOf, type Option } from "./options.ts"
 import { qnetd } from "./qnetd.ts"
 import type { Section } from "./section.ts"
 import { siteSections } from "./sites.ts"
@@ -19,6 +24,7 @@ import { witnessLoad } from "./witness-load.ts"
 /** What runs if no section is named. */
 const headline: readonly Section[] = [
   // A virtual IP
+  failover,
   switchover,
 
   // Cost
@@ -30,7 +36,6 @@ const headline: readonly Section[] = [
 ]
 const sections: readonly Section[] = [
   ...headline,
-  ...failoverSections,
   ...siteSections,
   clients,
   witnessLoad,
@@ -38,62 +43,106 @@ const sections: readonly Section[] = [
   qnetd,
 ]
 const repeatsDefault = 30
-const clustersDefault = 1_000
 
-const usage = `Usage: npm run bench -- [options] [section ...]
+const commonOptions: Readonly<Record<string, Option>> = {
+  repeats: countOption("repeats of each fault or command, instead of the section's own number"),
+  keep: { about: "keep the directory with logs and traces (always kept after a failure)" },
+  help: { about: "print this help" },
+}
 
-Measures on this machine, with nothing else running, and prints min / median / p95 / max. Sections (default: all):
-${sections.map(({ name, title }) => `  ${name.padEnd(20)} ${title}`).join("\n")}
+const helpOfSection = ({ name, title, options = {} }: Section): readonly string[] => [
+  `  ${name.padEnd(12)}${title}`,
+  ...helpOf(options, " ".repeat(14)),
+]
 
-  --repeats=N   kills per failover section (${repeatsDefault})
-  --clusters=N  clusters of the witness section, at least 20 (${clustersDefault})
-  --keep        keep the directory with logs and traces (always kept after a failure)`
+const usage = [
+  "Usage: npm run bench -- [section ...] [options]",
+  "\nMeasures on this machine, with nothing else running. Most sections need root. A series is printed as",
+  "min / median / p95 / max, and the summary has medians.",
+  "\nThe headline figures, which take about ten minutes and run if no section is named:",
+  ...headline.flatMap(helpOfSection),
+  "\nOnly when named:",
+  ...sections.filter((section) => !headline.includes(section)).flatMap(helpOfSection),
+  "\nOptions of all sections:",
+  ...helpOf(commonOptions, "  "),
+].join("\n")
+
+interface Choice {
+  readonly chosen: readonly Section[]
+  readonly options: Readonly<Record<string, string>>
+}
 
 async function main(): Promise<number> {
-  const { values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: {
-      repeats: { type: "string" },
-      clusters: { type: "string", default: String(clustersDefault) },
-      keep: { type: "boolean", default: false },
-      help: { type: "boolean", short: "h", default: false },
-    },
-  })
-  const unknown = positionals.find((name) => !sections.some((section) => section.name === name))
-  const repeats = values.repeats === undefined ? undefined : Number(values.repeats)
-  const clusters = Number(values.clusters)
-  const areCounts = /^[1-9]\d*$/.test(values.repeats ?? "1") && Number.isInteger(clusters) && clusters >= 20
-  if (values.help || unknown !== undefined || !areCounts) {
-    say(unknown === undefined ? usage : `unknown section ${unknown}\n\n${usage}`)
-    return values.help ? 0 : 2
+  let choice: Choice
+  try {
+    choice = parseChoice()
+  } catch (cause) {
+    process.stderr.write(`${reasonOf(cause)}\nSee npm run bench -- --help.\n`)
+    return 2
   }
+  if (choice.options.help !== undefined) {
+    say(usage)
+    return 0
+  }
+  if (process.env[isolated] === undefined && mayCreateNamespaces()) return runIsolated()
   endEverythingAtExit()
-  return run(
-    positionals.length === 0 ? headline : sections.filter(({ name }) => positionals.includes(name)),
-    { repeats, clusters, keep: values.keep },
+  return run(choice)
+}
+
+/** Throws if a section or an option is unknown, or if a chosen section refuses a value. */
+function parseChoice(): Choice {
+  const optionsOf = (some: readonly Section[]) =>
+    [commonOptions, ...some.map(({ options = {} }) => options)].flatMap((each) => Object.entries(each))
+  const types = optionsOf(sections).map(([name, { value }]) => {
+    return [name, { type: value === undefined ? "boolean" : "string" }] as const
+  })
+  const { values, positionals } = parseArgs({ allowPositionals: true, options: Object.fromEntries(types) })
+  const unknown = positionals.find((name) => !sections.some((section) => section.name === name))
+  if (unknown !== undefined) throw new Error(`There is no section ${unknown}.`)
+  const chosen =
+    positionals.length === 0 ? headline : sections.filter(({ name }) => positionals.includes(name))
+  const given = Object.entries(values).map(
+    ([name, value]) => [name, value === true ? "" : `${value}`] as const,
+  )
+  for (const [name, text] of given) {
+    const takers = optionsOf(chosen).filter(([own]) => own === name)
+    if (takers.length === 0) throw new Error(`--${name} belongs to a section that is not chosen.`)
+    const [problem] = takers.flatMap(([, { problemOf }]) => problemOf?.(text) ?? [])
+    if (problem !== undefined) throw new Error(`--${name} ${problem}.`)
+  }
+  return { chosen, options: Object.fromEntries(given) }
+}
+
+/** The environment variable that is set in the run that `runIsolated` starts. */
+const isolated = "BENCH_ISOLATED"
+
+/** Runs this command again in namespaces of its own, so that no process or network is left behind, however it ends. */
+function runIsolated(): number {
+  const [program = "", ...parameters] = [...throughOwnMachine, ...process.argv]
+  return (
+    spawnSync(program, parameters, { stdio: "inherit", env: { ...process.env, [isolated]: "1" } }).status ?? 1
   )
 }
 
-async function run(
-  chosen: readonly Section[],
-  { repeats, clusters, keep }: { repeats: number | undefined; clusters: number; keep: boolean },
-): Promise<number> {
+async function run({ chosen, options }: Choice): Promise<number> {
   for (const line of describeMachine()) say(line)
   const workplace = await createWorkplace("bench")
   let failures = 0
   const figures: Figure[] = []
   const summarize = (figure: Figure): void => void figures.push(figure)
-  for (const { name, title, measure, repeats: own = repeatsDefault } of chosen) {
+  for (const { name, title, measure, repeats = repeatsDefault } of chosen) {
     say(`\n${name}: ${title}`)
+    const from = performance.now()
     try {
-      await measure({ workplace, repeats: repeats ?? own, clusters, say, summarize })
+      await measure({ workplace, repeats: Number(options.repeats ?? repeats), options, say, summarize })
     } catch (cause) {
       failures += 1
-      say(`  FAILED: ${cause instanceof Error ? cause.message : String(cause)}`)
+      say(`  FAILED: ${reasonOf(cause)}`)
     }
+    say(`  (took ${Math.round((performance.now() - from) / 1_000)} s)`)
   }
   if (figures.length > 0) say(`\n${summaryTable(figures).join("\n")}`)
-  if (failures === 0 && !keep) removeWorkplace(workplace)
+  if (failures === 0 && options.keep === undefined) removeWorkplace(workplace)
   else say(`\nlogs and traces: ${workplace.directory}`)
   return failures === 0 ? 0 : 1
 }

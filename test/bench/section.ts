@@ -3,6 +3,7 @@ import { mkdtempSync } from "node:fs"
 import { join } from "node:path"
 import { Cluster, type ClusterPlan } from "../support/cluster/cluster.ts"
 import type { Workplace } from "../support/cluster/workplace.ts"
+import type { Option } from "./options.ts"
 import type { Figure } from "./summary.ts"
 
 export interface Section {
@@ -11,6 +12,8 @@ export interface Section {
   readonly title: string
   /** The default of `--repeats`, if it is not 30. */
   readonly repeats?: number
+  /** Besides `--repeats`. */
+  readonly options?: Readonly<Record<string, Option>>
   readonly measure: (bench: Bench) => Promise<void>
 }
 
@@ -18,8 +21,8 @@ export interface Bench {
   readonly workplace: Workplace
   /** Repeats of what is quick enough for many. */
   readonly repeats: number
-  /** Clusters of the `witness` section. */
-  readonly clusters: number
+  /** The options that were given, with values that the section has accepted. A flag has an empty one. */
+  readonly options: Readonly<Record<string, string>>
   readonly say: (line: string) => void
   /** Adds a row to the table at the end of the run. */
   readonly summarize: (figure: Figure) => void

@@ -18,6 +18,7 @@ import { Cluster } from "../support/cluster/cluster.ts"
 import { fullHistorySql } from "../support/cluster/full-history.ts"
 import { Poster, unwrap } from "../support/cluster/poster.ts"
 import { now } from "../support/cluster/waiting.ts"
+import { countOption } from "./options.ts"
 import { workerdOf } from "./processes.ts"
 import { type Bench, type Section, verdictLine } from "./section.ts"
 import { type Statistics, statisticsOf } from "./statistics.ts"
@@ -25,6 +26,7 @@ import { type Statistics, statisticsOf } from "./statistics.ts"
 /** As the witness asks for: a third of `dead_man_ms`. */
 const signOfLifeEvery = 30_000
 const renewalEvery = 1_000
+const clustersDefault = 1_000
 const duration = 60_000
 const delayResolution = 10
 
@@ -36,14 +38,15 @@ const targets = { p99: 50, growthPercent: 10 }
 export const witnessLoad: Section = {
   name: "witness",
   title: `one embedded witness with clusters that have full histories, 1 % of them in a split, for ${duration / 1000} s; then ${postsPerCluster} renewals for each`,
+  options: { clusters: countOption(`clusters, at least 20 (${clustersDefault})`, 20) },
   measure: async (bench) => {
     const cluster = await Cluster.prepare(planFor(bench))
     const pool = new Pool(cluster.layout.witnessUrl, { connections: 64 })
     try {
       await cluster.startWitness()
-      const fleet = await registerFleet(cluster, pool, bench.clusters)
+      const fleet = await registerFleet(cluster, pool, Number(bench.options.clusters ?? clustersDefault))
       await cluster.witness.kill()
-      const bytes = fillHistories(cluster, bench.clusters)
+      const bytes = fillHistories(cluster, fleet.length)
       await cluster.witness.start()
       // After the restart, each object first has to learn that its sites are still there.
       for (const [a, b] of fleet) await Promise.all([a.post(), b.post()])

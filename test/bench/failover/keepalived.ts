@@ -9,6 +9,8 @@ export function keepalived(name: string, title: string, advertisement: number, i
   return {
     name,
     title,
+    peer: "keepalived",
+    heartbeat: 1_000 * advertisement,
     async prepare(stage) {
       for (const [index, node] of stage.nodes.entries()) {
         mkdirSync(folder(stage, node), { recursive: true })

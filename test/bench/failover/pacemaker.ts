@@ -27,6 +27,9 @@ export function pacemaker(name: string, title: string, settings: PacemakerSettin
   return {
     name,
     title,
+    peer: "Pacemaker",
+    // Token and pings have several periods, none of which is longer.
+    heartbeat: 1_000,
     equipment: {
       disks: {
         configuration: { place: "/etc/corosync" },

@@ -1,12 +1,18 @@
-/** Common interface of the products that move a virtual IP between nodes, with the faults to inject and repair. */
+/** Common interface of the products that move a virtual IP between nodes. */
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
-import type { Equipment, Machine } from "../../support/machines/machine.ts"
+import type { Equipment } from "../../support/machines/machine.ts"
 import type { Stage } from "../../support/virtual-ips/stage.ts"
+import type { Peer } from "../peers.ts"
+import type { PhaseTimes } from "../phases.ts"
 
 export interface System {
   /** As in the table and on the command line. */
   readonly name: string
   readonly title: string
+  /** The other product that it needs. */
+  readonly peer?: Peer
+  /** Milliseconds from one heartbeat of a node to its next. */
+  readonly heartbeat: number
   readonly equipment?: Equipment
   /** Writes what the nodes need; called once, before any of them starts. */
   prepare(stage: Stage): Promise<void>
@@ -16,17 +22,10 @@ export interface System {
   configure?(stage: Stage): Promise<void>
   /** All nodes are members again, whatever the client hears. */
   isWhole(stage: Stage): Promise<boolean>
+  /** Where the time went, from the fault to the successor's first answer. */
+  phases?(successor: string, fault: number, answer: number): PhaseTimes | undefined
   /** Ends what runs outside the machines. */
   end?(): Promise<void>
-}
-
-export const faults = ["kill", "link-down", "stop"] as const
-export type Fault = (typeof faults)[number]
-
-export const faultTitles: Readonly<Record<Fault, string>> = {
-  kill: "kill -9 of all its processes on the owner",
-  "link-down": "the owner's cable pulled",
-  stop: "SIGSTOP of all its processes on the owner",
 }
 
 export async function start(system: System, stage: Stage, limit: number): Promise<void> {
@@ -37,20 +36,20 @@ export async function start(system: System, stage: Stage, limit: number): Promis
   await whole(system, stage, limit)
 }
 
-export function inject(fault: Fault, machine: Machine): void {
-  if (fault === "link-down") machine.unplug()
-  else machine.signal(fault === "kill" ? "SIGKILL" : "SIGSTOP")
-}
-
-/** Restarts the machine, and the system on it. */
-export async function mend(system: System, stage: Stage, node: string, limit: number): Promise<void> {
-  await stage.machines.of(node).turnOff()
-  await stage.machines.of(node).turnOn()
-  system.startOne(stage, node)
+/** Restarts the machines, and the system on them. */
+export async function restart(
+  system: System,
+  stage: Stage,
+  nodes: readonly string[],
+  limit: number,
+): Promise<void> {
+  for (const node of nodes) await stage.machines.of(node).turnOff()
+  await stage.machines.turnOn()
+  for (const node of nodes) system.startOne(stage, node)
   await whole(system, stage, limit)
 }
 
-async function whole(system: System, stage: Stage, limit: number): Promise<void> {
+export async function whole(system: System, stage: Stage, limit: number): Promise<void> {
   const what = `${system.name}: all nodes are members`
   await waitFor({ what, limit, interval: pace }, async () => (await system.isWhole(stage)) || undefined)
   await stage.settled(limit, stage.nodes, ["ipv4"])
