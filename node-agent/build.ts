@@ -30,10 +30,9 @@ export interface BuildOptions {
 }
 
 /**
- * Writes into `outdir`: the launcher `quorumbeat`, `quorumbeat.js`, the files it loads (`commands.js`,
- * `realtime.js`, `control.js`, `simulation.js`), `witness.js`, and the dashboard's scripts and stylesheet.
- * Returns the paths of the scripts and the stylesheet. Throws an error that names the cause if one cannot be
- * built.
+ * Writes into `outdir`: the launcher `quorumbeat`, `quorumbeat.js`, the files it loads (`agentBundles`),
+ * `witness.js`, and the dashboard's scripts and stylesheet. Returns the paths of the scripts and the
+ * stylesheet. Throws an error that names the cause if one cannot be built.
  */
 export async function build(options: BuildOptions): Promise<readonly string[]> {
   const outdir = isAbsolute(options.outdir) ? options.outdir : join(root, options.outdir)
@@ -49,12 +48,13 @@ export async function build(options: BuildOptions): Promise<readonly string[]> {
     platform: "node",
     target: "node18",
     external: ["./commands.js", "./realtime.js", "./control.js"],
+    define: { FREQUENT_COMMANDS: JSON.stringify([...frequentCommands.keys()]) },
   })
   await chmod(join(outdir, "quorumbeat.js"), 0o755)
   await copyFile(join(root, "node-agent/launcher.sh"), join(outdir, "quorumbeat"))
   await chmod(join(outdir, "quorumbeat"), 0o755)
   // A single build, so that each source file is read once, although most appear in several bundles.
-  const agent = await bundleAgent(patcher, outdir, { commands: "node-agent/main.ts", ...separateBundles })
+  const agent = await bundleAgent(patcher, outdir, agentEntryPoints)
   const witness = await bundle(patcher, outdir, {
     entryPoints: { witness: "worker/index.ts" },
     platform: "neutral",
@@ -95,7 +95,7 @@ function bundleAgent(
     // Packages with native code stay external: the workerd binary, and koffi with its per-platform libraries.
     external: ["workerd", "koffi"],
     banner: { js: agentBanner },
-    plugins: [loadSeparately, builtinsByName],
+    plugins: [loadSeparately, commandEntries, builtinsByName],
   })
 }
 
@@ -105,6 +105,49 @@ const separateBundles = {
   control: "node-agent/processes/control.ts",
   simulation: "node-agent/simulation/what-if.ts",
 } as const
+
+/**
+ * Commands that scripts and monitors run often, each with the module that exports it under its name. Each
+ * also gets a bundle of its own. These bundles share no file, so an upgrade that replaces the files cannot
+ * mix two releases in a running command.
+ */
+const frequentCommands: ReadonlyMap<string, string> = new Map([
+  ["status", "status/status.ts"],
+  ["service", "operator/commands.ts"],
+  ["node", "operator/commands.ts"],
+  ["check", "check.ts"],
+  ["guard", "guard.ts"],
+  ["holds", "holds.ts"],
+  ["version", "version.ts"],
+])
+
+const agentEntryPoints: Readonly<Record<string, string>> = {
+  commands: "node-agent/main.ts",
+  ...Object.fromEntries([...frequentCommands.keys()].map((name) => [`command-${name}`, `command:${name}`])),
+  ...separateBundles,
+}
+
+/** The files that `quorumbeat.js` needs in its directory. */
+export const agentBundles: readonly string[] = Object.keys(agentEntryPoints).map((name) => `${name}.js`)
+
+/** Writes the entry point `command:NAME`, which does what main.ts does for that command. */
+const commandEntries: esbuild.Plugin = {
+  name: "command-entries",
+  setup: (pluginBuild) => {
+    pluginBuild.onResolve({ filter: /^command:/ }, ({ path }) => ({
+      path: path.replace("command:", ""),
+      namespace: "command",
+    }))
+    pluginBuild.onLoad({ filter: /^/, namespace: "command" }, ({ path: name }) => ({
+      resolveDir: join(root, "node-agent/cli"),
+      contents: [
+        'import { runForUser } from "./command-line/run.ts";',
+        `import { ${name} as command } from "./${frequentCommands.get(name)}";`,
+        "process.exitCode = await runForUser(() => command.run(process.argv.slice(3)));",
+      ].join("\n"),
+    }))
+  },
+}
 
 const loadSeparately: esbuild.Plugin = {
   name: "loaded-apart",
@@ -228,7 +271,7 @@ async function main(): Promise<void> {
   for (const path of await build({ outdir: "dist" })) {
     const content = await readFile(path)
     console.log(
-      `${relative(root, path).padEnd(20)}${kib(content)}  gzip${kib(gzipSync(content, { level: 9 }))}`,
+      `${relative(root, path).padEnd(28)}${kib(content)}  gzip${kib(gzipSync(content, { level: 9 }))}`,
     )
   }
 }

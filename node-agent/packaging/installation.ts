@@ -16,7 +16,7 @@ import {
 import { tmpdir } from "node:os"
 import { basename, dirname, join, relative, resolve } from "node:path"
 import { gzipSync } from "node:zlib"
-import { build } from "../build.ts"
+import { agentBundles, build } from "../build.ts"
 import { completions } from "./completions.ts"
 import { licences, witnessLicences } from "./licences.ts"
 import { manualPages } from "./manual.ts"
@@ -126,14 +126,7 @@ async function installProgram(
     const dist = built ?? join(workplace, "dist")
     if (built === undefined) await build({ outdir: dist })
     mkdirSync(to, { recursive: true })
-    for (const name of [
-      "commands.js",
-      "realtime.js",
-      "control.js",
-      "simulation.js",
-      "witness.js",
-      "dashboard",
-    ])
+    for (const name of [...agentBundles, "witness.js", "dashboard"])
       cpSync(join(dist, name), join(to, name), { recursive: true })
     const entry = readFileSync(join(dist, "quorumbeat.js"), "utf8")
     write(join(to, "quorumbeat.js"), entry.replace(/^#!.*/, `#!${prefix}/lib/quorumbeat/${runtimeName}`))

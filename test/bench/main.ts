@@ -17,6 +17,7 @@ import { countOption, helpOf, type Option } from "./options.ts"
 import { qnetd } from "./qnetd.ts"
 import type { Section } from "./section.ts"
 import { siteSections } from "./sites.ts"
+import { status } from "./status.ts"
 import { type Figure, summaryTable } from "./summary.ts"
 import { switchover } from "./switchover.ts"
 import { witnessLoad } from "./witness-load.ts"
@@ -33,6 +34,7 @@ const headline: readonly Section[] = [
   // Two sites
 
   // Commands
+  status,
 ]
 const sections: readonly Section[] = [
   ...headline,

@@ -19,6 +19,7 @@ import { homedir } from "node:os"
 import { dirname, join, resolve } from "node:path"
 import { zstdDecompressSync } from "node:zlib"
 import { buildSync } from "esbuild"
+import { agentBundles } from "../../node-agent/build.ts"
 import { copyRuntimeFiles, koffiPackages } from "../../node-agent/packaging/installation.ts"
 import { timeoutSeconds } from "./scenarios.ts"
 import { installSystemd, systemdPrograms, systemdServices } from "./systemd-image.ts"
@@ -52,7 +53,7 @@ export function makeImage(program: string, workplace: string): Image {
   writeFileSync(join(folder, "modules/gate"), `${gate.join("\n")}\n`)
   installProgram(folder, "init", join(import.meta.dirname, "guest-init.sh"))
   installProgram(folder, "app/job.sh", join(import.meta.dirname, "job.sh"))
-  for (const name of ["quorumbeat.js", "commands.js", "realtime.js", "control.js"])
+  for (const name of ["quorumbeat.js", ...agentBundles])
     copyFileSync(join(dirname(program), name), join(folder, "app", name))
   for (const name of koffiPackages("amd64"))
     copyRuntimeFiles(join(root, "node_modules", name), join(folder, "app/node_modules", name))

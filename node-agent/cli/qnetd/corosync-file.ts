@@ -1,5 +1,4 @@
 /** Finds this machine's Corosync cluster, its configuration file and its runtime values. */
-import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { hostname, networkInterfaces } from "node:os"
 import type { CorosyncConfiguration } from "../../qnetd/host/corosync-conf.ts"
@@ -67,6 +66,8 @@ export function ownAddresses(): readonly string[] {
 
 /** Empty if the program cannot be run. */
 export function outputOf(program: string, ...parameters: readonly string[]): string {
+  // Loaded here, because `status` has this file and needs it only on a Corosync node.
+  const { spawnSync } = process.getBuiltinModule("node:child_process")
   return spawnSync(program, parameters, { encoding: "utf8", timeout: 10_000 }).stdout ?? ""
 }
 

@@ -2,7 +2,7 @@
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { Problem } from "./verdict.ts"
 import { lostTickets } from "./whereabouts.ts"
-import { listOf } from "./words.ts"
+import { compareNames, listOf } from "./words.ts"
 
 /** More healthy nodes than this are counted instead of named. */
 const namesMax = 8
@@ -31,7 +31,7 @@ function membersOf({ node, membership, peers }: NodeStatus): readonly Member[] {
         ...(peer.configuration_agrees === false ? ["configuration DIFFERS"] : []),
       ],
     })),
-  ].toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
+  ].toSorted((a, b) => compareNames(a.name, b.name))
 }
 
 /** One line for each site, this one first, with its nodes grouped by state. */

@@ -32,3 +32,28 @@ export function deferredWords(service: NodeStatus["services"][number]): readonly
 export function listOf(names: readonly string[], max: number): string {
   return names.length > max ? `${names.length} nodes` : names.join(", ")
 }
+
+/**
+ * Sorts `a2` before `a10` and `B1`. For the characters of a name, this is the order of `localeCompare` with
+ * `numeric`, whose first call loads collation data for longer than `status` needs to format its screen.
+ */
+export function compareNames(a: string, b: string): number {
+  return compareTexts(sortKey(a), sortKey(b)) || compareTexts(caseKey(a), caseKey(b))
+}
+
+/** Numbers get the same width, and `_` a place before `-` and `.`. */
+function sortKey(name: string): string {
+  return name
+    .toLowerCase()
+    .replaceAll("_", "!")
+    .replace(/\d+/g, (digits) => digits.padStart(32, "0"))
+}
+
+/** Among names that differ only in case, lower case is first. */
+function caseKey(name: string): string {
+  return name.replace(/[^a-z]/gi, "").replace(/./g, (letter) => (letter < "a" ? "1" : "0"))
+}
+
+function compareTexts(a: string, b: string): number {
+  return Number(a > b) - Number(a < b)
+}

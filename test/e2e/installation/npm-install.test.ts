@@ -143,6 +143,9 @@ describe("npm install -g of a git URL", () => {
     expect(files.filter((file) => !file.startsWith("node_modules/")).sort()).toEqual([
       "LICENSE",
       "README.md",
+      ...["check", "guard", "holds", "node", "service", "status", "version"].map(
+        (name) => `dist/command-${name}.js`,
+      ),
       "dist/commands.js",
       "dist/control.js",
       ...["browser.js", "icon.svg", "style.css", "what-if.js"].map((name) => `dist/dashboard/assets/${name}`),

@@ -49,7 +49,7 @@ describe("the program's entry", () => {
     expect(code.length).toBeLessThan(2_000)
   })
 
-  it.each(["commands", "realtime", "control"])(
+  it.each(["commands", "command-status", "realtime", "control"])(
     "%s.js reads no export of Node's modules that it does not use",
     (name) => {
       const code = readFileSync(join(dirname(program), `${name}.js`), "utf8")

@@ -2,11 +2,8 @@ import { existsSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { fetchStatus } from "../../../../../node-agent/cli/agent-client.ts"
-import {
-  apiSocketPath,
-  LocalApi,
-  parseCommand,
-} from "../../../../../node-agent/host/control/api/local-api.ts"
+import { parseCommand } from "../../../../../node-agent/host/control/api/command-schema.ts"
+import { apiSocketPath, LocalApi } from "../../../../../node-agent/host/control/api/local-api.ts"
 import { temporaryDirectory } from "../../fixtures.ts"
 
 it("listens again after a program has removed its socket, or the whole directory", async () => {
