@@ -1,20 +1,26 @@
-/**
- * CPU time that the real-time process spends on the largest valid configurations, for the first call
- * and for the fastest of five: `node test/bench/largest-file.ts [NODES]`.
- */
+/** CPU time that the real-time process spends on the largest valid configurations. */
 import { inlineToml, largestConfig, relations } from "../support/largest-config.ts"
 import { realTimeWork } from "../unit/core/largest-work.ts"
+import type { Bench, Section } from "./section.ts"
 
-const nodes = process.argv[2] === undefined ? undefined : Number(process.argv[2])
-for (const relation of relations) {
-  console.log(`${relation}: ${inlineToml(largestConfig(relation, 1, nodes)).length} characters`)
-  for (const [what, work] of Object.entries(realTimeWork(relation, nodes))) {
-    const times = Array.from({ length: 5 }, () => {
-      const before = process.threadCpuUsage()
-      work()
-      const { user, system } = process.threadCpuUsage(before)
-      return (user + system) / 1_000
-    })
-    console.log(`  ${what.padEnd(28)} ${times[0]?.toFixed(1)} ms, then ${Math.min(...times).toFixed(1)} ms`)
+export const largestFile: Section = {
+  name: "large-file",
+  title: "the largest valid files: CPU time of the real-time process, for the first call and the fastest one",
+  repeats: 5,
+  measure,
+}
+
+async function measure({ repeats, say }: Bench): Promise<void> {
+  for (const relation of relations) {
+    say(`  ${relation}: ${inlineToml(largestConfig(relation)).length} characters`)
+    for (const [what, work] of Object.entries(realTimeWork(relation))) {
+      const times = Array.from({ length: repeats }, () => {
+        const before = process.threadCpuUsage()
+        work()
+        const { user, system } = process.threadCpuUsage(before)
+        return (user + system) / 1_000
+      })
+      say(`    ${what.padEnd(28)} ${times[0]?.toFixed(1)} ms, then ${Math.min(...times).toFixed(1)} ms`)
+    }
   }
 }

@@ -2,19 +2,19 @@
  * `npm run bench`: measures the figures of docs/performance.md. Prints the machine, the figures of each section, and a summary
  * beside the peers. There is no pass or fail: results depend on the machine. Exits with 1 if something could not be measured.
  */
-import { spawnSync } from "node:child_process"
 import { parseArgs } from "node:util"
 import { reasonOf } from "../../protocol/result.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
-import { mayCreateNamespaces } from "../support/needs.ts"
-import { throughOwnMachine } from "../support/runner/own-machine.ts"
 import { alertsSection } from "./alerts.ts"
 import { clients } from "./clients.ts"
 import { failover } from "./failover/section.ts"
 import { idle } from "./idle.ts"
+import { largestFile } from "./largest-file.ts"
 import { describeMachine } from "./machine.ts"
 import { countOption, helpOf, type Option } from "./options.ts"
+import { postgresql } from "./postgresql/section.ts"
 import { qnetd } from "./qnetd.ts"
+import { ringSections } from "./ring/sections.ts"
 import type { Section } from "./section.ts"
 import { siteSections } from "./sites.ts"
 import { status } from "./status.ts"
@@ -43,6 +43,9 @@ const sections: readonly Section[] = [
   witnessLoad,
   alertsSection,
   qnetd,
+  postgresql,
+  ...ringSections,
+  largestFile,
 ]
 const repeatsDefault = 30
 
@@ -86,7 +89,6 @@ async function main(): Promise<number> {
     say(usage)
     return 0
   }
-  if (process.env[isolated] === undefined && mayCreateNamespaces()) return runIsolated()
   endEverythingAtExit()
   return run(choice)
 }
@@ -113,17 +115,6 @@ function parseChoice(): Choice {
     if (problem !== undefined) throw new Error(`--${name} ${problem}.`)
   }
   return { chosen, options: Object.fromEntries(given) }
-}
-
-/** The environment variable that is set in the run that `runIsolated` starts. */
-const isolated = "BENCH_ISOLATED"
-
-/** Runs this command again in namespaces of its own, so that no process or network is left behind, however it ends. */
-function runIsolated(): number {
-  const [program = "", ...parameters] = [...throughOwnMachine, ...process.argv]
-  return (
-    spawnSync(program, parameters, { stdio: "inherit", env: { ...process.env, [isolated]: "1" } }).status ?? 1
-  )
 }
 
 async function run({ chosen, options }: Choice): Promise<number> {

@@ -8,15 +8,15 @@ export type Relation = (typeof relations)[number]
 const upTo = (count: number) => Array.from({ length: count }, (_, index) => index + 1)
 
 /** Each service names all earlier ones in `relation`. Sites have as many nodes as they may. */
-export function largestConfig(relation: Relation, version = 1, nodes: number = bounds.nodes): Plain {
+export function largestConfig(relation: Relation, version = 1): Plain {
   const siteOf = (id: number) => `site${Math.ceil(id / bounds.nodesPerSite)}`
   return {
     cluster: "largest",
     version,
     profile: "relaxed",
     witness: { url: "https://witness.example.net", public_key: key(1000) },
-    site: [...new Set(upTo(nodes).map(siteOf))].map((name) => ({ name })),
-    node: upTo(nodes).map((id) => ({
+    site: [...new Set(upTo(bounds.nodes).map(siteOf))].map((name) => ({ name })),
+    node: upTo(bounds.nodes).map((id) => ({
       ...{ id, name: `n${id}`, site: siteOf(id), votes: 1 + (id % bounds.votes), public_key: key(id) },
       links: upTo(bounds.links).map((link) => `[fd00:${link}::${id}]`),
       wan: `198.51.100.${id}`,
@@ -33,7 +33,7 @@ export function largestConfig(relation: Relation, version = 1, nodes: number = b
     fence: upTo(bounds.fences).map((fence) => ({
       name: `f${fence}`,
       agent: "fence_dummy",
-      nodes: upTo(nodes).map((id) => `n${id}`),
+      nodes: upTo(bounds.nodes).map((id) => `n${id}`),
     })),
   }
 }

@@ -2,14 +2,11 @@
  * `node test/support/on-own-machine.ts PROGRAM...`: runs a program of this repository with networks, processes and shared
  * memory of its own, like each end-to-end test. Nothing is left behind, however it exits.
  */
-import { spawnSync } from "node:child_process"
 import { mayCreateNamespaces } from "./needs.ts"
-import { throughOwnMachine } from "./runner/own-machine.ts"
+import { runOnOwnMachine } from "./runner/own-machine.ts"
 
 if (!mayCreateNamespaces()) {
   process.stderr.write("needs root, or a container with CAP_SYS_ADMIN\n")
   process.exit(2)
 }
-const [program = "", ...before] = throughOwnMachine
-const own = [...before, process.execPath, ...process.argv.slice(2)]
-process.exit(spawnSync(program, own, { stdio: "inherit" }).status ?? 1)
+process.exit(runOnOwnMachine(process.argv.slice(2)))

@@ -19,7 +19,6 @@ export interface CorosyncPlan {
 }
 
 export const defaults: CorosyncPlan = { title: "Corosync, defaults", totem: "", link: "" }
-export const oneSecond: CorosyncPlan = { title: "Corosync, token 1000", totem: "  token: 1000\n", link: "" }
 
 /** The fastest timings that were stable for minutes under full load on two CPUs: no membership lost or re-formed. */
 export function tuned(count: number): CorosyncPlan {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { waitFor } from "../../support/cluster/waiting.ts"
 import { type Statistics, statisticsOf } from "../statistics.ts"
 import type { RingNetwork } from "./ring-network.ts"
-import { isWhole, memoryOf, neighboursOf, type RingSystem, runTimeOf } from "./ring-system.ts"
+import { isWhole, type RingSystem, runTimeOf } from "./ring-system.ts"
 
 export interface Pace {
   /** Kills. */
@@ -20,7 +20,6 @@ export interface Cost {
   /** Per cent of one core, a node: on average, and the dearest. */
   readonly processor: number
   readonly processorMost: number
-  readonly memory: number
   /** A second, sent by a node on average. */
   readonly packets: number
   readonly bytes: number
@@ -78,7 +77,6 @@ async function costOf(system: RingSystem, network: RingNetwork, duration: number
   await sleep(duration)
   const [times, sent, elapsed] = [runTimes(), network.sent(), performance.now() - from]
   const shares = times.map((time, index) => (100 * (time - (timesBefore[index] ?? 0))) / elapsed)
-  const memories = nodes.map((node) => sum(Object.values(system.processes(node)).map(memoryOf)))
   const rate = (kind: "packets" | "bytes"): number => {
     const total = nodes.map((node) => (sent.get(node)?.[kind] ?? 0) - (sentBefore.get(node)?.[kind] ?? 0))
     return (1000 * sum(total)) / elapsed / nodes.length
@@ -86,7 +84,6 @@ async function costOf(system: RingSystem, network: RingNetwork, duration: number
   return {
     processor: sum(shares) / nodes.length,
     processorMost: Math.max(...shares),
-    memory: sum(memories) / nodes.length,
     packets: rate("packets"),
     bytes: rate("bytes"),
   }
@@ -100,16 +97,15 @@ async function detect(system: RingSystem, { repeats, rest, cycle }: Pace): Promi
     // The representative every second time: its death is noticed last.
     const victim = system.owner?.() ?? system.nodes[repeat % 2] ?? ""
     const survivors = system.nodes.filter((node) => node !== victim)
-    const neighbours = neighboursOf(system, victim)
     const from = Date.now()
     system.kill(victim)
     const what = `all others without ${victim}`
     const seen = await waitFor(
       { what, limit: detectionLimit, interval: 100, instead: () => ringsOf(system) },
       () => {
-        const views = neighbours.map((node) => viewWithout(system, node, victim, from))
+        const views = survivors.map((node) => viewWithout(system, node, victim, from))
         const known = views.filter((at) => at !== undefined)
-        return known.length === neighbours.length && isWhole(system, survivors) ? known : undefined
+        return known.length === survivors.length && isWhole(system, survivors) ? known : undefined
       },
     )
     found.first?.push(Math.min(...seen) - from)
@@ -122,8 +118,8 @@ async function detect(system: RingSystem, { repeats, rest, cycle }: Pace): Promi
       found.ordered?.push(next.ordered - from)
       found.running?.push(next.running - from)
     }
-    const least = neighbours.length
-    for (const node of neighbours)
+    const least = survivors.length
+    for (const node of survivors)
       collateral += system
         .views(node)
         .filter(({ at, members }) => at >= from && members.length < least).length

@@ -20,8 +20,6 @@ export interface QuorumbeatPlan {
   readonly profile: ProfileName
   /** Keys of `[timings]`. */
   readonly timings: Readonly<Record<string, number>>
-  /** The number of equally sized sites; default 1. */
-  readonly sites?: number
 }
 
 interface LogLine {
@@ -34,14 +32,12 @@ interface LogLine {
 export class QuorumbeatRing implements RingSystem {
   readonly title: string
   readonly nodes: readonly string[]
-  readonly sites: readonly (readonly string[])[]
   readonly cluster: Cluster
   readonly #services: string
 
   private constructor(title: string, cluster: Cluster, services: string) {
     this.title = title
     this.nodes = cluster.layout.nodes.map(({ name }) => name)
-    this.sites = cluster.layout.sites.map((site) => site.nodes.map(({ name }) => name))
     this.cluster = cluster
     this.#services = services
   }
@@ -49,13 +45,10 @@ export class QuorumbeatRing implements RingSystem {
   static async prepare(
     { directory, program }: Workplace,
     network: RingNetwork,
-    { profile, timings, sites: siteCount = 1 }: QuorumbeatPlan,
+    { profile, timings }: QuorumbeatPlan,
   ): Promise<QuorumbeatRing> {
     const { nodes, namespaces } = network
-    const perSite = nodes.length / siteCount
-    const sites = Array.from({ length: siteCount }, (_, index) => {
-      return { name: `site${index + 1}`, nodes: nodes.slice(index * perSite, (index + 1) * perSite) }
-    })
+    const sites = [{ name: "site", nodes }]
     const own = mkdtempSync(join(directory, "ring-"))
     const services = join(own, "services")
     mkdirSync(services)
@@ -135,12 +128,6 @@ export class QuorumbeatRing implements RingSystem {
     const marked = `"event":"${event}"`
     const text = readFileSync(this.cluster.agent(node).node.logFile, "utf8")
     return text.split("\n").flatMap((line) => (line.includes(marked) ? [JSON.parse(line)] : []))
-  }
-
-  /** Events that were logged as errors. */
-  errors(node: string): readonly string[] {
-    const text = readFileSync(this.cluster.agent(node).node.logFile, "utf8")
-    return [...text.matchAll(/^\{"level":"error".*?"event":"([^"]+)"/gm)].map(([, event = ""]) => event)
   }
 
   close(): Promise<void> {

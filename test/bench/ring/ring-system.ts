@@ -5,8 +5,6 @@ export interface RingSystem {
   /** As in the table. */
   readonly title: string
   readonly nodes: readonly string[]
-  /** The nodes of each site; left out: all are of one. */
-  readonly sites?: readonly (readonly string[])[]
   /** Starts all nodes. */
   start(): Promise<void>
   startOne(node: string): void
@@ -48,29 +46,8 @@ export function runTimeOf(pid: number): number {
   }
 }
 
-/** Proportional set size in MiB. */
-export function memoryOf(pid: number): number {
-  try {
-    const [, kilobytes = "0"] =
-      /^Pss:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8")) ?? []
-    return Number(kilobytes) / 1024
-  } catch {
-    // Gone.
-    return 0
-  }
-}
-
-/** The running nodes of each site form one ring. */
+/** The running nodes form one ring. */
 export function isWhole(system: RingSystem, running: readonly string[] = system.nodes): boolean {
-  return (system.sites ?? [system.nodes]).every((site) => {
-    const here = site.filter((node) => running.includes(node))
-    const members = here.map((node) => system.nodes.indexOf(node) + 1).join()
-    return here.every((node) => system.views(node).at(-1)?.members.join() === members)
-  })
-}
-
-/** The others of its site. */
-export function neighboursOf({ sites, nodes }: RingSystem, node: string): readonly string[] {
-  const site = sites?.find((each) => each.includes(node)) ?? nodes
-  return site.filter((each) => each !== node)
+  const members = running.map((node) => system.nodes.indexOf(node) + 1).join()
+  return running.every((node) => system.views(node).at(-1)?.members.join() === members)
 }

@@ -3,7 +3,7 @@
  * process ids, shared memory and list of network namespaces. So files can run side by side. When the test process exits,
  * for any reason, the kernel kills and removes everything that it has started there.
  */
-import { type ChildProcess, fork } from "node:child_process"
+import { type ChildProcess, fork, spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { join } from "node:path"
 import type { PoolOptions, PoolRunnerInitializer, PoolWorker, WorkerRequest } from "vitest/node"
@@ -36,6 +36,12 @@ exit $?`
 
 /** The command prefix that runs a program on a machine of its own. */
 export const throughOwnMachine = [...unshare, "bash", "-c", prepare, "own-machine"]
+
+/** Runs Node with these arguments on a machine of its own, and returns its exit status. */
+export function runOnOwnMachine(parameters: readonly string[]): number {
+  const [program = "", ...before] = throughOwnMachine
+  return spawnSync(program, [...before, process.execPath, ...parameters], { stdio: "inherit" }).status ?? 1
+}
 
 class OwnMachine implements PoolWorker {
   readonly name = "own-machine"

@@ -11,12 +11,12 @@ import { accepted, parse, withValue } from "../../support/config-builder.ts"
 import { inlineToml, largestConfig, type Relation, withManyVariables } from "../../support/largest-config.ts"
 import { at, nodeInView, type TestNode } from "./node-builder.ts"
 
-export function realTimeWork(relation: Relation, nodes?: number): Readonly<Record<string, () => unknown>> {
-  const plain = largestConfig(relation, 1, nodes)
+export function realTimeWork(relation: Relation): Readonly<Record<string, () => unknown>> {
+  const plain = largestConfig(relation)
   const document = documentOf(inlineToml(plain))
   const longest = documentOf(inlineToml(withManyVariables(plain)))
   const config = accepted(parse(plain))
-  const changed = withValue(largestConfig(relation, 2, nodes), ["node", 0, "links", 0], "[fd00:1::ffff]")
+  const changed = withValue(largestConfig(relation, 2), ["node", 0, "links", 0], "[fd00:1::ffff]")
   const next = accepted(parse(withValue(changed, ["node", 0, "votes"], 3)))
   const [idle, busy] = [coordinator(config), running(coordinator(config), relation)]
   const place = (node: TestNode) => [
