@@ -33,6 +33,8 @@ export interface Resource {
   readonly config: ResourceConfig
   /** Must not begin after the right has expired. Succeeds if the resource is already running. */
   start(right: Right, signal: AbortSignal): Promise<void>
+  /** A start will probably follow. Does nothing that clients see or that would have to be undone. */
+  prepare?(): Promise<void>
   /**
    * Succeeds if the resource does not run. Must continue after other failures, because a full disk must not
    * keep a service running. It is never cancelled, and must not undo a start on another node.

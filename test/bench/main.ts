@@ -11,6 +11,7 @@ import { failover } from "./failover/section.ts"
 import { idle } from "./idle.ts"
 import { largestFile } from "./largest-file.ts"
 import { describeMachine } from "./machine.ts"
+import { many } from "./many.ts"
 import { countOption, helpOf, type Option } from "./options.ts"
 import { postgresql } from "./postgresql/section.ts"
 import { qnetd } from "./qnetd.ts"
@@ -27,6 +28,7 @@ const headline: readonly Section[] = [
   // A virtual IP
   failover,
   switchover,
+  many,
 
   // Cost
   idle,

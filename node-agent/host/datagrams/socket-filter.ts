@@ -51,6 +51,12 @@ export function passBetween(load: Buffer, least: number, most: number): FilterPr
   return Buffer.concat([load, above, beyond, passAll, passNone])
 }
 
+/** For a raw socket: passes a packet if its four bytes at `offset` are one of the values. */
+export function passAnyOf(offset: number, values: readonly number[]): FilterProgram {
+  const tests = values.flatMap((value) => [instruction(jumpEqual, 0, 1, value), passAll])
+  return Buffer.concat([instruction(loadWord, 0, 0, offset), ...tests, passNone])
+}
+
 /** Conditions that match datagrams from this address and, if given, from this port. */
 export function sentFrom({ host }: UdpAddress, port: number | undefined): readonly FilterCondition[] {
   const address = withoutScope(host)

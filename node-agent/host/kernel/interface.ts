@@ -16,10 +16,8 @@ import {
   createFlag,
   dumpFlags,
   headerLength,
-  NetlinkSocket,
   nested,
   netlinkMessage,
-  netlinkRoute,
   numberAttribute,
   numberIn,
   requestFlag,
@@ -75,14 +73,33 @@ const upFlag = 0x1
 const loopbackFlag = 0x8
 const runningFlag = 0x40
 
+/** What the kernel has answered during `readingOnce`. Interfaces are keyed by name or index. */
+let known:
+  | {
+      addresses?: readonly AddressEntry[]
+      readonly links: Map<string | number, NetworkInterface | undefined>
+    }
+  | undefined
+
+/** Runs `work`, which must neither change anything nor wait. It reads addresses and interfaces only once. */
+export function readingOnce<Result>(work: () => Result): Result {
+  const outer = known
+  known ??= { links: new Map() }
+  try {
+    return work()
+  } finally {
+    known = outer
+  }
+}
+
 /** Finds an interface by its name or an alternative name. Returns `undefined` if there is none. */
 export function findInterface(native: Native, name: string): NetworkInterface | undefined {
-  return readLink(native, linkQuestion(0, [textAttribute(linkNameAttribute, name)]))
+  return readLink(native, name)
 }
 
 /** Returns `undefined` if the interface no longer exists. */
 export function interfaceAt(native: Native, index: number): NetworkInterface | undefined {
-  return readLink(native, linkQuestion(index, []))
+  return readLink(native, index)
 }
 
 function linkQuestion(index: number, attributes: readonly Uint8Array[]): Uint8Array {
@@ -95,12 +112,16 @@ function linkHeaderOf(index: number): Uint8Array {
   return header
 }
 
-function readLink(native: Native, question: Uint8Array): NetworkInterface | undefined {
-  let link: Uint8Array | undefined
+function readLink(native: Native, key: string | number): NetworkInterface | undefined {
+  if (known?.links.has(key)) return known.links.get(key)
+  const question =
+    typeof key === "number" ? linkQuestion(key, []) : linkQuestion(0, [textAttribute(linkNameAttribute, key)])
+  let link: NetworkInterface | undefined
   unlessGone(["ENODEV"], () => {
-    link = askRoute(native, question)[0]
+    link = askRoute(native, question).map(interfaceIn)[0]
   })
-  return link === undefined ? undefined : interfaceIn(link)
+  known?.links.set(key, link)
+  return link
 }
 
 function interfaceIn(link: Uint8Array): NetworkInterface {
@@ -121,16 +142,6 @@ function interfaceIn(link: Uint8Array): NetworkInterface {
     isLoopback: (flags & loopbackFlag) !== 0,
     isDummy: Buffer.from(kind).toString("latin1") === "dummy\0",
     carrierChanges: numberIn(attributes.get(carrierChangesAttribute)),
-  }
-}
-
-/** Sends a command to rtnetlink. Throws `NativeFailure`. */
-function requestRoute(native: Native, command: Uint8Array): void {
-  const socket = new NetlinkSocket(native, netlinkRoute)
-  try {
-    socket.request(command)
-  } finally {
-    socket.close()
   }
 }
 
@@ -214,11 +225,13 @@ export interface AddressEntry {
 /** All addresses of all interfaces. Throws `NativeFailure`. */
 export function addressEntries(native: Native): readonly AddressEntry[] {
   const question = netlinkMessage(getAddress, requestFlag | dumpFlags, [new Uint8Array(addressHeader)])
-  return askRoute(native, question).map(addressEntryIn)
+  const entries = known?.addresses ?? askRoute(native, question).map(addressEntryIn)
+  if (known !== undefined) known.addresses = entries
+  return entries
 }
 
 export function addressEntryIn(message: Uint8Array): AddressEntry {
-  const view = Buffer.from(message)
+  const view = Buffer.from(message.buffer, message.byteOffset, message.length)
   const attributes = attributesOf(message, addressHeader)
   return {
     bytes: attributes.get(localAttribute) ?? attributes.get(addressAttribute) ?? new Uint8Array(),
@@ -364,7 +377,7 @@ function promoteSecondaries(native: Native, on: NetworkInterface, value: 0 | 1):
   const setting = attribute(promoteSetting, Uint8Array.of(value, 0, 0, 0))
   const families = nested(familiesAttribute, nested(inet, nested(ipv4Settings, setting)))
   const flags = requestFlag | acknowledgeFlag
-  requestRoute(native, netlinkMessage(setLink, flags, [linkHeaderOf(on.index), families]))
+  askRoute(native, netlinkMessage(setLink, flags, [linkHeaderOf(on.index), families]))
 }
 
 const getNeighbour = 30
@@ -390,20 +403,15 @@ export function dropWaiting(native: Native, on: NetworkInterface, address: strin
     bytes.writeUInt32LE(on.index, indexOffset)
     return bytes
   }
-  const socket = new NetlinkSocket(native, netlinkRoute)
-  try {
-    for (const message of socket.ask(netlinkMessage(getNeighbour, requestFlag | dumpFlags, [header()]))) {
-      const view = Buffer.from(message)
-      const isWaitedFor = (view.readUInt16LE(headerLength + neighbourStateOffset) & incompleteState) !== 0
-      const destination = attributesOf(message, neighbourHeader).get(destinationAttribute)
-      if (view.readUInt32LE(headerLength + indexOffset) !== on.index || !isWaitedFor) continue
-      if (destination === undefined) continue
-      const parts = [header(), attribute(destinationAttribute, destination)]
-      const request = netlinkMessage(deleteNeighbour, requestFlag | acknowledgeFlag, parts)
-      unlessGone(["ENOENT"], () => socket.request(request))
-    }
-  } finally {
-    socket.close()
+  for (const message of askRoute(native, netlinkMessage(getNeighbour, requestFlag | dumpFlags, [header()]))) {
+    const view = Buffer.from(message)
+    const isWaitedFor = (view.readUInt16LE(headerLength + neighbourStateOffset) & incompleteState) !== 0
+    const destination = attributesOf(message, neighbourHeader).get(destinationAttribute)
+    if (view.readUInt32LE(headerLength + indexOffset) !== on.index || !isWaitedFor) continue
+    if (destination === undefined) continue
+    const parts = [header(), attribute(destinationAttribute, destination)]
+    const request = netlinkMessage(deleteNeighbour, requestFlag | acknowledgeFlag, parts)
+    unlessGone(["ENOENT"], () => askRoute(native, request))
   }
 }
 
@@ -420,5 +428,5 @@ function ask(
   header.writeUInt32LE(on.index, indexOffset)
   // Without the second attribute, the kernel would remove the IPv4 address regardless of prefix length.
   const attributes = [attribute(localAttribute, bytes), attribute(addressAttribute, bytes), ...more]
-  requestRoute(native, netlinkMessage(type, flags, [header, ...attributes]))
+  askRoute(native, netlinkMessage(type, flags, [header, ...attributes]))
 }

@@ -21,6 +21,7 @@ import {
   interfaceOwning,
   markedHoldersOf,
   type NetworkInterface,
+  readingOnce,
   removeAddress,
 } from "../../host/kernel/interface.ts"
 import { attempt, loadNative, type Native } from "../../host/kernel/native.ts"
@@ -30,6 +31,7 @@ import { type Finding, failureOf, type Resource } from "../resource.ts"
 import { misnamedDevice } from "./check.ts"
 import { Duplicates } from "./duplicates.ts"
 import { Neighbours } from "./neighbours.ts"
+import { rehearse } from "./rehearsal.ts"
 import { capturedRoute, filteredClients } from "./routing.ts"
 
 type IpConfig = ResourceConfig & VirtualIp
@@ -54,7 +56,12 @@ export class IpResource implements Resource {
   readonly #duplicates: Duplicates
   /** The members and their links that the last status showed as reachable. */
   #reachable: readonly string[] = []
+  /** Stays open while the address is stopped, so that a start opens no socket. */
   #neighbours: Neighbours | undefined
+  /** Whether the address has been announced since its start. */
+  #isAnnounced = false
+  #isStarting = false
+  #isClosed = false
   #timers: NodeJS.Timeout[] = []
   #poll: NodeJS.Timeout | undefined
   /** Announces the address if the lease allows it. */
@@ -75,8 +82,35 @@ export class IpResource implements Resource {
     this.#duplicates = new Duplicates(config.address)
   }
 
-  start(right: Right, signal: AbortSignal): Promise<void> {
-    return this.#start(right, this.#cancellation(signal))
+  async start(right: Right, signal: AbortSignal): Promise<void> {
+    this.#isStarting = true
+    try {
+      await this.#start(right, this.#cancellation(signal))
+    } finally {
+      this.#isStarting = false
+    }
+  }
+
+  /** Only the probe is sent early. Adding the address takes too little time to be worth it. */
+  async prepare(): Promise<void> {
+    const library = await native()
+    const on = readingOnce(() => this.#interface(library))
+    if (on?.isRunning !== true || on.isLoopback || !this.#isIdle()) return
+    this.#duplicates.probeEarly(this.#neighboursOn(library, on))
+  }
+
+  #isIdle(): boolean {
+    return !this.#isStarting && !this.#isAnnounced && !this.#isClosed
+  }
+
+  #neighboursOn(library: Native, on: NetworkInterface): Neighbours {
+    if (this.#neighbours?.on.index === on.index) this.#neighbours.on = on
+    else {
+      const before = this.#neighbours
+      this.#neighbours = new Neighbours(library, on, this.config.address)
+      before?.close()
+    }
+    return this.#neighbours
   }
 
   async stop(): Promise<void> {
@@ -145,9 +179,10 @@ export class IpResource implements Resource {
 
   /** Continues the announcements of an address that a previous control process has started. */
   #resume(library: Native, epoch: string): void {
-    const [holder] = this.#neighbours === undefined ? this.#holders(library) : []
+    const [holder] = this.#isAnnounced ? [] : this.#holders(library)
     if (holder === undefined || holder.on.isLoopback) return
-    this.#neighbours = new Neighbours(library, holder.on, this.config.address)
+    // Claims from before are stale.
+    this.#neighboursOn(library, holder.on).claimants()
     this.#announce({ epoch, deadline: adjustedInstant(0) })
   }
 
@@ -196,7 +231,7 @@ export class IpResource implements Resource {
     const library = await loadNative()
     if (library.kind === "error") return undefined
     try {
-      const place = this.#place(library.value)
+      const place = readingOnce(() => this.#place(library.value))
       if ("cause" in place) return place
       if (place.isLoopback) return undefined
       const neighbours = new Neighbours(library.value, place, this.config.address)
@@ -212,8 +247,18 @@ export class IpResource implements Resource {
   /** Does not look for duplicates, because the present owner has the address. */
   async precheck(): Promise<Obstacle | undefined> {
     const library = await native()
-    const place = this.#place(library)
-    return "cause" in place ? place : filteredClients(library, place, this.config)
+    return readingOnce(() => {
+      const place = this.#place(library)
+      if ("cause" in place) return place
+      // If the kernel refuses a socket, the start reports that.
+      if (!place.isLoopback && this.#isIdle()) attempt(() => this.#standBy(library, place))
+      return filteredClients(library, place, this.config)
+    })
+  }
+
+  #standBy(library: Native, on: NetworkInterface): void {
+    this.#duplicates.discardClaims(this.#neighboursOn(library, on))
+    rehearse(library, on, this.config)
   }
 
   async standingObstacle(): Promise<Obstacle | undefined> {
@@ -227,27 +272,32 @@ export class IpResource implements Resource {
   }
 
   close(): void {
+    this.#isClosed = true
     this.#stopAnnouncing()
+    this.#duplicates.forgetProbe()
+    this.#neighbours?.close()
+    this.#neighbours = undefined
   }
 
   async #start(right: Right, isCancelled: () => boolean): Promise<void> {
     const library = await native()
-    const on = this.#place(library)
+    const [on, holders] = readingOnce(() => [this.#place(library), this.#holders(library)] as const)
     if ("cause" in on) throw new Error(on.detail)
     this.#stopAnnouncing()
     // A loopback interface has no neighbours. A routing daemon announces its addresses.
-    this.#neighbours = on.isLoopback ? undefined : new Neighbours(library, on, this.config.address)
-    const rival = this.#neighbours && (await this.#duplicates.find(this.#neighbours, isCancelled))
+    const neighbours = on.isLoopback ? undefined : this.#neighboursOn(library, on)
+    const rival = neighbours && (await this.#duplicates.findBeforeStart(neighbours, isCancelled))
     if (rival !== undefined) throw new Error(this.#heldBy(rival).detail)
     if (isCancelled()) throw new Error("cancelled")
     // The duplicate check may have outlasted the original right, but the lease may be renewed.
     if (!(await isRenewed(() => this.#context.rightUntil(right), isCancelled)))
       throw new NotBegun("the right to start has expired")
-    if (!this.#holders(library).some((holder) => holder.on.index === on.index))
-      addAddress(library, on, this.config)
+    const isHere = (holder: Holder): boolean => holder.on.index === on.index
+    // An address that was there may have been removed during the probe.
+    if (!holders.some(isHere) || !this.#holders(library).some(isHere)) addAddress(library, on, this.config)
     this.#link = on.index
     this.#startAgain = (isOver) => this.#start(right, isOver)
-    this.#announce(right)
+    if (neighbours !== undefined) this.#announce(right)
   }
 
   /** The interface that gets the address, or why there is none. */
@@ -287,6 +337,7 @@ export class IpResource implements Resource {
 
   /** Announces now and several times later, as long as this activation's lease is valid. */
   #announce(right: Right): void {
+    this.#isAnnounced = true
     this.#announceNow = () => {
       const until = this.#context.rightUntil(right)
       if (monotonicNow() < until) this.#neighbours?.announce()
@@ -315,6 +366,7 @@ export class IpResource implements Resource {
    * valid holder.
    */
   #defend(): void {
+    if (!this.#isAnnounced) return
     if (this.#neighbours?.refresh() === true) this.#announceRepeatedly()
     const [rival] = this.#neighbours?.claimants() ?? []
     if (rival === undefined) return
@@ -330,8 +382,7 @@ export class IpResource implements Resource {
 
   #stopAnnouncing(): void {
     this.#endAnnouncements()
-    this.#neighbours?.close()
-    this.#neighbours = undefined
+    this.#isAnnounced = false
   }
 
   /** Returns the reason if the address is not in use here, otherwise `undefined`. */

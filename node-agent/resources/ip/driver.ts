@@ -32,6 +32,10 @@ class Addresses implements Resource {
     await this.#each((address) => address.start(right, signal))
   }
 
+  async prepare(): Promise<void> {
+    await this.#each((address) => address.prepare())
+  }
+
   async stop(): Promise<void> {
     await this.#each((address) => address.stop())
   }

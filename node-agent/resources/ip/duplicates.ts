@@ -4,21 +4,31 @@
  * A switch with ARP suppression answers probes from its table, so it reports the last owner long after that
  * node has stopped. This node therefore records which hardware address answers while another node runs the
  * service. A later reply with that hardware address is a duplicate only if the machine answers a ping.
+ *
+ * A node that expects a start probes early, so that the wait overlaps the old owner's lease or stop.
  */
 import { setTimeout as sleep } from "node:timers/promises"
+import { type AdjustedInstant, after, elapsed, type Millis, millis } from "../../../protocol/units.ts"
+import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { NetworkInterface } from "../../host/kernel/interface.ts"
 import type { Native } from "../../host/kernel/native.ts"
-import { Neighbours } from "./neighbours.ts"
+import { isUnchanged, Neighbours } from "./neighbours.ts"
 
 /**
  * Times in ms to wait for answers. Neighbours on the same network answer within 1 ms, and a takeover waits
  * this long. The answer to a ping needs an ARP exchange of its own.
  */
-const probeTimeout = 10
+const probeTimeout = millis(10)
 const pingTimeout = 30
-const poll = 2
+/** Time in ms for which an early probe replaces that of the start. */
+const earlyProbeLife = 250
+/**
+ * Pauses in ms after which an early probe is repeated if it was answered. A member that hands over answers
+ * until its stop. They are few, because switches limit the rate of ARP packets.
+ */
+const earlyPauses = [1, 1, 1, 2, 4]
 /** This probe delays nothing. */
-const ownerTimeout = 100
+const ownerTimeout = millis(100)
 /** A silent owner is probed on this many consecutive statuses, and after that on one in this many. */
 const ownerProbesMax = 16
 
@@ -28,20 +38,82 @@ export interface Owner {
   readonly epoch: string
 }
 
+/** A probe that was sent before the start, and has had no answer so far. */
+interface EarlyProbe {
+  readonly neighbours: Neighbours
+  readonly on: NetworkInterface
+  readonly at: AdjustedInstant
+}
+
 export class Duplicates {
   readonly #address: string
   /** The hardware address with which each node last ran the service. */
   readonly #owners = new Map<string, string>()
   #latest = { epoch: "", statuses: 0, isKnown: false }
+  #early: EarlyProbe | undefined
+  #repeat: NodeJS.Timeout | undefined
 
   constructor(address: string) {
     this.#address = address
   }
 
+  /** Sends the probe of a start that will probably follow (SPEC G7.5). */
+  probeEarly(neighbours: Neighbours): void {
+    // The wait that has begun is not begun again.
+    if (this.#unanswered(neighbours, earlyProbeLife / 2) !== undefined) return
+    this.forgetProbe()
+    this.#probeEarly(neighbours)
+    this.#repeatIfAnswered(neighbours, earlyPauses)
+  }
+
+  /** Empties the queue of a stopped address, unless that would lose the answer to an early probe. */
+  discardClaims(neighbours: Neighbours): void {
+    if (this.#early !== undefined && elapsed(this.#early.at, monotonicNow()) <= earlyProbeLife) return
+    this.forgetProbe()
+    neighbours.claimants()
+  }
+
+  forgetProbe(): void {
+    clearTimeout(this.#repeat)
+    this.#early = undefined
+  }
+
+  #probeEarly(neighbours: Neighbours): void {
+    this.#early = { neighbours, on: neighbours.on, at: probe(neighbours) }
+  }
+
+  #repeatIfAnswered(neighbours: Neighbours, [pause, ...later]: readonly number[]): void {
+    if (pause === undefined) return
+    this.#repeat = setTimeout(() => {
+      if (neighbours.claimants().length > 0) this.#probeEarly(neighbours)
+      this.#repeatIfAnswered(neighbours, later)
+    }, pause)
+  }
+
+  /** When the early probe was sent, if it is still valid and no machine has claimed the address since. */
+  #unanswered(neighbours: Neighbours, life: number): AdjustedInstant | undefined {
+    const early = this.#early
+    if (early?.neighbours !== neighbours || elapsed(early.at, monotonicNow()) > life) return undefined
+    if (!isUnchanged(early.on, neighbours.on)) return undefined
+    return neighbours.claimants().length === 0 ? early.at : undefined
+  }
+
+  /** Like `find`, but an early probe that stays unanswered is enough. Each serves one start. */
+  async findBeforeStart(neighbours: Neighbours, isCancelled: () => boolean): Promise<string | undefined> {
+    const sent = this.#unanswered(neighbours, earlyProbeLife)
+    this.forgetProbe()
+    if (sent !== undefined) {
+      await waitUntil(after(sent, probeTimeout))
+      if (neighbours.claimants().length === 0) return undefined
+    }
+    return isCancelled() ? undefined : await this.find(neighbours, isCancelled)
+  }
+
   /** The hardware address of a machine that has the address, or `undefined`. Throws `NativeFailure`. */
   async find(neighbours: Neighbours, isCancelled = () => false): Promise<string | undefined> {
     const known = [...this.#owners.values()]
-    const claimants = await answersTo(neighbours, probeTimeout, isCancelled)
+    const claimants = await answersTo(neighbours, probeTimeout)
+    if (isCancelled()) return undefined
     const foreign = claimants.find((each) => !known.includes(each))
     if (foreign !== undefined) return foreign
     for (const claimant of claimants)
@@ -77,18 +149,24 @@ export function claimantsOf(
   return answersTo(neighbours, ownerTimeout).finally(() => neighbours.close())
 }
 
-async function answersTo(
-  neighbours: Neighbours,
-  timeout: number,
-  isCancelled = () => false,
-): Promise<readonly string[]> {
+async function answersTo(neighbours: Neighbours, timeout: Millis): Promise<readonly string[]> {
+  await waitUntil(after(probe(neighbours), timeout))
+  return neighbours.claimants()
+}
+
+/** Discards earlier claims, and returns when the probe was sent. */
+function probe(neighbours: Neighbours): AdjustedInstant {
+  neighbours.claimants()
   neighbours.probe()
-  const found = new Set<string>()
-  for (let waited = 0; waited < timeout; waited += poll) {
-    await sleep(poll)
-    // A stop closes the sockets.
-    if (isCancelled()) return []
-    for (const claimant of neighbours.claimants()) found.add(claimant)
+  return monotonicNow()
+}
+
+const neverChanged = new Int32Array(new SharedArrayBuffer(4))
+
+/** Timers are up to a millisecond early or late, so the process blocks for the last one. */
+async function waitUntil(end: AdjustedInstant): Promise<void> {
+  for (let left = elapsed(monotonicNow(), end); left > 0; left = elapsed(monotonicNow(), end)) {
+    if (left > 1) await sleep(Math.max(left - 1, 1))
+    else Atomics.wait(neverChanged, 0, 0, left)
   }
-  return [...found]
 }

@@ -12,26 +12,26 @@ import { addressBytes, addressText } from "../../../protocol/configuration/addre
 import { filterSocket } from "../../host/datagrams/native-socket.ts"
 import { decide, passAll, passNone, sentFrom } from "../../host/datagrams/socket-filter.ts"
 import { addressEntries, interfaceAt, type NetworkInterface } from "../../host/kernel/interface.ts"
-import { attempt, int32, type Native, NativeFailure } from "../../host/kernel/native.ts"
+import { attempt, type Native, NativeFailure } from "../../host/kernel/native.ts"
+import {
+  arpProtocol,
+  Claims,
+  familyPacket,
+  icmpv6,
+  linkLength,
+  neighbourAdvertisement,
+  rawQuiet,
+  targetOption,
+} from "./claims.ts"
 import { interfaceSetting } from "./routing.ts"
 
-/** linux/socket.h, linux/if_ether.h, linux/icmpv6.h */
-const familyPacket = 17
-const familyInet6 = 10
-const rawQuiet = 3 | 0o4000 | 0o2000000
-const arpProtocol = 0x0806
+/** linux/if_ether.h, linux/icmpv6.h */
 const ipv4Protocol = 0x0800
 const ipv6Protocol = 0x86dd
-const icmpv6 = 58
-const icmpv6Filter = 1
-const socketLevel = 1
-const bindToIndex = 62
 const neighbourSolicitation = 135
-const neighbourAdvertisement = 136
 const routerFlag = 0x80
 const overrideFlag = 0x20
 const sourceOption = 1
-const targetOption = 2
 const icmpv4 = 1
 const echoRequest4 = 8
 const echoRequest6 = 128
@@ -42,30 +42,34 @@ const broadcast = Uint8Array.from({ length: 6 }, () => 0xff)
 const nothing = new Uint8Array(6)
 const unspecified = new Uint8Array(16)
 const allNodes = addressBytes("ff02::1")
-/** Frames read per call. More than that is a flood. */
-const framesMax = 256
+
+/** Sends for all addresses and interfaces, and stays open. With protocol 0 it receives nothing. */
+let sender: number | undefined
 
 export class Neighbours {
   readonly #native: Native
   #on: NetworkInterface
   readonly #address: Uint8Array
   readonly #sender: number
-  readonly #listener: number
-  readonly #frame = new Uint8Array(2_048)
+  readonly #claims: Claims
 
   /** Throws `NativeFailure`. */
   constructor(native: Native, on: NetworkInterface, address: string) {
     this.#native = native
     this.#on = on
     this.#address = addressBytes(address)
-    const socket = native.declare("socket", "int", ["int", "int", "int"])
-    const isIpv6 = this.#address.length === 16
-    // A packet socket with protocol 0 receives nothing until it is bound. Binding one that already receives
-    // would wait for all CPUs, which takes 10 ms or more.
-    this.#sender = socket(familyPacket, rawQuiet, 0)
-    this.#listener = isIpv6 ? socket(familyInet6, rawQuiet, icmpv6) : this.#sender
-    if (isIpv6) this.#receiveAdvertisementsOnly()
-    else this.#bind(this.#sender, arpProtocol)
+    sender ??= native.declare("socket", "int", ["int", "int", "int"])(familyPacket, rawQuiet, 0)
+    this.#sender = sender
+    this.#claims = new Claims(native, on.index, this.#address)
+  }
+
+  get on(): NetworkInterface {
+    return this.#on
+  }
+
+  /** Takes a later reading of the same interface. */
+  set on(later: NetworkInterface) {
+    this.#on = later
   }
 
   /**
@@ -77,8 +81,7 @@ export class Neighbours {
     attempt(() => {
       this.#on = interfaceAt(this.#native, before.index) ?? before
     })
-    const { hardwareAddress, carrierChanges } = this.#on
-    return !same(hardwareAddress, before.hardwareAddress) || carrierChanges !== before.carrierChanges
+    return !isUnchanged(before, this.#on)
   }
 
   /** Asks whether another machine has the address, without a sender address of its own. */
@@ -120,8 +123,9 @@ export class Neighbours {
       this.#bind(listener, protocol)
       this.#send(to, protocol, echoRequest(source.bytes, address))
       await sleep(timeout)
-      return this.#receive(listener) === undefined
+      return !this.#hasReceived(listener)
     } finally {
+      // Closing a packet socket waits for all CPUs.
       close(listener, () => undefined)
     }
   }
@@ -137,20 +141,14 @@ export class Neighbours {
 
   /** The hardware addresses of other machines that have claimed the address since the last call. */
   claimants(): readonly string[] {
-    const found = new Set<string>()
-    for (let count = 0; count < framesMax; count += 1) {
-      const frame = this.#receive(this.#listener)
-      if (frame === undefined) break
-      const claimant = this.#address.length === 4 ? this.#arpClaimant(frame) : this.#advertiser(frame)
-      if (claimant !== undefined && !same(claimant, this.#on.hardwareAddress))
-        found.add(hardwareText(claimant))
-    }
-    return [...found]
+    return this.#claims
+      .take()
+      .filter((claimant) => !same(claimant, this.#on.hardwareAddress))
+      .map(hardwareText)
   }
 
-  /** Closes asynchronously, because closing a packet socket waits for all CPUs. */
   close(): void {
-    for (const descriptor of new Set([this.#sender, this.#listener])) close(descriptor, () => undefined)
+    this.#claims.close()
   }
 
   #bind(descriptor: number, protocol: number): void {
@@ -203,40 +201,19 @@ export class Neighbours {
     return address
   }
 
-  #receive(descriptor: number): Uint8Array | undefined {
+  #hasReceived(descriptor: number): boolean {
     const receive = this.#native.declare("recv", "long", ["int", "bytes", "size", "int"])
-    try {
-      return this.#frame.subarray(0, receive(descriptor, this.#frame, this.#frame.length, 0))
-    } catch (cause) {
-      // No frame is pending, or the link went down.
-      if (cause instanceof NativeFailure) return undefined
-      throw cause
-    }
-  }
-
-  #arpClaimant(frame: Uint8Array): Uint8Array | undefined {
-    const isArp = frame.length >= 42 && frame[12] === arpProtocol >> 8 && frame[13] === (arpProtocol & 0xff)
-    return isArp && same(frame.subarray(28, 32), this.#address) ? frame.slice(22, 28) : undefined
-  }
-
-  /** Reads a neighbour advertisement with the option that contains the sender's hardware address. */
-  #advertiser(message: Uint8Array): Uint8Array | undefined {
-    const isOurs = message[0] === neighbourAdvertisement && same(message.subarray(8, 24), this.#address)
-    return isOurs && message.length >= 32 && message[24] === targetOption ? message.slice(26, 32) : undefined
-  }
-
-  #receiveAdvertisementsOnly(): void {
-    const blocked = Buffer.alloc(32, 0xff)
-    const word = (neighbourAdvertisement >> 5) * 4
-    blocked.writeUInt32LE((0xffff_ffff & ~(1 << (neighbourAdvertisement & 31))) >>> 0, word)
-    const set = this.#native.declare("setsockopt", "int", ["int", "int", "int", "bytes", "unsigned"])
-    set(this.#listener, icmpv6, icmpv6Filter, blocked, blocked.length)
-    // Routers on different networks often have the same link-local address.
-    set(this.#listener, socketLevel, bindToIndex, int32(this.#on.index), 4)
+    // The call fails if no frame is pending, or the link went down.
+    return attempt(() => receive(descriptor, new Uint8Array(1), 1, 0)) === undefined
   }
 }
 
-const linkLength = 20
+/** Whether both readings show the same interface and hardware address, and no loss of carrier in between. */
+export function isUnchanged(before: NetworkInterface, after: NetworkInterface): boolean {
+  const isSame = before.index === after.index && same(before.hardwareAddress, after.hardwareAddress)
+  return isSame && before.carrierChanges === after.carrierChanges
+}
+
 /** A solicitation without a source address carries no option. */
 const noOption = new Uint8Array(0)
 

@@ -68,7 +68,41 @@ describe.each([
     )
     const { says } = await driver(address, prefix, "eth0")
     expect(await says("start")).toBe(`failed duplicate address: ${address} is held by ${hardwareOf("far")}`)
+    expect(await says("prepared start")).toMatch(/^failed duplicate address/)
     expect(held("near", address)).toBe(false)
+  })
+
+  it("is rehearsed in silence, is only probed when it is prepared, and then starts without a probe", async () => {
+    const { says } = await driver(address, prefix)
+    const sent = countFrames(address)
+    expect(await says("precheck")).toBe("none")
+    expect(await says("prepare")).toBe("prepared")
+    await waitFor({ what: "the probe", limit: 10_000 }, () => sent().probes > 0 || undefined)
+    expect(sent()).toEqual({ probes: 1, announcements: 0 })
+    expect(held("near", address)).toBe(false)
+    expect(await says("monitor")).toBe("stopped")
+    // This start uses up the probe above.
+    await says("start")
+    await says("stop")
+    // On a busy machine, the early probe may be too old.
+    await waitFor({ what: "a start with one probe", limit: 10_000 }, async () => {
+      const before = sent().probes
+      expect(await says("prepared start")).toMatch(/^started/)
+      await says("stop")
+      return sent().probes === before + 1 || undefined
+    })
+    expect(sent().announcements).toBeGreaterThan(0)
+  })
+
+  it("that was prepared while its last owner answered is taken after that owner's stop", async () => {
+    const far = (verb: string) =>
+      network.run("far", "ip", ["addr", verb, `${address}/${prefix}`, "dev", "eth0", "nodad"])
+    const { says } = await driver(address, prefix)
+    far("add")
+    await says("prepare")
+    far("del")
+    expect(await says("start")).toMatch(/^started/)
+    expect(await says("stop")).toBe("stopped")
   })
 
   it("that only a switch answers for, in the name of its last owner, is taken", async () => {
@@ -84,13 +118,17 @@ describe.each([
     const { says } = await driver(address, prefix, "eth0")
     const refusal = `failed duplicate address: ${address} is held by ${hardwareOf("far")}`
     expect(await says("start"), "a stranger behind a firewall").toBe(refusal)
+    expect(await says("prepared start"), "a stranger behind a firewall").toBe(refusal)
     await waitFor({ what: "a start", limit: 10_000, interval: 50 }, async () => {
       await says("elsewhere")
       return (await says("start")).startsWith("started") || undefined
     })
     expect(await says("stop")).toBe("stopped")
+    expect(await says("prepared start")).toMatch(/^started/)
+    expect(await says("stop")).toBe("stopped")
     rules("flush ruleset")
-    expect(await says("start"), "a last owner that still has the address").toBe(refusal)
+    for (const start of ["start", "prepared start"])
+      expect(await says(start), "a last owner that still has the address").toBe(refusal)
   })
 
   it("[G8] without a carrier is failed, and can be removed", async () => {
@@ -132,6 +170,22 @@ describe.each([
     expect(heard).not.toContain("late")
   })
 })
+
+/** Counts the probes and announcements for the address that reach `far` from now on. */
+function countFrames(address: string): () => { readonly probes: number; readonly announcements: number } {
+  const matches = address.includes(":")
+    ? ["ip6 saddr :: ip6 daddr ff02::1:ff00:100", `ip6 saddr ${address}`]
+    : [`arp saddr ip 0.0.0.0 arp daddr ip ${address}`, `arp saddr ip ${address}`]
+  const rules = matches.map((match) => `${match} counter;`).join(" ")
+  const chain = `chain in { type filter hook ingress device eth0 priority 0; ${rules} }`
+  network.run("far", "nft", ["-f", "-"], `table netdev frames {\n${chain}\n}\n`)
+  onTestFinished(() => void network.run("far", "nft", ["delete table netdev frames"]))
+  return () => {
+    const counts = network.run("far", "nft", ["list table netdev frames"]).matchAll(/packets (\d+)/g)
+    const [probes = 0, announcements = 0] = [...counts].map(([, count]) => Number(count))
+    return { probes, announcements }
+  }
+}
 
 const port = 7_001
 

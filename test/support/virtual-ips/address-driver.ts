@@ -1,6 +1,6 @@
 /**
- * A virtual IP with no cluster behind it, for tests: `start`, `stop`, `monitor`, `elsewhere`, `peer ADDRESS`,
- * `obstacle` and `impairment` as lines on standard input, one line of output each.
+ * A virtual IP with no cluster behind it, for tests: `prepare`, `start`, `prepared start`, `stop`, `monitor`,
+ * `precheck`, `elsewhere`, `peer ADDRESS`, `obstacle` and `impairment` as lines on standard input, one line of output each.
  * Started with the address, the prefix and, if one is configured, the device.
  */
 import "../runner/keep-compiled.ts"
@@ -37,7 +37,10 @@ function say(text: string): void {
 }
 
 async function obey(line: string): Promise<void> {
-  if (line === "start") {
+  if (line === "prepare") say((await failureOf(resource.prepare())) ?? "prepared")
+  else if (line === "precheck") say((await resource.precheck())?.cause ?? "none")
+  else if (line === "start" || line === "prepared start") {
+    if (line !== "start") await resource.prepare()
     const began = performance.now()
     const failure = await failureOf(resource.start(rightOf("0.0.1.1"), signal))
     say(failure === undefined ? `started ${Math.round(performance.now() - began)}` : `failed ${failure}`)

@@ -13,7 +13,7 @@ import type {
   ServiceConfig,
 } from "../../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
-import type { AdjustedInstant, Millis, NodeId, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import type { AdjustedInstant, Millis, ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { NodeStatus } from "../../../core/status.ts"
 import type { FoundService } from "../../../core/step/events.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
@@ -173,13 +173,12 @@ export class ServiceRunner {
     this.#cancelStarts()
     this.#enqueue(async () => {
       if (inOrder) await this.#replica?.demote()
-      const failure = await this.#takeDown(this.#resources)
       const outcome = { operation, service: this.name }
-      this.#options.emit(
-        failure === undefined
-          ? { kind: "service-stopped", ...outcome }
-          : { kind: "service-stop-failed", ...outcome, reason: failure },
+      const { emit } = this.#options
+      const reason = await this.#takeDown(this.#resources, () =>
+        emit({ kind: "service-stopped", ...outcome }),
       )
+      if (reason !== undefined) emit({ kind: "service-stop-failed", ...outcome, reason })
     })
   }
 
@@ -214,9 +213,10 @@ export class ServiceRunner {
     for (const resource of this.#resources) resource.see?.(status)
   }
 
-  /** A start will probably follow, because the service is about to leave the member `from` (SPEC S32). */
-  prepareStart(_from: NodeId): void {
-    // No resource has anything to prepare.
+  /** A start will probably follow (SPEC S32). If a preparation fails, the start does that work itself. */
+  prepareStart(): void {
+    if (this.#activity !== "stopped") return
+    for (const resource of this.#resources) void resource.prepare?.().catch(() => undefined)
   }
 
   /** Reports whether anything keeps this node from starting the service, without starting it. */
@@ -376,8 +376,11 @@ export class ServiceRunner {
     return obstacle
   }
 
-  /** Stops the service, of which at most these resources are running. Returns the failures, if any. */
-  async #takeDown(resources: readonly Resource[]): Promise<string | undefined> {
+  /**
+   * Stops the service, of which at most these resources are running. Returns the failures, if any. Otherwise
+   * it calls `stopped` before the precheck, for which the next owner need not wait.
+   */
+  async #takeDown(resources: readonly Resource[], stopped?: () => void): Promise<string | undefined> {
     this.pointers.end()
     this.#monitors.end()
     this.#activity = "stopping"
@@ -388,7 +391,7 @@ export class ServiceRunner {
     for (const { action, resource } of await this.#leftBehind())
       failures.push(`a ${action} of ${resource} did not finish in time`)
     if (failures.length === 0) {
-      await this.#markStopped()
+      await this.#markStopped(stopped)
       return undefined
     }
     this.#activity = "unknown"
@@ -425,11 +428,12 @@ export class ServiceRunner {
     return writeActivation(this.#options.runtimeDirectory, this.name, { epoch: this.#epoch, phase })
   }
 
-  async #markStopped(): Promise<void> {
+  async #markStopped(stopped?: () => void): Promise<void> {
     this.#activity = "stopped"
     removeActivation(this.#options.runtimeDirectory, this.name)
     this.#replica?.beReplica()
     this.#monitors.begin()
+    stopped?.()
     await this.#precheck()
   }
 
