@@ -1,93 +1,195 @@
 /**
- * The cost of an idle agent: CPU time of all threads of both processes, and memory.
- *
- * Memory is the proportional set size that the agent would have on a machine of its own. Here many Node processes share
- * the pages of one binary, so the kernel's proportional sizes would be too low.
+ * The cost of an idle cluster: CPU time and memory of everything that runs on a node, including the children
+ * that it starts. All products run at the same time, each on three machines of its own, so they share any noise.
+ * No client sends traffic.
  */
-import { readdirSync, readFileSync } from "node:fs"
+import { mkdtempSync } from "node:fs"
+import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { Agent } from "../support/cluster/agent.ts"
-import type { Cluster } from "../support/cluster/cluster.ts"
-import { now } from "../support/cluster/waiting.ts"
-import { type Bench, type Section, verdictLine, withCluster } from "./section.ts"
+import { now, waitFor } from "../support/cluster/waiting.ts"
+import type { Equipment, Machine } from "../support/machines/machine.ts"
+import type { FloatingPlan } from "../support/virtual-ips/agents.ts"
+import { Stage } from "../support/virtual-ips/stage.ts"
+import { keepalived } from "./failover/keepalived.ts"
+import { pacemaker } from "./failover/pacemaker.ts"
+import { quorumbeat } from "./failover/quorumbeat.ts"
+import type { System } from "./failover/system.ts"
+import { cpuTimeOf, type Memory, memoryOf } from "./footprint.ts"
+import { whySkipped } from "./peers.ts"
+import { type Bench, type Section, verdictLine } from "./section.ts"
 
-/** V8 keeps compiling recently hot code for a while. */
+/** From the start of the agents. V8 keeps compiling for a while, and Pacemaker's first election takes 20 s. */
 const settleTime = 45_000
-const duration = 60_000
-const processorGoal = 1
-const memoryGoal = 110
+/** A multiple of Pacemaker's monitor interval. */
+const duration = 40_000
+const startLimit = 120_000
+const manyAddresses = 32
+/** In per cent of a core. */
+const manyGoal = 4
+const nodes = ["a1", "a2", "a3"]
+const firstStage = 150
 
 export const idle: Section = {
   name: "idle",
-  title: `3 nodes, industrial, one service, idle for ${duration / 1000} s: CPU and memory of an agent`,
-  measure: (bench) => {
-    const sites = [{ name: "site", nodes: ["a1", "a2", "a3"] }]
-    const plan = { sites, profile: "industrial", hasWitness: false, trace: false } as const
-    return withCluster(bench, plan, (cluster) => measure(bench, cluster))
-  },
+  title: `3 nodes, idle for ${duration / 1000} s: CPU in % of a core, and memory in MiB, of each node`,
+  measure,
 }
 
-async function measure({ say }: Bench, cluster: Cluster): Promise<void> {
-  await sleep(settleTime)
-  const from = now()
-  const before = cluster.agents.map(runTimesOf)
-  await sleep(duration)
-  const elapsed = now() - from
-  const costs = cluster.agents.map((agent, index) => costOf(agent, before[index], elapsed))
-  const owner = cluster.ledger.last()?.node
-  for (const { name, realtime, control, memory } of costs) {
-    const processor = `CPU ${(realtime + control).toFixed(2)} % of a core (real-time ${realtime.toFixed(2)}, control ${control.toFixed(2)})`
-    say(
-      `  ${name}${name === owner ? " (active)" : "         "}  ${processor}  memory ${memory.toFixed(1)} MiB`,
-    )
+interface Subject {
+  readonly systemOn: (stage: Stage) => System
+  readonly equipment?: Equipment | undefined
+  readonly addresses: number
+}
+
+interface Lab {
+  readonly system: System
+  readonly addresses: number
+  readonly stage: Stage
+}
+
+interface Cost extends Memory {
+  readonly cpu: number
+}
+
+interface Result {
+  readonly system: System
+  readonly owner: Cost
+  /** The mean of the other two nodes. */
+  readonly others: Cost
+}
+
+async function measure(bench: Bench): Promise<void> {
+  const labs: Lab[] = []
+  try {
+    for (const { systemOn, equipment, addresses } of subjectsOf(bench)) {
+      const directory = mkdtempSync(join(bench.workplace.directory, "idle-"))
+      const number = firstStage + labs.length
+      const stage = new Stage({ ...equipment, number, nodes, directory })
+      labs.push({ system: systemOn(stage), addresses, stage })
+    }
+    await startAll(labs)
+    report(bench, await watch(labs))
+  } finally {
+    for (const { system, stage } of labs) {
+      await system.end?.()
+      await stage.machines.remove()
+    }
   }
-  const processor = Math.max(...costs.map(({ realtime, control }) => realtime + control))
-  const memory = Math.max(...costs.map((cost) => cost.memory))
-  say(verdictLine(`CPU at most ${processorGoal} %: ${processor.toFixed(2)} %`, processor <= processorGoal))
-  say(verdictLine(`memory at most ${memoryGoal} MB: ${memory.toFixed(1)} MiB`, memory <= memoryGoal))
 }
 
-interface RunTimes {
-  /** Milliseconds on a CPU since the start of each process. */
-  readonly realtime: number
-  readonly control: number
+function subjectsOf({ workplace: { program }, say }: Bench): readonly Subject[] {
+  const own = (name: string, profile: FloatingPlan["profile"], addresses: number): Subject => {
+    const title = `Quorumbeat ${profile}, ${addresses === 1 ? "1 address" : `${addresses} services of 1 address`}`
+    const plan = (stage: Stage) => ({
+      program,
+      profile,
+      trace: false,
+      services: servicesOf(stage, addresses),
+    })
+    return { addresses, systemOn: (stage) => quorumbeat(name, title, plan(stage)) }
+  }
+  const peers = (skipped: string | undefined, ...systems: readonly System[]): readonly Subject[] => {
+    if (skipped === undefined)
+      return systems.map((system) => ({ systemOn: () => system, equipment: system.equipment, addresses: 1 }))
+    say(`  ${skipped}`)
+    return []
+  }
+  const defaults = { totem: "", link: "", monitorSeconds: 10 }
+  return [
+    own("one", "industrial", 1),
+    own("many", "industrial", manyAddresses),
+    own("fast", "fast", 1),
+    ...peers(
+      whySkipped("Corosync") ?? whySkipped("Pacemaker"),
+      pacemaker("pacemaker", "Corosync, Pacemaker and IPaddr2", defaults),
+    ),
+    ...peers(
+      whySkipped("keepalived"),
+      keepalived("keepalived-0.1s", "keepalived at 0.1 s", 0.1, false),
+      keepalived("keepalived-0.01s", "keepalived at 0.01 s", 0.01, true),
+    ),
+  ]
 }
 
-interface Cost extends RunTimes {
-  readonly name: string
-  readonly memory: number
+function servicesOf(stage: Stage, count: number): NonNullable<FloatingPlan["services"]> {
+  return addressesOf(stage, count).map((address, index) => ({
+    name: `address${index + 1}`,
+    resources: [{ kind: "ip", name: "ip", address: `${address}/24` }],
+  }))
 }
 
-/** Shares of one core in per cent. */
-function costOf(agent: Agent, before: RunTimes | undefined, elapsed: number): Cost {
-  const after = runTimesOf(agent)
-  const share = (part: keyof RunTimes): number => (100 * (after[part] - (before?.[part] ?? 0))) / elapsed
-  return { name: agent.name, realtime: share("realtime"), control: share("control"), memory: memoryOf(agent) }
+function addressesOf({ floating }: Stage, count: number): readonly string[] {
+  return Array.from({ length: count }, (_, index) =>
+    floating.ipv4.replace(/\d+$/, (host) => `${+host + index}`),
+  )
 }
 
-function runTimesOf(agent: Agent): RunTimes {
-  return { realtime: runTimeOf(agent.pid), control: runTimeOf(agent.controlPid ?? 0) }
+async function startAll(labs: readonly Lab[]): Promise<void> {
+  const settled = sleep(settleTime)
+  for (const { system, stage } of labs) {
+    await system.prepare(stage)
+    await stage.machines.turnOn()
+    for (const node of nodes) system.startOne(stage, node)
+  }
+  for (const { system, stage } of labs) await system.configure?.(stage)
+  for (const lab of labs) {
+    const what = `${lab.system.title}: all nodes are members, and one has the addresses`
+    const isReady = async () => (ownerOf(lab) && (await lab.system.isWhole(lab.stage))) || undefined
+    await waitFor({ what, limit: startLimit, interval: 500 }, isReady)
+  }
+  await settled
 }
 
-/** Summed over all existing threads, from the scheduler's statistics. */
-function runTimeOf(pid: number): number {
-  const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) => {
-    return Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8").split(" ")[0])
+function ownerOf({ stage, addresses }: Lab): Machine | undefined {
+  return stage.machines.all.find((machine) => {
+    const present = machine.ip("-4 -brief addr show dev eth0")
+    return addressesOf(stage, addresses).every((address) => present.includes(` ${address}/`))
   })
-  return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e6
 }
 
-/** MiB: what each of the two has for itself, and once what they share. */
-function memoryOf(agent: Agent): number {
-  const [realtime, control] = [rollupOf(agent.pid), rollupOf(agent.controlPid ?? 0)]
-  return realtime.own + control.own + Math.max(realtime.shared, control.shared)
-}
-
-function rollupOf(pid: number): { readonly own: number; readonly shared: number } {
-  const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8")
-  const sum = (kind: string): number => {
-    const lines = rollup.matchAll(new RegExp(`^${kind}_(?:Clean|Dirty):\\s+(\\d+) kB$`, "gm"))
-    return [...lines].reduce((total, [, kilobytes]) => total + Number(kilobytes) / 1024, 0)
+async function watch(labs: readonly Lab[]): Promise<readonly Result[]> {
+  const owners = labs.map(ownerOf)
+  const machines = labs.flatMap(({ stage }) => stage.machines.all)
+  const sample = (machine: Machine) => ({ cpu: cpuTimeOf(machine.processes()), at: now() })
+  const before = machines.map(sample)
+  await sleep(duration)
+  const after = machines.map(sample)
+  const costOf = (machine: Machine): Cost => {
+    const [from, to] = [before, after].map((samples) => samples[machines.indexOf(machine)])
+    const cpu = from && to ? (100 * (to.cpu - from.cpu)) / (to.at - from.at) : Number.NaN
+    return { cpu, ...memoryOf(machine.processes()) }
   }
-  return { own: sum("Private"), shared: sum("Shared") }
+  return labs.map((lab, index) => {
+    const owner = ownerOf(lab)
+    if (owner === undefined || owner !== owners[index])
+      throw new Error(`${lab.system.title}: the owner changed`)
+    const others = lab.stage.machines.all.filter((each) => each !== owner).map(costOf)
+    const mean = (part: keyof Cost) => others.reduce((sum, each) => sum + each[part], 0) / others.length
+    const means = { cpu: mean("cpu"), resident: mean("resident"), private: mean("private") }
+    return { system: lab.system, owner: costOf(owner), others: means }
+  })
+}
+
+function report({ say, summarize }: Bench, results: readonly Result[]): void {
+  const row = (title: string, cells: readonly string[]) =>
+    say(`  ${title.padEnd(48)}${cells.map((cell) => cell.padStart(12)).join("")}`)
+  const cells = (cost: Cost) => [cost.cpu.toFixed(2), cost.resident.toFixed(0), cost.private.toFixed(0)]
+  row("", ["owner: CPU", "resident", "private", "others: CPU", "resident", "private"])
+  for (const { system, owner, others } of results) row(system.title, [...cells(owner), ...cells(others)])
+
+  const named = (name: string) => results.find(({ system }) => system.name === name)
+  const [one, many, fast, peer] = ["one", "many", "fast", "pacemaker"].map(named)
+  const compare = (what: string, part: keyof Cost, own: Result | undefined, other?: Result): void => {
+    if (own === undefined) return
+    const compared = other && { name: other.system.title, value: other.owner[part] }
+    summarize({ what, value: own.owner[part], unit: part === "cpu" ? "%" : "MiB", peer: compared })
+  }
+  compare("idle owner, CPU, industrial", "cpu", one, peer)
+  compare(`idle owner, CPU, industrial, ${manyAddresses} services`, "cpu", many)
+  compare("idle owner, CPU, fast", "cpu", fast, named("keepalived-0.01s"))
+  compare("idle owner, resident memory", "resident", one, peer)
+  compare("idle owner, private memory", "private", one, peer)
+  if (one && peer)
+    say(verdictLine("1 address: less CPU than Pacemaker's owner", one.owner.cpu < peer.owner.cpu))
+  if (many) say(verdictLine(`${manyAddresses} services: at most ${manyGoal} %`, many.owner.cpu <= manyGoal))
 }
