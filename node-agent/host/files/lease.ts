@@ -196,8 +196,10 @@ export class LeaseFiles {
 
   /** A service that may not run on this node has no file, which means that it may not act. */
   write(service: ServiceName, lease: Lease): void {
-    this.#files.get(service)?.order(lease)
-    this.#reportChange()
+    const file = this.#files.get(service)
+    file?.order(lease)
+    // Looking at all files after each write would take quadratic time. `check` covers the other files.
+    if (this.#isUnwritten || file?.isSettled === false) this.#reportChange()
   }
 
   /** Call about once a second. Retries failed writes and tests the files of stopped services. */

@@ -1,8 +1,9 @@
 /**
- * Buffers steps until their lines are needed. Even an idle agent constantly sends and receives datagrams.
- * Such steps are stored in binary, which takes a fraction of the time needed for a line of JSON.
+ * Buffers steps until their lines are needed. Even an idle agent constantly exchanges datagrams and renews
+ * leases. Such steps are stored in binary, which takes a fraction of the time and space of a line of JSON.
  */
-import { type Instant, instant, type NodeId, nodeId } from "../../../protocol/units.ts"
+import { assert } from "../../../protocol/assert.ts"
+import { type Instant, instant, type NodeId, nodeId, type ServiceName } from "../../../protocol/units.ts"
 import type { NodeEffect } from "../../core/step/effects.ts"
 import type { LinkId, NodeEvent } from "../../core/step/events.ts"
 import { stepLine } from "./step-line.ts"
@@ -20,16 +21,26 @@ export interface LoggedStep {
   readonly sealed: readonly Uint8Array[]
 }
 
-/** A step that involves only datagrams, as most steps do. */
+/** A step that involves only datagrams and renewals, as most steps do. */
 interface PlainStep extends LoggedStep {
   readonly event: NodeEvent & { readonly kind: "datagram-received" | "deadline-reached" }
-  readonly effects: readonly Sending[]
+  readonly effects: readonly (Sending | Renewal)[]
 }
 
 type Sending = NodeEffect & { readonly kind: "send" }
+type Renewal = NodeEffect & { readonly kind: "write-lease"; readonly deadline: Instant }
+
+/** The part of a renewal that stays the same during an activation. It is stored once. */
+interface Holder {
+  readonly service: ServiceName
+  readonly epoch: string
+}
 
 const plain = 1
 const text = 2
+/** The first byte of an effect. */
+const sending = 1
+const renewal = 2
 /** The link number that encodes `"wan"`. */
 const wan = 0xff
 const noSlot = 0xff
@@ -42,6 +53,9 @@ export class StepLog {
   readonly #bytes: Buffer
   readonly #view: DataView
   #length = 0
+  #holders: Holder[] = []
+  /** The index of each service's latest entry in `#holders`. */
+  readonly #latestHolder = new Map<ServiceName, number>()
 
   constructor(bytes: number) {
     this.#bytes = Buffer.alloc(bytes)
@@ -55,6 +69,8 @@ export class StepLog {
 
   clear(): void {
     this.#length = 0
+    this.#holders = []
+    this.#latestHolder.clear()
   }
 
   /** Returns false and adds nothing if there is no room for the step. */
@@ -75,15 +91,13 @@ export class StepLog {
 
   #addPlain({ at, event, effects, opened, sealed }: PlainStep): void {
     this.#byte(plain)
-    this.#view.setFloat64(this.#length, at)
-    this.#length += 8
+    this.#instant(at)
     this.#byte(event.kind === "datagram-received" ? 1 : 0)
     if (event.kind === "datagram-received") this.#datagram(event)
     this.#byte(effects.length)
     for (const effect of effects) {
-      this.#short(effect.to)
-      this.#byte(effect.slot ?? noSlot)
-      this.#datagram(effect)
+      if (effect.kind === "send") this.#sending(effect)
+      else this.#renewal(effect)
     }
     this.#byte(opened.length)
     for (const body of opened) {
@@ -92,6 +106,30 @@ export class StepLog {
     }
     this.#byte(sealed.length)
     for (const body of sealed) this.#body(body)
+  }
+
+  #sending(effect: Sending): void {
+    this.#byte(sending)
+    this.#short(effect.to)
+    this.#byte(effect.slot ?? noSlot)
+    this.#datagram(effect)
+  }
+
+  #renewal({ service, epoch, deadline }: Renewal): void {
+    let index = this.#latestHolder.get(service)
+    if (index === undefined || this.#holders[index]?.epoch !== epoch) {
+      index = this.#holders.push({ service, epoch }) - 1
+      this.#latestHolder.set(service, index)
+    }
+    this.#byte(renewal)
+    this.#view.setUint32(this.#length, index)
+    this.#length += 4
+    this.#instant(deadline)
+  }
+
+  #instant(at: Instant): void {
+    this.#view.setFloat64(this.#length, at)
+    this.#length += 8
   }
 
   #datagram({ link, bytes }: { readonly link: LinkId; readonly bytes: Uint8Array }): void {
@@ -122,15 +160,14 @@ export class StepLog {
 
   /** The lines of all steps so far, oldest first, in lazily generated chunks. */
   lines(node: NodeId): Iterable<Buffer> {
-    return linesIn(Buffer.from(this.#bytes.subarray(0, this.#length)), node)
+    return linesIn(new Reader(Buffer.from(this.#bytes.subarray(0, this.#length)), this.#holders), node)
   }
 }
 
 /** Steps formatted per chunk. The agent has about a millisecond for that between two datagrams. */
 const stepsOfPart = 50
 
-function* linesIn(bytes: Buffer, node: NodeId): Iterable<Buffer> {
-  const reader = new Reader(bytes)
+function* linesIn(reader: Reader, node: NodeId): Iterable<Buffer> {
   while (!reader.isAtEnd) {
     const lines: string[] = []
     while (!reader.isAtEnd && lines.length < stepsOfPart)
@@ -142,7 +179,7 @@ function* linesIn(bytes: Buffer, node: NodeId): Iterable<Buffer> {
 /** An upper bound on the size in bytes. */
 function sizeOf({ effects, opened, sealed }: PlainStep): number {
   const datagram = 3 + keptHeaderBytes
-  let size = 13 + datagram + effects.length * (3 + datagram)
+  let size = 13 + datagram + effects.length * (4 + datagram)
   for (const body of opened) size += 2 + (body?.length ?? 0)
   for (const body of sealed) size += 2 + body.length
   return size
@@ -151,19 +188,21 @@ function sizeOf({ effects, opened, sealed }: PlainStep): number {
 function isPlain(step: LoggedStep): step is PlainStep {
   const { event, effects, opened, sealed } = step
   if (event.kind !== "datagram-received" && event.kind !== "deadline-reached") return false
-  return Math.max(effects.length, opened.length, sealed.length) <= most && effects.every(isSending)
+  return Math.max(effects.length, opened.length, sealed.length) <= most && effects.every(isRoutine)
 }
 
-function isSending(effect: NodeEffect): effect is Sending {
-  return effect.kind === "send"
+function isRoutine(effect: NodeEffect): boolean {
+  return effect.kind === "send" || (effect.kind === "write-lease" && effect.deadline !== undefined)
 }
 
 class Reader {
   readonly #bytes: Buffer
   readonly #view: DataView
+  readonly #holders: readonly Holder[]
   #at = 0
 
-  constructor(bytes: Buffer) {
+  constructor(bytes: Buffer, holders: readonly Holder[]) {
+    this.#holders = holders
     this.#bytes = bytes
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   }
@@ -183,11 +222,10 @@ class Reader {
   }
 
   step(): LoggedStep {
-    const at = instant(this.#view.getFloat64(this.#at))
-    this.#at += 8
+    const at = this.#instant()
     const event: NodeEvent =
       this.#byte() === 1 ? { kind: "datagram-received", ...this.#datagram() } : { kind: "deadline-reached" }
-    const effects = this.#list(() => this.#sending())
+    const effects = this.#list(() => (this.#byte() === sending ? this.#sending() : this.#renewal()))
     return {
       at,
       event,
@@ -200,6 +238,18 @@ class Reader {
   #sending(): Sending {
     const [to, slot] = [nodeId(this.#short()), this.#byte()]
     return { kind: "send", to, ...this.#datagram(), ...(slot === noSlot ? {} : { slot }) }
+  }
+
+  #renewal(): Renewal {
+    const holder = this.#holders[this.#view.getUint32(this.#at)]
+    assert(holder !== undefined, "a stored renewal has a holder")
+    this.#at += 4
+    return { kind: "write-lease", ...holder, deadline: this.#instant() }
+  }
+
+  #instant(): Instant {
+    this.#at += 8
+    return instant(this.#view.getFloat64(this.#at - 8))
   }
 
   #list<Each>(read: () => Each): readonly Each[] {

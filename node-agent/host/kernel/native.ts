@@ -21,11 +21,22 @@ export type NativeValue = number | Uint8Array | null
 export type NativeFunction = (...values: readonly NativeValue[]) => number
 
 export interface Native {
-  /** A `result` of -1 means failure, with the reason in errno. All functions used here follow that rule. */
-  declare(name: string, result: "int" | "long", parameters: readonly NativeType[]): NativeFunction
+  /**
+   * A `result` of -1 means failure, with the reason in errno. All functions used here follow that rule.
+   * After the errno `expected` the function returns -1, because an exception costs more than the call.
+   */
+  declare(
+    name: string,
+    result: "int" | "long",
+    parameters: readonly NativeType[],
+    expected?: number,
+  ): NativeFunction
   /** Address of the bytes, for structures that contain pointers. Valid as long as the array is referenced. */
   addressOf(bytes: Uint8Array): bigint
 }
+
+/** The errno EAGAIN: a non-blocking socket has nothing to read. */
+export const wouldBlock = 11
 
 /** The kernel refused a call. Nothing was changed. */
 export class NativeFailure extends Error {
@@ -57,9 +68,9 @@ async function load(): Promise<Result<Native, string>> {
     const library = koffi.load("libc.so.6")
     const declared = new Map<string, NativeFunction>()
     return ok({
-      declare(name, result, parameters) {
+      declare(name, result, parameters, expected) {
         // Each function is declared once, because koffi never frees a declaration.
-        const key = `${result} ${name} ${parameters.join(" ")}`
+        const key = `${result} ${name} ${parameters.join(" ")} ${expected}`
         const known = declared.get(key)
         if (known !== undefined) return known
         const call = library.func(
@@ -71,7 +82,9 @@ async function load(): Promise<Result<Native, string>> {
           const answer: unknown = call(...values)
           if (typeof answer !== "number")
             throw new TypeError(`${name}: returned ${String(answer)}, not a number`)
-          if (answer === -1) throw new NativeFailure(name, koffi.errno())
+          if (answer !== -1) return answer
+          const errno = koffi.errno()
+          if (errno !== expected) throw new NativeFailure(name, errno)
           return answer
         }
         declared.set(key, declaration)

@@ -6,6 +6,13 @@ const bytes = (length: number, value: number): Uint8Array => new Uint8Array(leng
 const self = nodeId(7)
 const send = { kind: "send", to: nodeId(65_535), link: "wan", bytes: bytes(700, 2) } as const
 
+const renewal = (service: string, epoch: string, deadline: number) =>
+  ({ kind: "write-lease", service: serviceName(service), epoch, deadline: instant(deadline) }) as const
+const timerStep = (...effects: LoggedStep["effects"]): LoggedStep => ({
+  ...{ at: instant(6000), event: { kind: "deadline-reached" } },
+  ...{ effects, opened: [], sealed: [] },
+})
+
 const steps: readonly LoggedStep[] = [
   {
     at: instant(1234.567891),
@@ -32,6 +39,8 @@ const steps: readonly LoggedStep[] = [
     event: { kind: "service-stopped", service: serviceName("π"), operation: 1 },
     ...{ effects: [], opened: [], sealed: [] },
   },
+  timerStep(renewal("a", "1.2", 6400.125), send, renewal("b", "1.3", 6400.5)),
+  timerStep(renewal("b", "1.4", 6600), renewal("a", "1.2", 6600)),
 ]
 
 it("has each step as it was, whatever it is kept as", () => {
@@ -65,6 +74,15 @@ it("has each step as it was, whatever it is kept as", () => {
   )
   log.clear()
   expect([...log.lines(self)]).toEqual([])
+})
+
+it("stores a renewal in a few bytes, so that many services do not shorten the record", () => {
+  const log = new StepLog(1 << 20)
+  log.add(
+    self,
+    timerStep(...Array.from({ length: 32 }, (_, index) => renewal(`s${index}`, "0.0.3.6", 6400.1))),
+  )
+  expect((1 << 20) - log.room).toBeLessThan(32 * 16)
 })
 
 it.each([20, 300])("leaves out a step of %i long datagrams that has no room", (count) => {

@@ -1,6 +1,6 @@
 /** SPEC G3: the intervals of real time in a write of the gate. */
 import { expect, test } from "vitest"
-import { openBatch } from "../../../../node-agent/host/kernel/gate/batch.ts"
+import { type Opened, openBatch, setsFor } from "../../../../node-agent/host/kernel/gate/batch.ts"
 import { attributesIn, attributesOf } from "../../../../node-agent/host/kernel/netlink.ts"
 import { adjustedInstant, millis, wallTime } from "../../../../protocol/units.ts"
 
@@ -71,6 +71,37 @@ test.each([
 ])("[G2] with a tick of %s ms, %f ms open nothing, because the timeout might never expire", (tick, left) => {
   expect(elementOf(1_800_000_000_000, left, tick)).toBeUndefined()
   expect(elementOf(1_800_000_000_000, left + 0.2, tick)).toBeDefined()
+})
+
+/** For each message of a renewal: `-` if it flushes a set or `+` if it fills one, with family and name. */
+function renewalOf(open: readonly Opened["what"][], all = open): readonly string[] {
+  const at = { wall: wallTime(1_800_000_000_000), monotonic: adjustedInstant(0) }
+  const opened = open.map((what) => ({ what, deadline: adjustedInstant(400) }))
+  const batch = Buffer.from(openBatch(opened, at, setsFor(all)))
+  const messages: string[] = []
+  for (let offset = 0; offset < batch.length; offset += batch.readUInt32LE(offset)) {
+    const attributes = attributesOf(batch.subarray(offset, offset + batch.readUInt32LE(offset)), 4)
+    const name = Buffer.from(attributes.get(2) ?? []).subarray(0, -1)
+    if (name.length > 0) messages.push(`${attributes.has(3) ? "+" : "-"}${batch[offset + 16]} ${name}`)
+  }
+  return messages
+}
+
+test("the renewal of one address touches only the sets of that address", () => {
+  expect(renewalOf(["10.0.0.1"])).toEqual(["-1 open4", "-3 open4", "+1 open4", "+3 open4"])
+})
+
+test("[G2] closing flushes every set that any part of the configuration could have filled", () => {
+  const kinds = ["10.0.0.1", "fd00::1", "fe80::1%eth0", 5432, { protocol: "tcp", port: 80 }] as const
+  const all = [...kinds, { protocol: "udp", port: 53 }, "10.0.0.2"] as const
+  const partsOf = <Each>(list: readonly Each[]) =>
+    Array.from({ length: 2 ** list.length }, (_, bits) => list.filter((_, index) => (bits >> index) & 1))
+  for (const configured of partsOf(all)) {
+    const choices = [configured, ...configured.map((each) => [each])]
+    const filled = choices.flatMap((open) => renewalOf(open, configured))
+    const needed = new Set(filled.filter((each) => each.startsWith("+")).map((each) => `-${each.slice(1)}`))
+    expect(renewalOf([], configured)).toEqual(expect.arrayContaining([...needed]))
+  }
 })
 
 test("[G3] a shared interval ends with the earliest lease of its group, and other leases keep their own", () => {

@@ -1,5 +1,6 @@
 import { closeSync, openSync } from "node:fs"
-import { expect, it } from "vitest"
+import { constants } from "node:os"
+import { expect, it, onTestFinished } from "vitest"
 import { loadNative, type Native } from "../../../../node-agent/host/kernel/native.ts"
 
 async function native(): Promise<Native> {
@@ -28,6 +29,14 @@ it("a call that fails throws the kernel's reason", async () => {
   } finally {
     closeSync(descriptor)
   }
+})
+
+it("an expected error returns -1, and any other error still throws", async () => {
+  const ioctl = (await native()).declare("ioctl", "int", ["int", "size", "bytes"], constants.errno.EBADF)
+  const descriptor = openSync("/dev/null", "r")
+  onTestFinished(() => closeSync(descriptor))
+  expect(ioctl(-1, 0x80045702, new Uint8Array(4))).toBe(-1)
+  expect(() => ioctl(descriptor, 0x80045702, new Uint8Array(4))).toThrow("ENOTTY")
 })
 
 it("a function missing from the C library fails at its declaration", async () => {
