@@ -61,6 +61,7 @@ function node(...parameters: string[]): Promise<{ code: unknown; stdout: string;
 }
 
 const heavy = [
+  "http",
   "https",
   "tls",
   "crypto",
