@@ -29,8 +29,8 @@ import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
 import { type Finding, failureOf, type Resource } from "../resource.ts"
 import { misnamedDevice } from "./check.ts"
-import { Duplicates } from "./duplicates.ts"
-import { Neighbours } from "./neighbours.ts"
+import { Duplicates, preparationLife } from "./duplicates.ts"
+import { isUnchanged, Neighbours } from "./neighbours.ts"
 import { rehearse } from "./rehearsal.ts"
 import { capturedRoute, filteredClients } from "./routing.ts"
 
@@ -49,6 +49,8 @@ const rivalPoll = 50
 const restoringInterval = millis(60_000)
 /** Interval between checks of the routes while the address runs. */
 const routingInterval = millis(3_000)
+/** Longer than the time between the check of a right and its use. */
+const rightMargin = millis(5)
 
 export class IpResource implements Resource {
   readonly config: IpConfig
@@ -62,6 +64,8 @@ export class IpResource implements Resource {
   #isAnnounced = false
   #isStarting = false
   #isClosed = false
+  /** The interface whose routes a preparation found in order, and when. */
+  #prepared: { readonly index: number; readonly at: AdjustedInstant } | undefined
   #timers: NodeJS.Timeout[] = []
   #poll: NodeJS.Timeout | undefined
   /** Announces the address if the lease allows it. */
@@ -91,12 +95,24 @@ export class IpResource implements Resource {
     }
   }
 
-  /** Only the probe is sent early. Adding the address takes too little time to be worth it. */
+  /** Probes and checks the routes (SPEC G7.5). Adding the address takes too little time to be done early. */
   async prepare(): Promise<void> {
     const library = await native()
-    const on = readingOnce(() => this.#interface(library))
-    if (on?.isRunning !== true || on.isLoopback || !this.#isIdle()) return
-    this.#duplicates.probeEarly(this.#neighboursOn(library, on))
+    // The probe's wait is the longest step, so it begins on the interface that the last precheck found.
+    const expected = this.#neighbours?.on
+    if (this.#neighbours !== undefined && this.#isIdle()) this.#duplicates.probeEarly(this.#neighbours)
+    // Lets the other addresses send their probes.
+    await Promise.resolve()
+    if (!this.#isIdle()) return
+    const on = readingOnce(() => this.#place(library))
+    if ("cause" in on || on.isLoopback) return
+    if (!this.#isPreparedOn(on)) this.#prepared = { index: on.index, at: monotonicNow() }
+    const neighbours = this.#neighboursOn(library, on)
+    if (expected === undefined || !isUnchanged(expected, on)) this.#duplicates.probeEarly(neighbours)
+  }
+
+  #isPreparedOn({ index }: NetworkInterface): boolean {
+    return this.#prepared?.index === index && elapsed(this.#prepared.at, monotonicNow()) <= preparationLife
   }
 
   #isIdle(): boolean {
@@ -290,7 +306,7 @@ export class IpResource implements Resource {
     if (rival !== undefined) throw new Error(this.#heldBy(rival).detail)
     if (isCancelled()) throw new Error("cancelled")
     // The duplicate check may have outlasted the original right, but the lease may be renewed.
-    if (!(await isRenewed(() => this.#context.rightUntil(right), isCancelled)))
+    if (!(await isRenewed(() => this.#rightUntil(right), isCancelled)))
       throw new NotBegun("the right to start has expired")
     const isHere = (holder: Holder): boolean => holder.on.index === on.index
     // An address that was there may have been removed during the probe.
@@ -298,6 +314,13 @@ export class IpResource implements Resource {
     this.#link = on.index
     this.#startAgain = (isOver) => this.#start(right, isOver)
     if (neighbours !== undefined) this.#announce(right)
+  }
+
+  /** Reads the lease file only if the right as it was granted is about to expire. */
+  #rightUntil(right: Right): AdjustedInstant {
+    return after(monotonicNow(), rightMargin) < right.deadline
+      ? right.deadline
+      : this.#context.rightUntil(right)
   }
 
   /** The interface that gets the address, or why there is none. */
@@ -309,7 +332,7 @@ export class IpResource implements Resource {
     const misnamed = misnamedDevice(this.config, on)
     if (misnamed !== undefined) return { cause: "no-interface", detail: misnamed }
     if (!on.isRunning) return { cause: "no-carrier", detail: `${on.name} has no carrier` }
-    return this.#captured(library, on) ?? on
+    return this.#isPreparedOn(on) ? on : (this.#captured(library, on) ?? on)
   }
 
   #interface(library: Native): NetworkInterface | undefined {
@@ -339,7 +362,7 @@ export class IpResource implements Resource {
   #announce(right: Right): void {
     this.#isAnnounced = true
     this.#announceNow = () => {
-      const until = this.#context.rightUntil(right)
+      const until = this.#rightUntil(right)
       if (monotonicNow() < until) this.#neighbours?.announce()
     }
     this.#announceRepeatedly()

@@ -20,8 +20,8 @@ import { isUnchanged, Neighbours } from "./neighbours.ts"
  */
 const probeTimeout = millis(10)
 const pingTimeout = 30
-/** Time in ms for which an early probe replaces that of the start. */
-const earlyProbeLife = 250
+/** Time in ms for which a start may rely on its preparation. */
+export const preparationLife = 250
 /**
  * Pauses in ms after which an early probe is repeated if it was answered. A member that hands over answers
  * until its stop. They are few, because switches limit the rate of ARP packets.
@@ -60,7 +60,7 @@ export class Duplicates {
   /** Sends the probe of a start that will probably follow (SPEC G7.5). */
   probeEarly(neighbours: Neighbours): void {
     // The wait that has begun is not begun again.
-    if (this.#unanswered(neighbours, earlyProbeLife / 2) !== undefined) return
+    if (this.#unanswered(neighbours, preparationLife / 2) !== undefined) return
     this.forgetProbe()
     this.#probeEarly(neighbours)
     this.#repeatIfAnswered(neighbours, earlyPauses)
@@ -68,7 +68,7 @@ export class Duplicates {
 
   /** Empties the queue of a stopped address, unless that would lose the answer to an early probe. */
   discardClaims(neighbours: Neighbours): void {
-    if (this.#early !== undefined && elapsed(this.#early.at, monotonicNow()) <= earlyProbeLife) return
+    if (this.#early !== undefined && elapsed(this.#early.at, monotonicNow()) <= preparationLife) return
     this.forgetProbe()
     neighbours.claimants()
   }
@@ -100,7 +100,7 @@ export class Duplicates {
 
   /** Like `find`, but an early probe that stays unanswered is enough. Each serves one start. */
   async findBeforeStart(neighbours: Neighbours, isCancelled: () => boolean): Promise<string | undefined> {
-    const sent = this.#unanswered(neighbours, earlyProbeLife)
+    const sent = this.#unanswered(neighbours, preparationLife)
     this.forgetProbe()
     if (sent !== undefined) {
       await waitUntil(after(sent, probeTimeout))

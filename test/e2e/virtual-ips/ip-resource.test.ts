@@ -70,6 +70,9 @@ describe.each([
     expect(await says("start")).toBe(`failed duplicate address: ${address} is held by ${hardwareOf("far")}`)
     expect(await says("prepared start")).toMatch(/^failed duplicate address/)
     expect(held("near", address)).toBe(false)
+    const first = await driver(address.replace(/100$/, "101"), prefix, "eth0")
+    expect(await first.says("precheck")).toBe("none")
+    expect(await first.says(`also ${address}`), "on a socket that was open").toMatch(/^duplicate address/)
   })
 
   it("is rehearsed in silence, is only probed when it is prepared, and then starts without a probe", async () => {
@@ -171,17 +174,20 @@ describe.each([
   })
 })
 
-/** Counts the probes and announcements for the address that reach `far` from now on. */
-function countFrames(address: string): () => { readonly probes: number; readonly announcements: number } {
+/** Counts the probes and announcements for the address that reach a machine from now on. */
+function countFrames(
+  address: string,
+  machine = "far",
+): () => { readonly probes: number; readonly announcements: number } {
   const matches = address.includes(":")
     ? ["ip6 saddr :: ip6 daddr ff02::1:ff00:100", `ip6 saddr ${address}`]
     : [`arp saddr ip 0.0.0.0 arp daddr ip ${address}`, `arp saddr ip ${address}`]
   const rules = matches.map((match) => `${match} counter;`).join(" ")
   const chain = `chain in { type filter hook ingress device eth0 priority 0; ${rules} }`
-  network.run("far", "nft", ["-f", "-"], `table netdev frames {\n${chain}\n}\n`)
-  onTestFinished(() => void network.run("far", "nft", ["delete table netdev frames"]))
+  network.run(machine, "nft", ["-f", "-"], `table netdev frames {\n${chain}\n}\n`)
+  onTestFinished(() => void network.run(machine, "nft", ["delete table netdev frames"]))
   return () => {
-    const counts = network.run("far", "nft", ["list table netdev frames"]).matchAll(/packets (\d+)/g)
+    const counts = network.run(machine, "nft", ["list table netdev frames"]).matchAll(/packets (\d+)/g)
     const [probes = 0, announcements = 0] = [...counts].map(([, count]) => Number(count))
     return { probes, announcements }
   }
@@ -262,4 +268,51 @@ it("[G7] a later claim by another host is answered by another announcement", asy
   await waitFor({ what: "the claim seen", limit: 5_000 }, () => printed.length > 0 || undefined)
   expect(printed[0]).toContain(`10.77.2.100 was claimed by ${hardwareOf("far")}, announced again`)
   await says("stop")
+})
+
+describe("[G7] the socket that stays open", () => {
+  const address = "10.77.2.100"
+  const claim = (device: string, count: number) =>
+    network.succeeds(
+      "far",
+      "arping",
+      `-c ${count} -W 0.0001 -U -I ${device} -S ${address} ${address}`.split(" "),
+    )
+
+  it("holds no stale claim against a start, and hears a duplicate although such claims filled its queue", async () => {
+    const { says } = await driver(address, 24)
+    await says("precheck")
+    claim("eth0", 1)
+    expect(await says("start")).toMatch(/^started/)
+    await says("stop")
+    const flood = countFrames(address, "near")
+    claim("eth0", 600)
+    expect(flood().announcements).toBe(600)
+    network.run("far", "ip", ["addr", "add", `${address}/24`, "dev", "eth0"])
+    onTestFinished(() => void network.run("far", "ip", ["addr", "del", `${address}/24`, "dev", "eth0"]))
+    expect(await says("prepared start")).toMatch(/^failed duplicate address/)
+  })
+
+  it("ignores claims in another network, and hears a duplicate on an interface that was recreated", async () => {
+    network.link("near", 1, ["10.77.3.1/24"])
+    network.link("far", 1, ["10.77.3.2/24"])
+    const { says, printed } = await driver(address, 24)
+    await says("start")
+    claim("eth1", 1)
+    expect(await says("monitor")).toBe("running")
+    expect(printed).toEqual([])
+    claim("eth0", 1)
+    await says("monitor")
+    expect(printed).toHaveLength(1)
+    await says("stop")
+    network.run("near", "ip", ["link", "del", "eth0"])
+    network.connect("near", ["10.77.2.1/24", "fd77:2::1/64"])
+    await cable("in")
+    network.run("far", "ip", ["addr", "add", `${address}/24`, "dev", "eth0"])
+    onTestFinished(() => void network.run("far", "ip", ["addr", "del", `${address}/24`, "dev", "eth0"]))
+    await waitFor({ what: "the new port forwards", limit: 10_000 }, () => {
+      return network.succeeds("near", "ping", ["-c", "1", "-w", "1", "10.77.2.2"]) || undefined
+    })
+    expect(await says("prepared start")).toMatch(/^failed duplicate address/)
+  })
 })

@@ -1,6 +1,7 @@
 /**
  * A virtual IP with no cluster behind it, for tests: `prepare`, `start`, `prepared start`, `stop`, `monitor`,
- * `precheck`, `elsewhere`, `peer ADDRESS`, `obstacle` and `impairment` as lines on standard input, one line of output each.
+ * `precheck`, `elsewhere`, `peer ADDRESS`, `also ADDRESS` (starts another one),
+ * `obstacle` and `impairment` as lines on standard input, one line of output each.
  * Started with the address, the prefix and, if one is configured, the device.
  */
 import "../runner/keep-compiled.ts"
@@ -15,22 +16,24 @@ import { contextOf, rightOf, signal } from "../driver-context.ts"
 const [address = "", prefix = "", device] = process.argv.slice(2)
 const limit = millis(5_000)
 const peers: ClusterHost[] = []
-const resource = new IpResource(
-  {
-    kind: "ip",
-    name: "address",
-    address,
-    prefix: Number(prefix),
-    device,
-    startTimeout: limit,
-    stopTimeout: limit,
-    monitorTimeout: limit,
-    monitorInterval: limit,
-  },
-  contextOf("/nowhere", { service: serviceName("floating"), clusterHosts: () => peers }, (text) =>
-    say(`printed ${text}`),
-  ),
-)
+const resourceFor = (address: string) =>
+  new IpResource(
+    {
+      kind: "ip",
+      name: "address",
+      address,
+      prefix: Number(prefix),
+      device,
+      startTimeout: limit,
+      stopTimeout: limit,
+      monitorTimeout: limit,
+      monitorInterval: limit,
+    },
+    contextOf("/nowhere", { service: serviceName("floating"), clusterHosts: () => peers }, (text) =>
+      say(`printed ${text}`),
+    ),
+  )
+const resource = resourceFor(address)
 
 function say(text: string): void {
   process.stdout.write(`${text}\n`)
@@ -53,6 +56,9 @@ async function obey(line: string): Promise<void> {
   } else if (line === "monitor") {
     const finding = await resource.monitor("0.0.1.1").catch(failedCheck)
     say(finding.kind === "failed" ? `failed ${finding.reason}` : finding.kind)
+  } else if (line.startsWith("also ")) {
+    const another = resourceFor(line.slice("also ".length))
+    say((await failureOf(another.start(rightOf("0.0.1.1"), signal))) ?? "started")
   } else if (line.startsWith("peer ")) {
     const [, host = "", from] = line.split(" ")
     peers.push({ name: "b1", host, from })
