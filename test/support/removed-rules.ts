@@ -41,6 +41,23 @@ export const removedRules = {
   noWaitForAbsent: [
     patch("node-agent/core/ring/old-leases.ts", "if (hasAbsentMember && lease.end > at) at = lease.end", ""),
   ],
+  startsBeforeActivation: [
+    patch(
+      "node-agent/core/service/activations.ts",
+      "if (!hasQuorum(node, now)) return",
+      "if (node.view?.wasQuorate !== true) return",
+    ),
+  ],
+  earlyForgetsOwner: [
+    patch("node-agent/core/replicated/apply.ts", "unstopped: unfenced ?? [],", "unstopped: [],"),
+  ],
+  earlyWithMargin: [
+    patch(
+      "node-agent/core/service/coordinator/early.ts",
+      'if (service.proof.kind !== "gate" || at > view.activateAt) return false',
+      "",
+    ),
+  ],
   handedOverWhole: [
     patch("protocol/handover.ts", "(1 - slowdownMax) * elapsed(raw, deadline)", "elapsed(raw, deadline)"),
   ],

@@ -111,6 +111,13 @@ function takeoverLines(
   const begin = lastHeard !== undefined && left !== undefined ? lastHeard : (left?.at ?? assignedAt)
   const after = (at: Instant): string => `+${duration(Math.max(elapsed(begin, at), 0))}`.padStart(9)
   const waited = view === undefined ? 0 : Math.max(elapsed(view.at, view.activeAt), 0)
+  // An assignment may be ordered while the old leases run out (SPEC S33).
+  const startsAt = instant(Math.max(assignedAt, view?.activeAt ?? assignedAt))
+  const assigned = `${after(assignedAt)}  ${service} was assigned to ${to} (epoch ${epoch})`
+  const expired =
+    left === undefined || view === undefined || waited === 0
+      ? []
+      : [`${after(view.activeAt)}  the previous membership's leases expired`]
   const parts: readonly Part[] =
     left === undefined || view === undefined
       ? []
@@ -132,12 +139,12 @@ function takeoverLines(
           },
           view.quorum === "needs-witness"
             ? {
-                took: elapsed(view.activeAt, assignedAt),
+                took: elapsed(view.activeAt, startsAt),
                 what: "getting the witness's vote",
                 advice: "With a third node, the site does not need the witness's vote.",
               }
             : {
-                took: elapsed(view.activeAt, assignedAt),
+                took: elapsed(view.activeAt, startsAt),
                 what: `fencing ${from}, or starting services that are ordered before it`,
                 advice: "Check the fence devices and the service's `proof` and `after`.",
               },
@@ -145,7 +152,7 @@ function takeoverLines(
             ? []
             : [
                 {
-                  took: elapsed(assignedAt, ranAt),
+                  took: elapsed(startsAt, ranAt),
                   what: "starting the service",
                   advice: "This is how long its resources take to start.",
                 },
@@ -162,9 +169,8 @@ function takeoverLines(
       ? []
       : [
           `${after(view.at)}  ${view.members.join(", ")} became the new membership, ${quorumWords[view.quorum]}`,
-          ...(waited === 0 ? [] : [`${after(view.activeAt)}  the previous membership's leases expired`]),
         ]),
-    `${after(assignedAt)}  ${service} was assigned to ${to} (epoch ${epoch})`,
+    ...(startsAt > assignedAt ? [assigned, ...expired] : [...expired, assigned]),
     ranAt === undefined
       ? "           the record ends before it was running"
       : `${after(ranAt)}  it was running`,

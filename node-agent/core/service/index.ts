@@ -6,7 +6,7 @@ import { type Due, noWakeUp } from "../step/due.ts"
 import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
 import { checkObstacles, nextObstacleCheck, onObstacleChecked, onPrechecked } from "./ability.ts"
-import { renewServices } from "./activations.ts"
+import { nextStart, renewServices } from "./activations.ts"
 import { onCheckRan, sendChecks } from "./checks/reports.ts"
 import { driveClones, onCloneReport } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
@@ -141,7 +141,7 @@ export const serviceDue = {
   /** Directs the services that run on all nodes, and reports where they run. */
   clones: { run: driveClones, next: noWakeUp },
   /** Extends the rights of running services for as long as the membership and its site have theirs. */
-  rights: { run: renewServices, next: noWakeUp },
+  rights: { run: renewServices, next: nextStart },
   activations: { run: watchActivations, next: nextActivationWork },
   /** Finds out where this node is able to run services again. */
   looks: { run: checkObstacles, next: nextObstacleCheck },

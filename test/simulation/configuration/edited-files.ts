@@ -14,7 +14,7 @@ function withVotes(config: ClusterConfig, id: number, votes: number): ClusterCon
 }
 
 /** The agents of these nodes start again with another file. */
-function editFiles(world: World, file: ClusterConfig, ...ids: readonly number[]): void {
+export function editFiles(world: World, file: ClusterConfig, ...ids: readonly number[]): void {
   world.kill(...ids)
   for (const id of ids) world.host(id).config = file
   world.start(...ids)
@@ -50,7 +50,7 @@ export function votesHalfEdited(world: World): string | undefined {
 }
 
 /** The service's fencing method and nodes in the edited file. */
-function withService(config: ClusterConfig, change: Partial<ServiceConfig>): ClusterConfig {
+export function withService(config: ClusterConfig, change: Partial<ServiceConfig>): ClusterConfig {
   return edited(config, { services: config.services.map((service) => ({ ...service, ...change })) })
 }
 

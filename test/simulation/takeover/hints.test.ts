@@ -39,6 +39,7 @@ test("[S32] the successor of a lost owner prepares the start", () => {
 test.each<[string, number, (world: World) => unknown]>([
   ["move", 3, (world) => world.command(1, { kind: "service-move", service: web, to: nodeId(3) })],
   ["standby", 2, (world) => world.command(3, { kind: "node-standby", node: nodeId(1) })],
+  ["departure", 2, (world) => world.event(nodeId(1), { kind: "stop-requested" })],
 ])("[S32] the target of a %s prepares the start before the owner stops", (_, to, cause) => {
   expect(effectsOf(cause)).toEqual([`n${to} prepares, from n1`, "n1 stops", `n${to} starts`])
 })
@@ -46,9 +47,4 @@ test.each<[string, number, (world: World) => unknown]>([
 test("[S32] nothing is prepared for a stop, or for the loss of a node that owns nothing", () => {
   expect(effectsOf((world) => world.command(2, { kind: "service-stop", service: web }))).toEqual(["n1 stops"])
   expect(effectsOf((world) => world.kill(3))).toEqual([])
-})
-
-test("[S32] the successor of a leaving owner prepares the start", () => {
-  const seen = effectsOf((world) => world.event(nodeId(1), { kind: "stop-requested" }))
-  expect(seen).toEqual(["n1 stops", "n2 prepares, from n1", "n2 starts"])
 })

@@ -37,7 +37,7 @@ function movedBy({ node }: ServiceStep, origin: NodeId, message: Message): reado
     )
   if (message.kind === "departing") return owned(({ owner }) => owner === origin)
   if (message.kind === "revoke" && message.resumes !== true)
-    return owned(({ epoch }) => epoch === message.epoch)
+    return owned((_, service) => service === message.service)
   if (message.kind !== "command" && message.kind !== "setting") return []
   const { command } = message
   if (command.kind === "node-standby") return owned(({ owner }) => owner === command.node)

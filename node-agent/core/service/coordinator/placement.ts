@@ -50,8 +50,13 @@ import { condemned, stuckOn } from "./unstoppable.ts"
 
 export type Placement =
   | { readonly kind: "assign"; readonly node: NodeId }
-  /** Fencing is complete at `at`. */
-  | { readonly kind: "wait"; readonly node: NodeId; readonly at: Instant }
+  /** The `suspects` are fenced at `at`. */
+  | {
+      readonly kind: "wait"
+      readonly node: NodeId
+      readonly at: Instant
+      readonly suspects: readonly NodeId[]
+    }
   | { readonly kind: "revoke"; readonly epoch: string; readonly reason: RevokeReason }
   /** The node cannot stop the service, and is fenced once its other services have left it. */
   | { readonly kind: "turn-off"; readonly node: NodeId }
@@ -298,7 +303,7 @@ function assignWhenFenced(node: ServiceState, situation: Situation, target: Node
   const margin = marginOf(node, service, suspects)
   if (margin !== undefined) {
     const at = after(endOfRights(node, situation), margin)
-    return now >= at ? { kind: "assign", node: target } : { kind: "wait", node: target, at }
+    return now >= at ? { kind: "assign", node: target } : { kind: "wait", node: target, at, suspects }
   }
   const open = suspects.filter(
     (suspect) => !isConfirmedOff(node.ordered, situation.record, situation.ticket, suspect),

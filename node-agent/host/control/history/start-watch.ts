@@ -115,7 +115,8 @@ function startOf(line: LogLine, origin: Origin | undefined, { all, config }: See
   const configured = config.services.find((each) => each.name === service)
   const promised = kind === "node" ? origin.promised : configured && takeoverBounds(config, configured).site
   const lines = before.filter(({ at }) => at >= seenAt && at <= begun.at)
-  const steps = kind === "node" ? nodeSteps(name, lines) : siteSteps(name, configured?.ticket ?? "", lines)
+  const steps =
+    kind === "node" ? nodeSteps(name, lines, begun) : siteSteps(name, configured?.ticket ?? "", lines)
   return {
     ...{ service, line },
     loss: { kind, name, heard_at_ms: lost.heardAt, promised_ms: promised },
@@ -123,7 +124,7 @@ function startOf(line: LogLine, origin: Origin | undefined, { all, config }: See
   }
 }
 
-function nodeSteps(lost: string, lines: readonly LogLine[]): readonly StartStep[] {
+function nodeSteps(lost: string, lines: readonly LogLine[], begun: LogLine): readonly StartStep[] {
   const gather = lines.find(({ event }) => event === "gather")
   const view = lines.findLast(({ event }) => event === "view-installed")
   const vote = lines.findLast(({ event, at }) => event === "voice-granted" && at >= (view?.at ?? 0))
@@ -133,7 +134,10 @@ function nodeSteps(lost: string, lines: readonly LogLine[]): readonly StartStep[
     ...stepAt("noticed", gather, gather?.fields.reason),
     ...stepAt("membership", view, view && String(view.fields.members).split(",").length),
     ...stepAt("vote", vote),
-    ...(view !== undefined && wait > 0 ? [{ step: "leases", at_ms: view.at + wait } as const] : []),
+    // A start may begin in the very millisecond in which the leases end (SPEC S33).
+    ...(view !== undefined && wait > 0
+      ? [{ step: "leases", at_ms: Math.min(view.at + wait, begun.at) } as const]
+      : []),
     ...stepAt("fenced", fenced, fenced?.fields.detail),
   ]
 }

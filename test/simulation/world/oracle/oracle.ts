@@ -30,6 +30,7 @@ import type { ConfigurationMark } from "../../../../protocol/frames/frame.ts"
 import { type Instant, type NodeId, type RingId, ringKey, sameRing } from "../../../../protocol/units.ts"
 import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
 import { AcknowledgedCommands } from "./commands.ts"
+import { earlyWithoutMajority, forgottenOwner, mayBeAssignedEarly } from "./early.ts"
 import { Grants } from "./grants.ts"
 import { LeaseFiles } from "./lease-files.ts"
 import { describe, isSilent, type Notices, noticesOf } from "./notices.ts"
@@ -190,10 +191,14 @@ export class Oracle {
     this.#checkDurable(host, seen, now)
   }
 
-  /** L7: before its time a membership orders no vote, no assignment and no release. */
-  #checkActs(host: Host, { view, tickets }: NodeState, now: number): void {
+  /** L7: before its time a membership orders no vote, no release, and only the assignments of S33. */
+  #checkActs(host: Host, node: NodeState, now: number): void {
+    const { view, tickets } = node
     if (view === undefined || trueTime(host, view.activateAt) <= now + 0.001) return
-    const acts = [...view.underWay].filter((act) => /^(assign|revoke|release):/.test(act))
+    const early = mayBeAssignedEarly(node, this.#hosts).map((service) => `assign:${service}`)
+    const acts = [...view.underWay].filter(
+      (act) => /^(assign|revoke|release):/.test(act) && !early.includes(act),
+    )
     const pledged = [...tickets.values()].some((state) => state.ordering !== undefined)
     if (pledged || acts.length > 0)
       this.#violated(now, "L7", `node ${host.id} acts before its view may: ${pledged ? "pledge" : acts}`)
@@ -253,6 +258,8 @@ export class Oracle {
   #checkOrdered(host: Host, { view, ring, ordered, config }: NodeState, seen: Seen, now: number): void {
     if (view === undefined || ordered === seen.ordered) return
     seen.ordered = ordered
+    const early = forgottenOwner(host, this.#hosts, now) ?? earlyWithoutMajority(host)
+    if (early !== undefined) this.#violated(now, "S33", early)
     // An adopted memo keeps the number of what was decided before it.
     // A node that left takes over the services of another configuration (SPEC LC8).
     const delivered = ring === undefined ? `left ${config.checksum}` : `${ringKey(ring.id)} ${ring.delivered}`
