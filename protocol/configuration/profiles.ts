@@ -121,6 +121,8 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
 
 /** What the profile `fast` requires. */
 export const fastProfile = {
+  /** The most nodes at a site. Each one adds to a pass, and is one more that may be late (SPEC T20). */
+  nodes: 5,
   /** The longest kernel tick: 250 Hz. With a longer one the gate closes between two renewals (SPEC T19). */
   tick: millis(4),
 } as const

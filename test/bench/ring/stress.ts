@@ -1,45 +1,96 @@
 /**
- * `stress`: a ring under `stress-ng --cpu 4`. Nothing is broken, so every membership change, and every ring lease that expires
- * before the token is back, is caused by scheduling delay alone.
+ * `stress`: a ring with a virtual IP under `stress-ng --cpu 4`. Nothing is broken, so every membership change, every ring lease that
+ * expires before the token is back, and every probe that the gate drops is caused by scheduling delay alone.
  */
 
+import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
+import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
+import { fastProfile } from "../../../protocol/configuration/profiles.ts"
 import { Child } from "../../support/cluster/child.ts"
-import { whole } from "./measure.ts"
-import { onNetwork } from "./on-network.ts"
-import { QuorumbeatRing } from "./quorumbeat.ts"
-import { RingNetwork } from "./ring-network.ts"
+import type { Cluster } from "../../support/cluster/cluster.ts"
+import { waitFor } from "../../support/cluster/waiting.ts"
+import { prepareCluster } from "../../support/virtual-ips/agents.ts"
+import { Stage } from "../../support/virtual-ips/stage.ts"
 import { type Bench, timingsFor } from "./sizes.ts"
 
 const hogs = 4
 const settle = 5_000
+const startLimit = 120_000
+/** Sixty processes that start at once on two CPUs starve those of normal priority. */
+const startPace = 400
 
 export async function stress(bench: Bench): Promise<void> {
-  const { profiles, sizes, minutes, say } = bench
+  const { profiles, sizes, minutes, say, fail } = bench
   say(`\nstress-ng --cpu ${hogs} for ${minutes} minutes each`)
   for (const profile of profiles)
-    for (const [index, count] of sizes.entries()) {
-      const network = new RingNetwork(`bs${index}`, 60 + index, count)
-      const plan = { profile, timings: timingsFor(profile, count) }
+    for (const count of sizes.filter((each) => profile !== "fast" || each <= fastProfile.nodes)) {
       const what = `${profile.padEnd(10)} ${String(count).padStart(2)} nodes`
-      const prepare = (): Promise<QuorumbeatRing> => QuorumbeatRing.prepare(bench.workplace, network, plan)
-      await onNetwork(bench, what, network, prepare, async (ring) => {
-        say(`  ${what}: ${await underLoad(bench, ring)}`)
-      })
+      try {
+        say(`  ${what}: ${await onStage(bench, profile, count)}`)
+      } catch (cause) {
+        fail(what, cause)
+      }
     }
 }
 
-async function underLoad({ workplace, minutes }: Bench, ring: QuorumbeatRing): Promise<string> {
-  await ring.start()
-  await whole(ring)
+async function onStage(bench: Bench, profile: ProfileName, count: number): Promise<string> {
+  const { program, directory } = bench.workplace
+  const nodes = Array.from({ length: count }, (_, index) => `a${index + 1}`)
+  const stage = new Stage({ number: 140, nodes, directory: join(directory, `stress-${profile}-${count}`) })
+  let cluster: Cluster | undefined
+  try {
+    const resources = [{ kind: "ip", name: "ip", address: `${stage.floating.ipv4}/24` }]
+    const services = [{ name: "address", resources }]
+    const timings = timingsFor(profile, count)
+    cluster = await prepareCluster(stage, { program, profile, timings, services, trace: false })
+    for (const agent of cluster.agents) {
+      agent.start()
+      await sleep(startPace)
+    }
+    await cluster.whole(startLimit)
+    return await underLoad(bench, cluster, await startClient(stage))
+  } finally {
+    await cluster?.end()
+    await stage.machines.remove()
+  }
+}
+
+/** Returns the file with the client's findings, once a node answers. */
+async function startClient({ machines, nodes, floating, directory }: Stage): Promise<string> {
+  const script = (name: string, ...words: readonly string[]) => [
+    ...["chrt", "--rr", "--reset-on-fork", "60", process.execPath, "--single-threaded-gc"],
+    ...[join(import.meta.dirname, name), ...words, floating.ipv4],
+  ]
+  for (const node of nodes)
+    machines.of(node).startOnNetwork("responder", script("../../support/virtual-ips/responder.ts", node))
+  const file = join(directory, "client.log")
+  machines.of("client").startOnNetwork("client", script("steady-client.ts"), file)
+  await waitFor(
+    { what: "the virtual IP answers", limit: startLimit },
+    () => linesOf(file, "answered")[0],
+  )
+  return file
+}
+
+function linesOf(file: string, word: string): readonly string[] {
+  return readFileSync(file, "utf8")
+    .split("\n")
+    .filter((line) => line.includes(word))
+}
+
+async function underLoad({ workplace, minutes }: Bench, cluster: Cluster, client: string): Promise<string> {
   await sleep(settle)
   const duration = minutes * 60_000
-  const count = (event: string): number =>
-    ring.nodes.reduce((total, node) => total + ring.lines(node, event).length, 0)
-  const kinds = ["view-installed", "gather", "ring-lease-lapsed", "service-starting"] as const
-  const before = kinds.map(count)
-  const late = new Lateness(ring)
+  const logged = (event: string) => cluster.agents.flatMap(({ node }) => linesOf(node.logFile, `"event":"${event}"`))
+  const counts = () =>
+    [
+      ...["view-installed", "gather", "ring-lease-lapsed", "service-starting"].map(logged),
+      ...["lost", "stalled"].map((word) => linesOf(client, word)),
+    ].map(({ length }) => length)
+  const before = counts()
+  const late = new Lateness(cluster)
   const seconds = Math.ceil(duration / 1000)
   const load = new Child({
     name: "stress-ng",
@@ -50,13 +101,16 @@ async function underLoad({ workplace, minutes }: Bench, ring: QuorumbeatRing): P
   await load.kill()
   await sleep(2_000)
   await late.look()
-  const [views = 0, gathers = 0, lapses = 0, starts = 0] = kinds.map(
-    (kind, at) => count(kind) - (before[at] ?? 0),
+  const [views = 0, gathers = 0, lapses = 0, starts = 0, lost = 0] = counts().map(
+    (count, at) => count - (before[at] ?? 0),
   )
+  const stalls = linesOf(client, "stalled").slice(before.at(-1))
+  const stall = Math.max(0, ...stalls.map((line) => Number(line.split(" ")[2])))
   return (
     `${views + gathers === 0 ? "no membership change" : `${views} memberships installed, ${gathers} gather rounds`}, ` +
-    `${lapses} leases lapsed, ${starts} services restarted; largest lateness ${late.worst.toFixed(1)} ms` +
-    ` (before the load ${late.before.toFixed(1)} ms)`
+    `${lapses} leases lapsed, ${starts} services restarted, ${lost} probes dropped by the gate; ` +
+    `largest lateness ${late.worst.toFixed(1)} ms (before the load ${late.before.toFixed(1)} ms), ` +
+    `longest stall of the machine ${stall === 0 ? "below 5" : stall} ms`
   )
 }
 
@@ -64,15 +118,15 @@ async function underLoad({ workplace, minutes }: Bench, ring: QuorumbeatRing): P
 class Lateness {
   worst = 0
   before = 0
-  readonly #ring: QuorumbeatRing
+  readonly #cluster: Cluster
   readonly #atStart = new Map<string, number>()
 
-  constructor(ring: QuorumbeatRing) {
-    this.#ring = ring
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
   }
 
   async look(): Promise<void> {
-    for (const agent of this.#ring.cluster.agents) {
+    for (const agent of this.#cluster.agents) {
       const host = (await agent.status())?.host
       if (host === undefined) continue
       const atStart = this.#atStart.get(agent.name)
