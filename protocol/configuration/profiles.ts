@@ -5,7 +5,7 @@
  */
 
 import { millis } from "../units.ts"
-import type { ProfileName, Timings } from "./cluster.ts"
+import type { ClusterConfig, LinkThresholds, ProfileName, Timings } from "./cluster.ts"
 
 /** Leases between sites and at the witness depend on the speed of the Internet, not on the ring. */
 const betweenSites = {
@@ -127,6 +127,13 @@ export const fastProfile = {
   tick: millis(4),
 } as const
 
+/** Why a kernel with this tick in ms cannot run the profile `fast`. Undefined if it can. */
+export function tickObstacle(tick: number | undefined): string | undefined {
+  if (tick !== undefined && tick <= fastProfile.tick) return undefined
+  const found = tick === undefined ? "is unknown" : `is ${Math.round(1000 / tick)} Hz`
+  return `the kernel's tick rate ${found}, expected CONFIG_HZ of ${1000 / fastProfile.tick} or more`
+}
+
 /** Without SCHED_FIFO, a busy machine exceeds the `lateness_ms` of these profiles (SPEC H10). */
 export function needsRealTime(profile: string): boolean {
   return profile === "energy" || profile === "fast"
@@ -163,6 +170,15 @@ export const linkThresholds = {
    * 50 ms: the default `retransmit_ms`. On a slower link, the answer arrives after the retransmission.
    */
   rtt: millis(50),
+}
+
+/** With `fast`, a few hops that each take half of `pass_ms` use up all that the gate allows (SPEC T19). */
+export function linkThresholdsOf({
+  links = linkThresholds,
+  profile,
+  timings,
+}: ClusterConfig): LinkThresholds {
+  return profile === "fast" && timings.pass < links.rtt ? { ...links, rtt: timings.pass } : links
 }
 
 /**

@@ -4,7 +4,9 @@ import { dirname } from "node:path"
 import { type ConfigChange, configChange } from "../../../protocol/configuration/change/change.ts"
 import { changeLines } from "../../../protocol/configuration/change/texts.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
 import { hasScopes, nodesAffected } from "../../../protocol/configuration/scope.ts"
+import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
@@ -16,11 +18,12 @@ import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
 import { makeSteps } from "./apply-steps.ts"
+import { profileLines } from "./check/profile-lines.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
 import { downNodes, outlookOf, unrunnable } from "./preview/next-failure.ts"
 import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
-import { withoutRealTime } from "./real-time.ts"
+import { unfitForFast, withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { withVersion } from "./text/cluster-text.ts"
 import { mergedText } from "./text/wanted-text.ts"
@@ -162,6 +165,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
       `nothing was changed, because ${duplicates.join(", and ")}. Choose an unused address, or add --force`,
     )
   if (read.value.profile === "energy" && active.profile !== "energy") await checkRealTime(runtimeDirectory)
+  if (read.value.profile === "fast" && active.profile !== "fast")
+    await checkFast(read.value, runtimeDirectory)
   if (!consent.yes) {
     if (steps.length > 0) print("not applied yet; repeat the command with --yes to make the change")
     return exitStatus.done
@@ -236,6 +241,23 @@ async function checkRealTime(runtimeDirectory: string): Promise<void> {
     `the energy profile needs real-time scheduling on every node: ${missing.join("; ")}. ` +
       "Start these agents as root, with the packaged systemd unit, and repeat the command",
   )
+}
+
+async function checkFast(next: ClusterConfig, runtimeDirectory: string): Promise<void> {
+  for (const line of profileLines(next)) print(line)
+  const { status } = await fetchStatus(runtimeDirectory)
+  for (const { name, links } of status.peers)
+    for (const { link, address, rtt_ms: trip = 0 } of links)
+      if (trip >= linkThresholdsOf(next).rtt && !isSpareText(address))
+        print(
+          `warning: link ${link} to ${name} is too slow for the profile fast: its round trip is ${trip} ms`,
+        )
+  const missing = await unfitForFast(runtimeDirectory)
+  if (missing.length > 0)
+    throw new CommandFailure(
+      exitStatus.failed,
+      `nothing was changed, because not every node can run the profile fast: ${missing.join("; ")}`,
+    )
 }
 
 async function showStep(

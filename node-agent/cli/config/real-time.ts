@@ -1,10 +1,12 @@
 /**
- * Finds machines that cannot run the `energy` profile (SPEC LC10). An agent checks this itself at startup;
- * before a live change of the profile, every agent is asked.
+ * Finds machines that cannot run the profile `energy` or `fast` (SPEC LC10). An agent checks this itself at
+ * startup; before a live change of the profile, every agent is asked.
  */
+import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { fetchStatus } from "../agent-client.ts"
 import type { Row } from "../doctor/doctor.ts"
 import { askNode } from "../questions.ts"
+import { obstaclesToFast } from "../status/profile.ts"
 
 /** One sentence for each node whose agent did not get real-time scheduling, or did not answer. */
 export async function withoutRealTime(runtimeDirectory: string): Promise<readonly string[]> {
@@ -23,4 +25,22 @@ export async function withoutRealTime(runtimeDirectory: string): Promise<readonl
     }),
   )
   return [...own, ...others.flat()]
+}
+
+/** One sentence for each thing that a node lacks for the profile `fast`, or because it did not answer. */
+export async function unfitForFast(runtimeDirectory: string): Promise<readonly string[]> {
+  const own = await fetchStatus(runtimeDirectory)
+  const isOlder = (name: string) => [`the agent of ${name} is older than 0.3.0, so upgrade it`]
+  const lacks = (answer: StatusAnswer) =>
+    answer.host.tick_ms === undefined
+      ? isOlder(answer.status.node.name)
+      : obstaclesToFast(answer).map(({ text }) => text)
+  const others = await Promise.all(
+    own.status.peers.map(async (peer) => {
+      const answer = await askNode<StatusAnswer>(runtimeDirectory, peer, { kind: "status" })
+      if (answer.kind === "ok") return lacks(answer.value)
+      return answer.error.endsWith("does not know the question") ? isOlder(peer.name) : [answer.error]
+    }),
+  )
+  return [...lacks(own), ...others.flat()]
 }

@@ -11,6 +11,7 @@ import { findingLines } from "../config/preview/preflight.ts"
 import { confirmed, hasTerminal } from "../operator/action.ts"
 import { type EnabledUnit, enabledUnits, mayDisable } from "../operator/enabled-units.ts"
 import { accept, type Risk, watchdogRisk } from "../operator/watchdog-risk.ts"
+import { obstaclesHere } from "./suggestions.ts"
 
 export interface Fitness {
   /** These lines come before all other output. */
@@ -48,13 +49,16 @@ export async function fitnessFor(plan: JoinPlan, name: string): Promise<Fitness 
     ...(checklist.watchdog ? ["a watchdog"] : []),
   ]
   const passed = hasProblem || parts.length === 0 ? [] : [`machine     ok: it can run ${parts.join(", ")}`]
+  const unfit = (next.profile === "fast" ? await obstaclesHere() : []).map(
+    (text) => `machine     WARNING: it may be unable to run the profile fast: ${text}`,
+  )
   const guarded = services.find(({ proof }) => proof.kind === "watchdog")
   const isNew = !active.nodes.some(({ id }) => id === node.id)
   return {
     losses,
     enabled: enabledUnits(findings),
-    lines: [...passed, ...findingLines(findings), ...changes],
-    isDoubtful: hasProblem || losses.length > 0,
+    lines: [...passed, ...unfit, ...findingLines(findings), ...changes],
+    isDoubtful: hasProblem || unfit.length > 0 || losses.length > 0,
     risk: isNew && guarded !== undefined ? watchdogRisk(next, guarded) : undefined,
   }
 }

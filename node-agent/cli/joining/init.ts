@@ -28,6 +28,7 @@ import { createCluster, resumeCluster } from "./new-cluster.ts"
 import { noteNode, prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
 import { type Given, isNewCluster } from "./questions.ts"
 import { startAgent } from "./start-agent.ts"
+import { suggestionsFor } from "./suggestions.ts"
 
 const options = {
   cluster: { value: "NAME", about: "name of the cluster (default: that of the invitation, or main)" },
@@ -201,11 +202,13 @@ async function beginCluster(answers: Given, values: InitValues): Promise<number>
     authorityFile,
     joinOptions: draft?.joinOptions,
   })
-  const isStarted = await startAgent(readConfiguration(configFile), self.name, values)
+  const grown = readConfiguration(configFile)
+  const isStarted = await startAgent(grown, self.name, values)
   if (!isStarted) print("start the agent on this node too: systemctl start quorumbeat")
   if (draft !== undefined)
     print(`when all nodes run, check them for the cut-over: quorumbeat import apply ${shellWord(draft.file)}`)
   else if (isStarted) print("add a service: quorumbeat service add NAME --ip ADDRESS/PREFIX --unit UNIT")
+  for (const line of await suggestionsFor(grown, self)) print(line)
   return status
 }
 

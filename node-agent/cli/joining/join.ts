@@ -35,6 +35,7 @@ import { noteNode, prepareNodeKey, prepareState } from "./node-files.ts"
 import { failure, testedAddresses, valueFrom } from "./reachability.ts"
 import { nextSteps } from "./site-checks.ts"
 import { startAgent } from "./start-agent.ts"
+import { suggestionsFor } from "./suggestions.ts"
 
 /** In ms. A larger difference between two clocks makes logs and alerts hard to read. */
 const clockDifferenceMax = 1_000
@@ -162,6 +163,7 @@ starts the agent.`,
       print(
         `${name} is a node of cluster ${config.name}; ${naming}start its agent: systemctl enable --now quorumbeat`,
       )
+    for (const line of await suggestionsFor(config, findSelf(config, name))) print(line)
     for (const line of nextSteps(config, site)) print(line)
     return exitStatus.done
   },

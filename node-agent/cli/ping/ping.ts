@@ -1,7 +1,7 @@
 /** `quorumbeat ping`: measures every link to a node, each direction separately. */
 
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
-import { linkThresholds } from "../../../protocol/configuration/profiles.ts"
+import { linkThresholds, linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
 import {
   formatSpareLink,
   linksOf,
@@ -125,7 +125,7 @@ async function measure(
   const series = { ...options, node: node.id }
   const { links, refusal } = await waitingFor(`the pings to ${node.name}`, () => runSeries(series))
   const measured: MeasuredLink[] = []
-  const thresholds = config.links ?? linkThresholds
+  const thresholds = node.site === self.site ? linkThresholdsOf(config) : (config.links ?? linkThresholds)
   for (const [index, samples] of links.entries()) {
     const isSpare = index >= self.links.length
     if (isSpare && sharedSpares(self, node)[index - self.links.length] === undefined) continue

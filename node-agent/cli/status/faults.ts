@@ -7,6 +7,7 @@ import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "../explain/advice.ts"
 import { defaultPaths } from "../paths.ts"
 import { linkFaults } from "./links.ts"
+import { profileFaults } from "./profile.ts"
 import { checkProblems } from "./services/checks.ts"
 import { pointerProblems } from "./services/pointers.ts"
 import { stalledWrites } from "./site-loss.ts"
@@ -33,6 +34,7 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
     ...witnessFaults(status),
     ...clock_problems.map((text) => problem(text, "quorumbeat explain clock-rate-off")),
     ...file_problems.map((text) => problem(text, "Free some space, or repair the disk.")),
+    ...profileFaults(answer),
     ...linkFaults(answer),
     ...maintenanceIn(status),
     ...impairments.map(({ service, cause, detail }) =>

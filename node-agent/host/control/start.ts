@@ -4,7 +4,9 @@
  */
 import { spawn } from "node:child_process"
 import { Duplex } from "node:stream"
+import type { RealtimeReport } from "../kernel/realtime.ts"
 import type { ControlProcess } from "./link.ts"
+import { Urgency } from "./urgency.ts"
 
 export interface SpawnedControl extends ControlProcess {
   /** `undefined` if the process could not be started. */
@@ -17,13 +19,18 @@ export const controlDescriptor = 3
 /** Keeps the heap small. The process is idle most of the time, and both processes together may use 110 MB. */
 const controlFlags = ["--max-semi-space-size=1", "--disable-warning=ExperimentalWarning"]
 
-export function spawnControl(program: readonly string[], lockDescriptor: number): SpawnedControl {
+export function spawnControl(
+  program: readonly string[],
+  lockDescriptor: number,
+  { setUrgent }: Pick<RealtimeReport, "setUrgent"> = {},
+): SpawnedControl {
   const [executable = process.execPath, ...parameters] = program
   const child = spawn(executable, [...parameters, controlSubcommand], {
     stdio: ["ignore", "ignore", "inherit", "pipe", lockDescriptor],
   })
   const socket = child.stdio[controlDescriptor]
   let reason = ""
+  const urgency = new Urgency((isUrgent) => child.pid !== undefined && setUrgent?.(child.pid, isUrgent))
   const control: SpawnedControl = {
     pid: child.pid,
     get backlog() {
@@ -32,6 +39,7 @@ export function spawnControl(program: readonly string[], lockDescriptor: number)
     write: (line) => {
       if (socket instanceof Duplex && socket.writable) socket.write(line)
     },
+    hurry: () => urgency.request(),
     end: () => {
       if (socket instanceof Duplex) socket.end()
     },
@@ -49,6 +57,7 @@ export function spawnControl(program: readonly string[], lockDescriptor: number)
   })
   child.on("exit", (status, signal) => {
     reason = signal === null ? `exit status ${status}` : `signal ${signal}`
+    urgency.close()
     socket?.destroy()
     isGone()
   })

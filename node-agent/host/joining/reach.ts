@@ -4,9 +4,10 @@
  */
 import { createSocket, type Socket } from "node:dgram"
 import { once } from "node:events"
-import { isIPv6 } from "node:net"
+import { connect, isIPv6 } from "node:net"
 import { setTimeout as sleep } from "node:timers/promises"
 import { datagramBytesMax } from "../../../protocol/frames/frame.ts"
+import { codeOf } from "../../../protocol/result.ts"
 
 export interface Place {
   readonly host: string
@@ -88,6 +89,30 @@ export async function sendProbe({ host, port }: Place, from?: string): Promise<v
     await new Promise<void>((resolve) => socket.send(datagram, port, host, () => resolve()))
   }
   socket.close()
+}
+
+/** In ms. */
+const refusalTimeout = 250
+
+/**
+ * The shortest of a few round trips in ms from `own` to another node's UDP address. Its kernel refuses a TCP
+ * connection there, so no agent has to run. Undefined if a firewall drops or rejects the attempt.
+ */
+export async function roundTripTo(place: Place, own: Place): Promise<number | undefined> {
+  let shortest: number | undefined
+  for (let sent = 0; sent < probeCount; sent += 1) {
+    const begin = performance.now()
+    const socket = connect({ ...inZoneOf(own, place), localAddress: own.host })
+    const isAnswered = await once(socket, "connect", { signal: AbortSignal.timeout(refusalTimeout) }).then(
+      () => true,
+      (cause: unknown) => codeOf(cause) === "ECONNREFUSED",
+    )
+    const trip = performance.now() - begin
+    socket.destroy()
+    if (!isAnswered) break
+    shortest = Math.min(shortest ?? trip, trip)
+  }
+  return shortest
 }
 
 function socketFor(host: string): Socket {

@@ -13,6 +13,7 @@
 import { openSync, readdirSync, readFileSync, writeSync } from "node:fs"
 import { stat } from "node:fs/promises"
 import { setPriority } from "node:os"
+import { kernelTick } from "./clock.ts"
 import { attempt, type Native, type NativeFunction } from "./native.ts"
 
 export type Scheduling = "fifo" | "nice" | "plain"
@@ -36,6 +37,10 @@ export interface RealtimeReport {
    * affinity.
    */
   readonly forChildren: <T>(work: () => T) => T
+  /** The kernel's tick in ms, if it is known. */
+  readonly tick?: number | undefined
+  /** Gives a process's main thread the lowest SCHED_FIFO priority, or takes it back. Needs `fifo`. */
+  readonly setUrgent?: ((pid: number, isUrgent: boolean) => void) | undefined
 }
 
 export interface RealtimeOptions {
@@ -77,6 +82,8 @@ export async function prepareRealtime(
       ...(options.holdLatency ? [holdLatency()] : []),
     ],
     forChildren: pinning.forChildren,
+    tick: kernelTick(native),
+    setUrgent: got === "fifo" && typeof native !== "string" ? urgencySetter(native) : undefined,
   }
 }
 
@@ -118,6 +125,15 @@ function setPolicy(native: Native, policy: number, priority: number): void {
   const setScheduler = native.declare("sched_setscheduler", "int", ["int", "int", "bytes"])
   const parameter = words(4, [priority])
   for (const thread of threads()) setScheduler(thread, policy | schedResetOnFork, parameter)
+}
+
+/** A refusal costs only time, and is ignored. Children of an urgent process start at normal priority. */
+function urgencySetter(native: Native): RealtimeReport["setUrgent"] {
+  const setScheduler = native.declare("sched_setscheduler", "int", ["int", "int", "bytes"])
+  return (pid, isUrgent) => {
+    const [policy, priority] = isUrgent ? [schedFifo, 1] : [schedOther, 0]
+    attempt(() => setScheduler(pid, policy | schedResetOnFork, words(4, [priority])))
+  }
 }
 
 function beNice(native: Native | string): void {

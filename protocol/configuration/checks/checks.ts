@@ -8,7 +8,7 @@ import { describe } from "../errors.ts"
 import { type Draft, timingKeys } from "../keys.ts"
 import { endsWithGate, type Kinds, kindNamedBy, kindsWhere } from "../kind.ts"
 import { keysFor } from "../lookup.ts"
-import { profiles } from "../profiles.ts"
+import { fastProfile, profiles } from "../profiles.ts"
 import { has, type Keys, refuse } from "../schema.ts"
 import { serviceKeys } from "../services.ts"
 import { leaseTooShort, spareTimings } from "../spare-links.ts"
@@ -302,7 +302,13 @@ function checkTimings(draft: Draft): void {
     refuse(draft.table, ["timings", ...(blamed === undefined ? [] : [blamed])], message)
   }
   const tooShort = passTooShort(timings, largestSite(draft))
-  if (tooShort !== undefined) refuseFor(["pass_ms"], tooShort)
+  if (draft.profile === "fast" && largestSite(draft) > fastProfile.nodes)
+    refuse(
+      draft.table,
+      "profile",
+      `[T20] found ${largestSite(draft)} nodes at a site, expected at most ${fastProfile.nodes} with the profile fast; use the profile energy`,
+    )
+  else if (tooShort !== undefined) refuseFor(["pass_ms"], tooShort)
   for (const { rule, message } of brokenTimingRules(timings)) refuseFor(rule.keys, message)
   for (const { name } of draft.sites) {
     const nodes = draft.nodes.filter(({ site }) => site === name).map((node) => ({ spares: sparesOf(node) }))

@@ -26,6 +26,7 @@ import { aligned } from "../../table.ts"
 import { siteLossLines } from "../site-loss.ts"
 import { findSelf, readConfiguration, withPartialAdvice } from "../this-node.ts"
 import { warningsOf } from "../warnings.ts"
+import { profileLines } from "./profile-lines.ts"
 import { proofSheet } from "./proof-sheet.ts"
 import { spareLines } from "./spare-lines.ts"
 
@@ -186,6 +187,7 @@ function summaryOf(config: ClusterConfig, isAll: boolean): readonly string[] {
   return [
     `cluster ${config.name}, version ${config.version}`,
     ...(isAll ? [profile] : []),
+    ...profileLines(config),
     ...sites,
     ...config.sites.flatMap(({ name }) => spareLines(config, name)),
     config.witness === undefined ? "no witness" : `witness ${config.witness.url}`,

@@ -1,5 +1,6 @@
 /** Kernel, memory, CPUs and watchdog. */
 import { release } from "node:os"
+import { profileFaults } from "../../status/profile.ts"
 import { asRoot, type Check, type Finding, fail, faultsOr, pass, unknown, warn, withAgent } from "../check.ts"
 import type { Machine } from "../machine.ts"
 
@@ -134,6 +135,19 @@ export const hardwareChecks: readonly Check[] = [
         "no interface sends all its interrupts to a CPU that the agent uses",
       )
     },
+  },
+  {
+    id: "profile",
+    why: "The profile fast leaves no time for a late agent or a slow kernel tick.",
+    find: (machine) =>
+      machine.node?.config.profile !== "fast"
+        ? []
+        : withAgent(machine, (agent) =>
+            faultsOr(
+              profileFaults(agent).map(({ text, fix }) => fail(text, fix)),
+              "SCHED_FIFO and the kernel's tick rate suit the profile fast",
+            ),
+          ),
   },
   {
     id: "real-time",
