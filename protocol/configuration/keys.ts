@@ -173,7 +173,7 @@ export const linkKeys = {
     "rtt_ms",
     linkFigure,
     linkThresholds.rtt,
-    "Round-trip time above which a link is suspect. With the profile fast, at most pass_ms.",
+    "Round-trip time above which a link is suspect. The profile fast lowers it.",
   ).with({ liveSince: firstRelease }),
 }
 

@@ -101,7 +101,8 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     /** Five nodes at a third of a millisecond a hop (SPEC T17). */
     pass: millis(2),
     lateness: millis(7),
-    gatherWait: millis(15),
+    /** No failover waits for it, because the lost node is accused. So a late node gets nearly a lease. */
+    gatherWait: millis(40),
     ...betweenSites,
   },
   /** Under 2.5 s: for shared, oversubscribed or wireless machines. 1000 + 2 * 50 + 3 * 250 + 150 = 2000. */
@@ -172,13 +173,16 @@ export const linkThresholds = {
   rtt: millis(50),
 }
 
-/** With `fast`, a few hops that each take half of `pass_ms` use up all that the gate allows (SPEC T19). */
-export function linkThresholdsOf({
-  links = linkThresholds,
-  profile,
-  timings,
-}: ClusterConfig): LinkThresholds {
-  return profile === "fast" && timings.pass < links.rtt ? { ...links, rtt: timings.pass } : links
+/**
+ * Two passes take as long as one round trip per node. With `fast`, a link is too slow if they would leave
+ * nothing for lateness (SPEC T20).
+ */
+export function linkThresholdsOf(config: ClusterConfig): LinkThresholds {
+  const { links = linkThresholds, profile, timings, nodes } = config
+  if (profile !== "fast") return links
+  const largest = Math.max(...nodes.map((node) => nodes.filter(({ site }) => site === node.site).length))
+  const limit = Math.floor((10 * (2 * timings.pass + timings.lateness)) / largest) / 10
+  return { ...links, rtt: millis(Math.min(links.rtt, limit)) }
 }
 
 /**

@@ -47,7 +47,7 @@ async function fastSuggestion(
   for (const [index, own] of self.links.entries())
     for (const place of peers.flatMap(({ links }) => links[index] ?? [])) {
       const trip = await measure.roundTripTo(place, own)
-      // The agents need the other half.
+      // The rest of a pass is for the agents.
       if (trip === undefined || trip > profiles.fast.pass / 2) return []
       slowest = Math.max(slowest, trip)
     }
