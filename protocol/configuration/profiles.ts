@@ -45,8 +45,8 @@ const betweenSites = {
 }
 
 /**
- * The timings of each profile. Each profile satisfies T1 with equality, so no figure could be larger without
- * a longer lease.
+ * The timings of each profile. Each profile but `fast` satisfies T1 with equality, so no figure could be
+ * larger without a longer lease.
  */
 export const profiles: Readonly<Record<ProfileName, Timings>> = {
   /**
@@ -91,16 +91,20 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     gatherWait: millis(60),
     ...betweenSites,
   },
-  /** For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 4 * 6 + 7 = 45. */
+  /**
+   * For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 4 * 5 + 8 = 42. The rest of the lease
+   * lets a new membership form in time, so that services survive the loss of another node (SPEC S7).
+   */
   fast: {
     heartbeat: millis(10),
     /** Short enough that the gate stays open if a datagram is lost. */
-    retransmit: millis(6),
+    retransmit: millis(5),
     misses: 4,
     lease: millis(45),
     /** Five nodes at a third of a millisecond a hop (SPEC T17). */
     pass: millis(2),
-    lateness: millis(7),
+    /** All that the gate allows (SPEC T19). */
+    lateness: millis(8),
     /** No failover waits for it, because the lost node is accused. So a late node gets nearly a lease. */
     gatherWait: millis(40),
     ...betweenSites,
