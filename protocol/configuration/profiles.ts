@@ -92,8 +92,8 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     ...betweenSites,
   },
   /**
-   * For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 4 * 5 + 8 = 42. The rest of the lease
-   * lets a new membership form in time, so that services survive the loss of another node (SPEC S7).
+   * For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 4 * 5 + 8 = 42. The rest of the
+   * lease lets a new membership form in time, so that services survive the loss of another node (SPEC S7).
    */
   fast: {
     heartbeat: millis(10),

@@ -37,6 +37,7 @@ describe("other services and timings", () => {
     { what: "[S5] an operator's proof", layout: "2x2", config: { service: operator }, until: "violation" },
     { what: "two tickets", layout: "2x2", config: { ticket: tickets, service: both }, until: "recovery" },
     { what: "profile energy", layout: "1x3", config: { profile: "energy" }, until: "recovery" },
+    { what: "profile fast", layout: "1x3", config: { profile: "fast" }, until: "recovery" },
     { what: "profile relaxed", layout: "2x2", config: { profile: "relaxed" }, until: "recovery" },
   ] as const
   const few = seeds.slice(0, Math.ceil(seeds.length / 2))

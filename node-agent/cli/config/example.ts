@@ -13,7 +13,7 @@ ${referenceComment}
 
 cluster = "example"
 version = 1                # increment it with each change
-profile = "industrial"     # or energy: faster, needs SCHED_FIFO; or relaxed: for shared or wireless machines
+profile = "industrial"     # or energy and fast: faster, need SCHED_FIFO; or relaxed: for shared or wireless machines
 
 ${timingsTable}
 

@@ -6,6 +6,7 @@ import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { fetchStatus } from "../agent-client.ts"
 import type { Row } from "../doctor/doctor.ts"
 import { askNode } from "../questions.ts"
+import { isUnknownQuestion } from "../status/older-agents.ts"
 import { obstaclesToFast } from "../status/profile.ts"
 
 /** One sentence for each node whose agent did not get real-time scheduling, or did not answer. */
@@ -39,7 +40,7 @@ export async function unfitForFast(runtimeDirectory: string): Promise<readonly s
     own.status.peers.map(async (peer) => {
       const answer = await askNode<StatusAnswer>(runtimeDirectory, peer, { kind: "status" })
       if (answer.kind === "ok") return lacks(answer.value)
-      return answer.error.endsWith("does not know the question") ? isOlder(peer.name) : [answer.error]
+      return isUnknownQuestion(answer.error) ? isOlder(peer.name) : [answer.error]
     }),
   )
   return [...lacks(own), ...others.flat()]

@@ -73,8 +73,8 @@ const cluster: Terms = {
     "The active cluster.toml: its version, the start of its checksum, and its profile.",
   "agreed, not agreed, differs":
     "Whether all members have the same configuration. While they differ, no service is started, stopped or moved.",
-  "profile, energy, industrial, relaxed":
-    "A set of timings, from the fastest failover (energy) to the most tolerance for slow machines and networks (relaxed).",
+  "profile, fast, energy, industrial, relaxed":
+    "A set of timings, from the fastest failover (fast) to the most tolerance for slow machines and networks (relaxed).",
 }
 
 const services: Terms = {

@@ -33,3 +33,8 @@ function withStandby(threat: Threat): Threat {
 export function isUnknownCommand(error: string): boolean {
   return error === "not a command"
 }
+
+/** Whether the error of `askNode` says that the agent is too old for the question. */
+export function isUnknownQuestion(error: string): boolean {
+  return error.endsWith("this agent does not know the question")
+}

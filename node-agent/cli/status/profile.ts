@@ -1,4 +1,4 @@
-/** Whether a node's machine suits the profile `fast` (SPEC H10). Its links are rated like any others (LN4). */
+/** Whether a node's machine suits the profile `fast` (SPEC H10). The core rates its links (T20). */
 import { tickObstacle } from "../../../protocol/configuration/profiles.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import type { Problem } from "./verdict.ts"

@@ -1,5 +1,5 @@
 /**
- * Lends the control process real-time priority while it prepares, starts or stops a service (SPEC H11.3). At
+ * Lends the control process real-time priority while it prepares, starts or stops a service (SPEC H11.5). At
  * normal priority it waits for its turn on a busy machine, which can take longer than a whole lease.
  *
  * The real-time process takes the priority back, so a control process that is busy or hangs cannot keep it.

@@ -4,6 +4,7 @@
  */
 
 import { readFileSync } from "node:fs"
+import { availableParallelism } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ProfileName } from "../../../protocol/configuration/cluster.ts"
@@ -59,19 +60,20 @@ async function onStage(bench: Bench, profile: ProfileName, count: number): Promi
 
 /** Returns the file with the client's findings, once a node answers. */
 async function startClient({ machines, nodes, floating, directory }: Stage): Promise<string> {
-  const script = (name: string, ...words: readonly string[]) => [
-    ...["chrt", "--rr", "--reset-on-fork", "60", process.execPath, "--single-threaded-gc"],
-    ...[join(import.meta.dirname, name), ...words, floating.ipv4],
+  const urgent = (name: string, ...words: readonly string[]) => [
+    ...["chrt", "--rr", "--reset-on-fork", "40"],
+    ...[...script(name), ...words, floating.ipv4],
   ]
   for (const node of nodes)
-    machines.of(node).startOnNetwork("responder", script("../../support/virtual-ips/responder.ts", node))
+    machines.of(node).startOnNetwork("responder", urgent("../../support/virtual-ips/responder.ts", node))
   const file = join(directory, "client.log")
-  machines.of("client").startOnNetwork("client", script("steady-client.ts"), file)
-  await waitFor(
-    { what: "the virtual IP answers", limit: startLimit },
-    () => linesOf(file, "answered")[0],
-  )
+  machines.of("client").startOnNetwork("client", urgent("steady-client.ts"), file)
+  await waitFor({ what: "the virtual IP answers", limit: startLimit }, () => linesOf(file, "answered")[0])
   return file
+}
+
+function script(name: string): readonly string[] {
+  return [process.execPath, "--single-threaded-gc", join(import.meta.dirname, name)]
 }
 
 function linesOf(file: string, word: string): readonly string[] {
@@ -81,37 +83,66 @@ function linesOf(file: string, word: string): readonly string[] {
 }
 
 async function underLoad({ workplace, minutes }: Bench, cluster: Cluster, client: string): Promise<string> {
+  const stallFile = `${client}.stalls`
+  const watchers = Array.from({ length: availableParallelism() }, (_, cpu) => {
+    const pinned = ["taskset", "--cpu-list", `${cpu}`, "chrt", "--fifo", "--reset-on-fork", "99"]
+    const program = [...pinned, ...script("stall-watch.ts")]
+    return new Child({ name: "stall-watch", program, logFile: stallFile })
+  })
   await sleep(settle)
-  const duration = minutes * 60_000
-  const logged = (event: string) => cluster.agents.flatMap(({ node }) => linesOf(node.logFile, `"event":"${event}"`))
-  const counts = () =>
-    [
-      ...["view-installed", "gather", "ring-lease-lapsed", "service-starting"].map(logged),
-      ...["lost", "stalled"].map((word) => linesOf(client, word)),
-    ].map(({ length }) => length)
-  const before = counts()
+  const begin = Date.now()
   const late = new Lateness(cluster)
-  const seconds = Math.ceil(duration / 1000)
   const load = new Child({
     name: "stress-ng",
-    program: ["stress-ng", "--cpu", String(hogs), "--timeout", `${seconds}s`, "--quiet"],
+    program: ["stress-ng", "--cpu", String(hogs), "--timeout", `${Math.ceil(minutes * 60)}s`, "--quiet"],
     logFile: join(workplace.directory, "stress-ng.log"),
   })
-  for (const end = Date.now() + duration; Date.now() < end; await sleep(500)) await late.look()
+  for (const end = begin + minutes * 60_000; Date.now() < end; await sleep(500)) await late.look()
   await load.kill()
   await sleep(2_000)
   await late.look()
-  const [views = 0, gathers = 0, lapses = 0, starts = 0, lost = 0] = counts().map(
-    (count, at) => count - (before[at] ?? 0),
-  )
-  const stalls = linesOf(client, "stalled").slice(before.at(-1))
-  const stall = Math.max(0, ...stalls.map((line) => Number(line.split(" ")[2])))
-  return (
-    `${views + gathers === 0 ? "no membership change" : `${views} memberships installed, ${gathers} gather rounds`}, ` +
-    `${lapses} leases lapsed, ${starts} services restarted, ${lost} probes dropped by the gate; ` +
-    `largest lateness ${late.worst.toFixed(1)} ms (before the load ${late.before.toFixed(1)} ms), ` +
-    `longest stall of the machine ${stall === 0 ? "below 5" : stall} ms`
-  )
+  await Promise.all(watchers.map((watcher) => watcher.kill()))
+  const since = (file: string, word: string) => linesOf(file, word).filter((line) => timeOf(line) >= begin)
+  const logged = (event: string) =>
+    cluster.agents.flatMap(({ node }) => since(node.logFile, `"event":"${event}"`))
+  const [views, gathers] = [logged("view-installed"), logged("gather")]
+  const [lapses, lost] = [logged("ring-lease-lapsed"), since(client, "lost")]
+  const stalls = since(stallFile, "stalled").map((line) => ({
+    at: timeOf(line),
+    length: Number(line.split(" ")[2]),
+  }))
+  const longest = Math.max(0, ...stalls.map(({ length }) => length))
+  return [
+    `${views.length + gathers.length === 0 ? "no membership change" : `${views.length} memberships installed, ${gathers.length} gather rounds`}, ` +
+      `${lapses.length} leases lapsed, ${logged("service-starting").length} services restarted, ${lost.length} probes dropped by the gate`,
+    `largest lateness ${late.worst.toFixed(1)} ms (before the load ${late.before.toFixed(1)} ms); ` +
+      `a CPU stalled ${stalls.length} times, for up to ${longest} ms`,
+    ...incidentLines([...gathers, ...lapses, ...lost].map(timeOf), stalls),
+  ].join("\n    ")
+}
+
+function timeOf(line: string): number {
+  return Date.parse(/\d{4}-[\d-]+T[\d:.]+Z/.exec(line)?.[0] ?? "")
+}
+
+/** In ms. Troubles that follow each other within this time are one incident. */
+const incidentGap = 500
+/** In ms. A stall that ended longer before an incident did not cause it. */
+const causeWindow = 30
+
+/** Says for each incident whether the machine explains it. */
+function incidentLines(
+  times: readonly number[],
+  stalls: readonly { readonly at: number; readonly length: number }[],
+): readonly string[] {
+  const sorted = times.toSorted((a, b) => a - b)
+  return sorted
+    .filter((at, index) => at - (sorted[index - 1] ?? 0) > incidentGap)
+    .map((begin) => {
+      const near = stalls.filter(({ at, length }) => at <= begin && at + length >= begin - causeWindow)
+      const cause = near.map(({ length }) => length).join(" and ")
+      return `${new Date(begin).toISOString()}: ${cause === "" ? "no CPU stalled before it" : `after a CPU stalled for ${cause} ms`}`
+    })
 }
 
 /** Of any agent's loop, by their own account: the worst since their start if it grew meanwhile, else the worst second that was seen. */

@@ -33,6 +33,7 @@ export interface RunOptions {
   /** Whether the first service has replicas; false by default. */
   readonly ledger?: Ledger
   /** Whether services have health checks, whose results change at random; false by default. */
+  readonly isFast?: boolean
   readonly hasChecks?: boolean
   /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
@@ -66,12 +67,15 @@ export const ledgerOf = (seed: number): Ledger => (seed % 3 === 0 ? "replicas" :
 /** Two of five fresh seeds have health checks. */
 export const hasChecksIn = (seed: number): boolean => seed % 5 < 2
 
+/** One of seven fresh seeds has the profile `fast`. */
+export const isFastIn = (seed: number): boolean => seed % 7 === 0
+
 export function runSeed(options: RunOptions): RunResult {
   const { seed, duration, ledger = "plain", hasChecks = false } = options
   const random = createRandom(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b)
   const further = seed % 8 === 7 ? "in-order" : seed % 4 === 3 ? "independent" : "none"
   const ofChecks = createRandom(Math.imul(seed, 0x2545f491) ^ 0x3c6ef372)
-  const drawn = drawTopology(random, further, ledger)
+  const drawn = drawTopology(random, further, ledger, options.isFast)
   const { config, tables } = hasChecks ? withChecks(ofChecks, drawn.tables) : drawn
   const known = new Map<string, Tables>()
   const world = drawWorld(config, random, options, known)

@@ -22,9 +22,10 @@ export function drawTopology(
   random: Random,
   further: Further = "none",
   ledger: Ledger = "plain",
+  isFast = false,
 ): { readonly config: ClusterConfig; readonly tables: Tables } {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    const tables = drawTables(random, further, ledger)
+    const tables = { ...drawTables(random, further, ledger), ...(isFast && { profile: "fast" }) }
     const config = readTables(tables)
     if (config !== undefined) return { config, tables }
   }

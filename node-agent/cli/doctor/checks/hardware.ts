@@ -140,7 +140,7 @@ export const hardwareChecks: readonly Check[] = [
     id: "profile",
     why: "The profile fast leaves no time for a late agent or a slow kernel tick.",
     find: (machine) =>
-      machine.node?.config.profile !== "fast"
+      (machine.agent?.status.configuration ?? machine.node?.config)?.profile !== "fast"
         ? []
         : withAgent(machine, (agent) =>
             faultsOr(

@@ -185,6 +185,11 @@ describe("config apply", () => {
       next: text(2, 3, 'profile = "energy"\n'),
       reason: "a1 runs without SCHED_FIFO",
     },
+    {
+      what: "the profile fast with an older agent",
+      next: text(2, 3, 'profile = "fast"\n'),
+      reason: "the agent of a1 is older than 0.3.0",
+    },
     { what: "a version too far", next: text(3, 4), reason: "the file has version 3, expected 2" },
     {
       what: "another name",

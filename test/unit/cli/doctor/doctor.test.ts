@@ -37,6 +37,13 @@ interface Case {
   readonly more?: Partial<Machine>
 }
 
+function onFast(scheduling: string, tick_ms: number | null): Pick<Case, "status" | "host"> {
+  return {
+    status: { configuration: { profile: "fast" }, node: { name: "n1" } },
+    host: { scheduling, tick_ms },
+  }
+}
+
 function machineOf({ files = {}, programs = {}, status, host, more }: Case): Machine {
   const paths = Object.keys(files)
   const agent = { age_ms: 0, status: { ...healthy.status, ...status }, host: { ...healthy.host, ...host } }
@@ -598,6 +605,10 @@ const cases: readonly Case[] = [
     says: /nice instead of fifo 49: EPERM/,
     host: { realtime: [{ item: "scheduling", asked: "fifo 49", got: "nice", reason: "EPERM" }] },
   },
+  { id: "profile", finds: "pass", says: /suit the profile fast/, ...onFast("fifo", 4) },
+  { id: "profile", finds: "fail", says: /without SCHED_FIFO/, ...onFast("nice", 1) },
+  { id: "profile", finds: "fail", says: /is 100 Hz, expected CONFIG_HZ of 250/, ...onFast("fifo", 10) },
+  { id: "profile", finds: "fail", says: /tick rate is unknown/, ...onFast("fifo", null) },
   {
     id: "real-time",
     finds: "pass",

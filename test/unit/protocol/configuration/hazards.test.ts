@@ -59,8 +59,15 @@ describe("timings with which the gate of a healthy node closes", () => {
     expect(found(gated(59))).toEqual([])
   })
 
-  test.each(["industrial", "energy", "relaxed"])("[T19] are not those of profile %s", (profile) => {
+  test.each(["industrial", "energy", "fast", "relaxed"])("[T19] are not those of profile %s", (profile) => {
     expect(found(withIps({ ...oneSite(), profile }, "10.0.0.50/24"))).toEqual([])
+  })
+
+  test("[T19] with the profile fast count on the tick that it requires", () => {
+    const late = { ...oneSite(), profile: "fast", timings: { lateness_ms: 9 } }
+    expect(JSON.stringify(found(withIps(late, "10.0.0.50/24")))).toContain(
+      "0.899 * 45 - 18 >= 10 + 4 + 9 is false",
+    )
   })
 
   test("[T19] are refused if a change brings them or the first virtual IP, and block no other change", () => {

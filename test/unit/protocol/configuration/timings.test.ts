@@ -128,7 +128,7 @@ const breaches: readonly Breach[] = [
 ]
 
 describe("profiles", () => {
-  test.each(profileNames)("[T1-T15] %s satisfies every inequality", (name) => {
+  test.each([...profileNames, "fast"] as const)("[T1-T15] %s satisfies every inequality", (name) => {
     expect(brokenTimingRules(profiles[name])).toEqual([])
   })
 

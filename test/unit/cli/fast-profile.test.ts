@@ -1,0 +1,75 @@
+/** What commands say about the profile `fast`. */
+import { describe, expect, test } from "vitest"
+import { profileLines } from "../../../node-agent/cli/config/check/profile-lines.ts"
+import { suggestionsFor } from "../../../node-agent/cli/joining/suggestions.ts"
+import { roundTripTo } from "../../../node-agent/host/joining/reach.ts"
+import { linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
+import { witnessTable } from "../../simulation/faults/topology.ts"
+import { accepted, errorsOf, oneSite, parse } from "../../support/config-builder.ts"
+
+const fast = (nodes: number, more = {}) => parse({ ...oneSite(nodes), profile: "fast", ...more })
+
+describe("config check", () => {
+  test("[T20] refuses a sixth node at a site", () => {
+    expect(errorsOf(fast(5))).toEqual([])
+    expect(errorsOf(fast(6)).map(({ message }) => message)).toEqual([
+      "[T20] found 6 nodes at a site, expected at most 5 with the profile fast; use the profile energy",
+    ])
+  })
+
+  test("[T20] rates links by the size of the site, unless the file is stricter", () => {
+    const limit = (nodes: number, more = {}) => linkThresholdsOf(accepted(fast(nodes, more))).rtt
+    expect([limit(3), limit(5), limit(3, { links: { rtt_ms: 1 } })]).toEqual([4, 2.4, 1])
+    expect(limit(3, { profile: "energy" })).toBe(50)
+  })
+
+  test("[LC8] older agents can read neither the profile nor its short retransmissions", () => {
+    expect(accepted(fast(3)).newestKey).toEqual({ name: 'profile = "fast"', since: 4 })
+    const short = { profile: "energy", timings: { retransmit_ms: 9, misses: 5 } }
+    expect(accepted(fast(3, short)).newestKey).toEqual({ name: "retransmit_ms = 9", since: 4 })
+  })
+
+  test("says what it requires and costs, and that a pair waits for its witness", () => {
+    expect(profileLines(accepted(fast(3))).join("\n")).toMatch(
+      /SCHED_FIFO .* 250 Hz .* below 4 ms\n.* 100 heartbeats .* more than 8 ms, .* from 20 ms [^\n]*$/,
+    )
+    expect(profileLines(accepted(fast(2, { witness: witnessTable() }))).at(-1)).toContain(
+      "waits for the witness",
+    )
+    expect(profileLines(accepted(parse(oneSite(3))))).toEqual([])
+  })
+})
+
+describe("init and join", () => {
+  async function suggested(file: object, trip: number | undefined, obstacles: readonly string[] = []) {
+    const config = accepted(parse(file))
+    const measure = { roundTripTo: async () => trip, obstaclesHere: async () => obstacles }
+    const lines = await Promise.all(
+      config.nodes.slice(0, 1).map((self) => suggestionsFor(config, self, measure)),
+    )
+    return lines.flat().join("\n")
+  }
+
+  test("suggest it with its command", async () => {
+    expect(await suggested(oneSite(3), 0.3)).toMatch(
+      /round trip 0.3 ms.*'profile = "fast"' \| quorumbeat config/s,
+    )
+  })
+
+  test.each([
+    ["a slow link", oneSite(3), 1.1, []],
+    ["a link that could not be measured", oneSite(3), undefined, []],
+    ["an unfit machine", oneSite(3), 0.3, ["no SCHED_FIFO"]],
+    ["a single node", oneSite(1), 0.3, []],
+    ["six nodes", oneSite(6), 0.3, []],
+    ["a chosen profile", { ...oneSite(3), profile: "relaxed" }, 0.3, []],
+    ["chosen timings", { ...oneSite(3), timings: { lease_ms: 900 } }, 0.3, []],
+  ])("do not suggest it with %s", async (_, file, trip, obstacles) => {
+    expect(await suggested(file, trip, obstacles)).toBe("")
+  })
+
+  test("measure a round trip without an agent at the other end", async () => {
+    const place = { host: "127.0.0.1", port: 44_001 }
+    expect(await roundTripTo(place, place)).toBeGreaterThan(0)
+  })
+})
