@@ -33,8 +33,9 @@ export interface RunOptions {
   /** Whether the first service has replicas; false by default. */
   readonly ledger?: Ledger
   /** Whether services have health checks, whose results change at random; false by default. */
-  readonly isFast?: boolean
   readonly hasChecks?: boolean
+  /** Whether the cluster has the profile `fast`, and the network that it requires; false by default. */
+  readonly isFast?: boolean
   /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
 }
@@ -146,12 +147,12 @@ function drawWorld(
   const { seed, rateFactor = 1, adjustment = 0, trace } = options
   const world = new World(config, {
     seed,
-    lanDelay: pick(random, [0.1, 0.3, 1]),
+    lanDelay: pick(random, options.isFast ? [0.1, 0.2] : [0.1, 0.3, 1]),
     wanDelay: pick(random, [2, 10, 40]),
     witnessDelay: pick(random, [5, 15, 60]),
     diskDelay: pick(random, [1, 3, 20]),
     serviceDelay: pick(random, [5, 100]),
-    netJitter: pick(random, [0.1, 0.5]),
+    netJitter: pick(random, options.isFast ? [0.1] : [0.1, 0.5]),
     jitter: pick(random, [0, 0.6]),
     rateError: rateFactor * config.timings.rho,
     adjustment,
