@@ -31,6 +31,8 @@ export interface PointerDriver<Config> extends Pick<Driver<Config>, "checkMachin
 
 export interface Resource {
   readonly config: ResourceConfig
+  /** `monitor` only queries the kernel, so the checks of all such resources can run at the same moment. */
+  readonly isCheckCheap?: boolean
   /** Must not begin after the right has expired. Succeeds if the resource is already running. */
   start(right: Right, signal: AbortSignal): Promise<void>
   /** A start will probably follow. Does nothing that clients see or that would have to be undone. */

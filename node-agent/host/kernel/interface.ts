@@ -5,6 +5,7 @@
  * mark is a metric. The kernel has stored it with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs
  * 5.18 and labels exist only for IPv4. Unlike a file, it appears and disappears together with the address.
  */
+import { sameBytes } from "../../../protocol/bytes.ts"
 import { addressBytes, addressText, unzoned, zoned } from "../../../protocol/configuration/address.ts"
 import type { Native } from "./native.ts"
 import {
@@ -24,6 +25,7 @@ import {
   textAttribute,
   unlessGone,
 } from "./netlink.ts"
+import { readOnce } from "./readings.ts"
 import { anywhere, routeTo } from "./routes.ts"
 
 export interface NetworkInterface {
@@ -73,25 +75,6 @@ const upFlag = 0x1
 const loopbackFlag = 0x8
 const runningFlag = 0x40
 
-/** What the kernel has answered during `readingOnce`. Interfaces are keyed by name or index. */
-let known:
-  | {
-      addresses?: readonly AddressEntry[]
-      readonly links: Map<string | number, NetworkInterface | undefined>
-    }
-  | undefined
-
-/** Runs `work`, which must neither change anything nor wait. It reads addresses and interfaces only once. */
-export function readingOnce<Result>(work: () => Result): Result {
-  const outer = known
-  known ??= { links: new Map() }
-  try {
-    return work()
-  } finally {
-    known = outer
-  }
-}
-
 /** Finds an interface by its name or an alternative name. Returns `undefined` if there is none. */
 export function findInterface(native: Native, name: string): NetworkInterface | undefined {
   return readLink(native, name)
@@ -113,14 +96,16 @@ function linkHeaderOf(index: number): Uint8Array {
 }
 
 function readLink(native: Native, key: string | number): NetworkInterface | undefined {
-  if (known?.links.has(key)) return known.links.get(key)
+  return readOnce(`link ${typeof key} ${key}`, () => askForLink(native, key))
+}
+
+function askForLink(native: Native, key: string | number): NetworkInterface | undefined {
   const question =
     typeof key === "number" ? linkQuestion(key, []) : linkQuestion(0, [textAttribute(linkNameAttribute, key)])
   let link: NetworkInterface | undefined
   unlessGone(["ENODEV"], () => {
     link = askRoute(native, question).map(interfaceIn)[0]
   })
-  known?.links.set(key, link)
   return link
 }
 
@@ -182,7 +167,7 @@ export function holdersOf(native: Native, text: string): readonly Holder[] {
   const { address, device } = unzoned(text)
   const wanted = addressBytes(address)
   return addressEntries(native).flatMap(({ bytes, index, prefix, origin }) => {
-    if (Buffer.compare(bytes, wanted) !== 0) return []
+    if (!sameBytes(bytes, wanted)) return []
     const on = interfaceAt(native, index)
     return on === undefined || (device !== undefined && on.name !== device) ? [] : [{ on, prefix, origin }]
   })
@@ -224,10 +209,10 @@ export interface AddressEntry {
 
 /** All addresses of all interfaces. Throws `NativeFailure`. */
 export function addressEntries(native: Native): readonly AddressEntry[] {
-  const question = netlinkMessage(getAddress, requestFlag | dumpFlags, [new Uint8Array(addressHeader)])
-  const entries = known?.addresses ?? askRoute(native, question).map(addressEntryIn)
-  if (known !== undefined) known.addresses = entries
-  return entries
+  return readOnce("addresses", () => {
+    const question = netlinkMessage(getAddress, requestFlag | dumpFlags, [new Uint8Array(addressHeader)])
+    return askRoute(native, question).map(addressEntryIn)
+  })
 }
 
 export function addressEntryIn(message: Uint8Array): AddressEntry {

@@ -13,6 +13,7 @@ import {
   requestFlag,
   unlessGone,
 } from "./netlink.ts"
+import { readOnce } from "./readings.ts"
 
 export interface Route {
   readonly prefix: number
@@ -54,6 +55,16 @@ export function routeTo(
   destination: Uint8Array,
   { index, from }: { readonly index?: number; readonly from?: Uint8Array | undefined } = {},
 ): Route | undefined {
+  const question = `route ${destination.join()} ${index} ${from?.join()}`
+  return readOnce(question, () => askForRoute(native, destination, index, from))
+}
+
+function askForRoute(
+  native: Native,
+  destination: Uint8Array,
+  index: number | undefined,
+  from: Uint8Array | undefined,
+): Route | undefined {
   const header = Buffer.alloc(routeHeader)
   header.set([destination.length === 4 ? inet : inet6, 8 * destination.length, 8 * (from?.length ?? 0)])
   header.writeUInt32LE(tableEntryFlags, flagsOffset)
@@ -86,7 +97,8 @@ export function hasPolicyRouting(native: Native): boolean {
   let rules = 0
   // A kernel without policy routing does not know the request.
   unlessGone(["EOPNOTSUPP", "EAFNOSUPPORT"], () => {
-    rules = askRoute(native, netlinkMessage(getRule, requestFlag | dumpFlags, [header])).length
+    const question = netlinkMessage(getRule, requestFlag | dumpFlags, [header])
+    rules = readOnce("rules", () => askRoute(native, question).length)
   })
   return rules > defaultRules
 }

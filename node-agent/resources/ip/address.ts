@@ -21,10 +21,10 @@ import {
   interfaceOwning,
   markedHoldersOf,
   type NetworkInterface,
-  readingOnce,
   removeAddress,
 } from "../../host/kernel/interface.ts"
 import { attempt, loadNative, type Native } from "../../host/kernel/native.ts"
+import { readingOnce } from "../../host/kernel/readings.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
 import { type Finding, failureOf, type Resource } from "../resource.ts"
@@ -47,8 +47,8 @@ const refreshInterval = 30_000
 const rivalPoll = 50
 /** An address that is removed again within this time was removed on purpose, and is treated as stopped. */
 const restoringInterval = millis(60_000)
-/** Interval between checks of the routes while the address runs. */
-const routingInterval = millis(3_000)
+/** Interval between checks of the routes while the address runs: slightly less than three monitor checks. */
+const routingInterval = millis(2_900)
 /** Longer than the time between the check of a right and its use. */
 const rightMargin = millis(5)
 

@@ -8,7 +8,13 @@
 import { close } from "node:fs"
 import { filterSocket } from "../../host/datagrams/native-socket.ts"
 import { passAnyOf } from "../../host/datagrams/socket-filter.ts"
-import { int32, type Native, NativeFailure, type NativeFunction } from "../../host/kernel/native.ts"
+import {
+  int32,
+  type Native,
+  NativeFailure,
+  type NativeFunction,
+  wouldBlock,
+} from "../../host/kernel/native.ts"
 
 /** linux/socket.h, linux/if_ether.h, linux/icmpv6.h */
 export const familyPacket = 17
@@ -88,7 +94,12 @@ class Listener {
     this.#native = native
     this.#index = index
     this.#layout = index === undefined ? arpLayout : advertisementLayout
-    this.#receive = native.declare("recvfrom", "long", ["int", "bytes", "size", "int", "bytes", "bytes"])
+    this.#receive = native.declare(
+      "recvfrom",
+      "long",
+      ["int", "bytes", "size", "int", "bytes", "bytes"],
+      wouldBlock,
+    )
     const socket = native.declare("socket", "int", ["int", "int", "int"])
     const arpInNetworkOrder = ((arpProtocol & 0xff) << 8) | (arpProtocol >> 8)
     this.#descriptor =
@@ -137,7 +148,7 @@ class Listener {
 
   #next(): number | undefined {
     try {
-      return this.#receive(
+      const length = this.#receive(
         this.#descriptor,
         this.#packet,
         this.#packet.length,
@@ -145,8 +156,9 @@ class Listener {
         this.#from,
         int32(linkLength),
       )
+      return length < 0 ? undefined : length
     } catch (cause) {
-      // No packet is queued.
+      // The socket reports an error only once, for example that an interface went down.
       if (cause instanceof NativeFailure) return undefined
       throw cause
     }

@@ -21,6 +21,7 @@ export const ipDriver: Driver<IpConfig> = {
 
 class Addresses implements Resource {
   readonly config: IpConfig
+  readonly isCheckCheap = true
   readonly #all: readonly IpResource[]
 
   constructor(config: IpConfig, context: DriverContext) {

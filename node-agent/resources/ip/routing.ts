@@ -14,6 +14,7 @@ import {
   samePrefix,
 } from "../../host/kernel/interface.ts"
 import type { Native } from "../../host/kernel/native.ts"
+import { readOnce } from "../../host/kernel/readings.ts"
 import { anywhere, hasPolicyRouting, type Route, routeTo } from "../../host/kernel/routes.ts"
 import type { ClusterHost } from "../context.ts"
 
@@ -112,7 +113,8 @@ export function filteredClients(
 /** A sysctl of an interface. `NaN` if it cannot be read. */
 export function interfaceSetting(family: "ipv4" | "ipv6", device: string, name: string): number {
   try {
-    return Number(readFileSync(`/proc/sys/net/${family}/conf/${device}/${name}`, "latin1"))
+    const path = `/proc/sys/net/${family}/conf/${device}/${name}`
+    return readOnce(path, () => Number(readFileSync(path, "utf8")))
   } catch {
     // The interface is gone, or /proc is hidden.
     return Number.NaN

@@ -18,6 +18,7 @@ import type { Obstacle } from "../../../core/step/obstacle.ts"
 import { type Finding, failedCheck, type Resource } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { ControlEvent } from "../messages.ts"
+import { atNextTick } from "./ticks.ts"
 
 /**
  * Stopped resources are checked too, because an operator may start them by hand. The interval is longer by
@@ -56,7 +57,8 @@ interface Failure {
 
 export class Monitors {
   readonly #options: MonitorOptions
-  readonly #timers = new Set<NodeJS.Timeout>()
+  /** Each cancels a scheduled check. */
+  readonly #scheduled = new Set<() => void>()
   readonly #checks = new Set<AbortController>()
   readonly #inconclusive = new Map<Resource, Inconclusive>()
   /** Consecutive failed checks of resources that should be stopped. */
@@ -97,18 +99,19 @@ export class Monitors {
 
   /** Cancels the checks in progress and ignores their results. */
   end(): void {
-    for (const timer of this.#timers) clearTimeout(timer)
-    this.#timers.clear()
+    for (const cancel of this.#scheduled) cancel()
+    this.#scheduled.clear()
     for (const check of this.#checks) check.abort()
     this.#checks.clear()
   }
 
   #checkLater(resource: Resource): void {
-    const timer = setTimeout(() => {
-      this.#timers.delete(timer)
+    const schedule = resource.isCheckCheap === true ? atNextTick : afterInterval
+    const cancel = schedule(this.#intervalOf(resource), () => {
+      this.#scheduled.delete(cancel)
       void this.#check(resource)
-    }, this.#intervalOf(resource))
-    this.#timers.add(timer)
+    })
+    this.#scheduled.add(cancel)
   }
 
   #intervalOf(resource: Resource): number {
@@ -175,6 +178,11 @@ export class Monitors {
     this.#inconclusive.delete(resource)
     return { reason, obstacle }
   }
+}
+
+function afterInterval(interval: number, check: () => void): () => void {
+  const timer = setTimeout(check, interval)
+  return () => clearTimeout(timer)
 }
 
 function reasonOf(finding: Finding): string {

@@ -5,6 +5,7 @@
 import type { ExpectedObstacle } from "../../../core/step/obstacle.ts"
 import { kindOf } from "../../../resources/kinds.ts"
 import type { Resource } from "../../../resources/resource.ts"
+import { atNextTick } from "./ticks.ts"
 
 /** Times in ms between two checks. An operator who repairs something should see the effect at once. */
 const intervals = { passed: 5_000, failed: 1_000 }
@@ -23,7 +24,7 @@ export interface PrecheckOptions {
 export class Prechecks {
   readonly #options: PrecheckOptions
   #expected: ExpectedObstacle | undefined
-  #timer: NodeJS.Timeout | undefined
+  #cancelNext: (() => void) | undefined
   /** Incremented by `end`, so that the result of a check in progress is dropped. */
   #round = 0
 
@@ -44,13 +45,13 @@ export class Prechecks {
     const isChanged = JSON.stringify(found) !== JSON.stringify(this.#expected)
     this.#expected = found
     const isFailed = found !== undefined && found.isUncertain !== true
-    this.#timer = setTimeout(() => void this.begin(), isFailed ? intervals.failed : intervals.passed)
+    this.#cancelNext = atNextTick(isFailed ? intervals.failed : intervals.passed, () => void this.begin())
     if (isChanged) this.#options.changed(found)
   }
 
   end(): void {
     this.#round += 1
-    clearTimeout(this.#timer)
+    this.#cancelNext?.()
   }
 
   /** The first obstacle that is certain, or else the first one. */
