@@ -24,6 +24,8 @@ const takeoverLimit = 30_000
 export const watchedAfter = 300
 /** Milliseconds without a change before a fault. Processes that have just started get longer. */
 const rest = { replugged: 200, restarted: 1_000 }
+/** After this many pulled cables all machines restart. With one more, Quorumbeat holds a node out as flapping (SPEC R17). */
+const pullsMax = 5
 
 export class Trials {
   readonly #system: System
@@ -31,6 +33,7 @@ export class Trials {
   readonly #faults: Faults
   /** The last fault, which is undone only if another one follows. */
   #broken: { readonly node: string; readonly isUnplugged: boolean } | undefined
+  #pulls = 0
 
   /** The system must have been started. */
   constructor(system: System, stage: Stage, faults: Faults) {
@@ -46,6 +49,7 @@ export class Trials {
     const before = this.#stage.answers.all().length
     const at = await this.#faults.cause(fault, owner, repeat, this.#system.heartbeat)
     this.#broken = { node: owner, isUnplugged: fault === "link-down" }
+    if (this.#broken.isUnplugged) this.#pulls += 1
     const answers = (): readonly Answer[] => this.#stage.answers.all().slice(before)
     const first = await takeover(answers, owner, at)
     await sleep(watchedAfter)
@@ -60,14 +64,16 @@ export class Trials {
   /** Before a first takeover all machines restart, so that the successor has never run the service. */
   async #mend(next: Case): Promise<void> {
     const [system, stage, broken] = [this.#system, this.#stage, this.#broken]
-    if (broken?.isUnplugged === true && next !== "first") {
-      stage.machines.of(broken.node).plug()
-      await whole(system, stage, startLimit)
-      return await sleep(rest.replugged)
+    if (broken === undefined) return await sleep(rest.restarted)
+    const areAllDue = next === "first" || this.#pulls >= pullsMax
+    if (areAllDue) this.#pulls = 0
+    if (areAllDue || !broken.isUnplugged) {
+      await restart(system, stage, areAllDue ? stage.nodes : [broken.node], startLimit)
+      return await sleep(rest.restarted)
     }
-    if (broken !== undefined)
-      await restart(system, stage, next === "first" ? stage.nodes : [broken.node], startLimit)
-    await sleep(rest.restarted)
+    stage.machines.of(broken.node).plug()
+    await whole(system, stage, startLimit)
+    await sleep(rest.replugged)
   }
 }
 
