@@ -1,5 +1,6 @@
 // Virtual IPs that conflict with the routes of `near`. Each finding about clients is compared with a real ping from `far`.
 
+import { setTimeout as sleep } from "node:timers/promises"
 import { expect, it, onTestFinished } from "vitest"
 import { Namespaces } from "../../support/namespaces.ts"
 import { driveAddress } from "../../support/virtual-ips/driven-address.ts"
@@ -112,4 +113,12 @@ it.each([0, 1])("[G7] an announcement has the router flag if forwarding is %i", 
   const entry = () => network.run("far", "ip", ["neigh", "show", "fd77:4::50"])
   await expect.poll(entry, { timeout: 10_000 }).not.toContain("02:00:00:00:00:01")
   expect(entry().includes("router")).toBe(forwarding === 1)
+})
+
+it("[G7] a start does not rely on a check of the routes that failed, or that is older than 250 ms", async () => {
+  const { says } = await driveAddress(machines([]), "near", remote)
+  await says("prepare")
+  await says("peer 10.77.5.1 10.77.4.1")
+  await sleep(300)
+  for (const start of ["start", "prepared start"]) expect(await says(start)).toMatch(/^failed .* cuts off b1/)
 })
