@@ -21,7 +21,7 @@ import { type Bench, type Section, verdictLine } from "./section.ts"
 /** From the start of the agents. V8 keeps compiling for a while, and Pacemaker's first election takes 20 s. */
 const settleTime = 45_000
 /** A multiple of Pacemaker's monitor interval. */
-const duration = 40_000
+const duration = 30_000
 const startLimit = 120_000
 const manyAddresses = 32
 /** In per cent of a core. */
