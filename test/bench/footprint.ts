@@ -34,7 +34,7 @@ export interface Memory {
  * shrink with each further agent on this machine, because they all share one binary.
  */
 export function memoryOf(pids: readonly number[]): Memory {
-  const isPrivate = new Map<bigint, boolean>()
+  const isPrivate = new Map<number, boolean>()
   let pageSize = 0
   for (const pid of pids)
     unlessGone(() => {
@@ -43,14 +43,13 @@ export function memoryOf(pids: readonly number[]): Memory {
       const pagemap = openSync(`/proc/${pid}/pagemap`, "r")
       try {
         for (const mapping of mappings)
-          for (const entry of entriesOf(pagemap, mapping))
-            if ((entry & presentBit) !== 0n)
-              isPrivate.set(entry & frameBits, (entry & fileBit) === 0n || mapping.isSharedMemory)
+          for (const { frame, isOfFile } of pagesOf(pagemap, mapping))
+            isPrivate.set(frame, !isOfFile || mapping.isSharedMemory)
       } finally {
         closeSync(pagemap)
       }
     })
-  if (isPrivate.has(0n)) throw new Error("the kernel shows page frames only with CAP_SYS_ADMIN")
+  if (isPrivate.has(0)) throw new Error("the kernel shows page frames only with CAP_SYS_ADMIN")
   const mebibytes = (pages: number): number => (pages * pageSize) / 2 ** 20
   return {
     resident: mebibytes(isPrivate.size),
@@ -58,10 +57,11 @@ export function memoryOf(pids: readonly number[]): Memory {
   }
 }
 
-/** An entry of /proc/PID/pagemap (Documentation/admin-guide/mm/pagemap.rst). */
-const presentBit = 1n << 63n
-const fileBit = 1n << 61n
-const frameBits = (1n << 55n) - 1n
+/** The upper half of an entry of /proc/PID/pagemap (Documentation/admin-guide/mm/pagemap.rst). */
+const presentBit = 1 << 31
+const fileBit = 1 << 29
+const frameBits = (1 << 23) - 1
+const entryBytes = 8
 
 interface Mapping {
   readonly start: number
@@ -83,10 +83,15 @@ function mappingsOf(pid: number): readonly Mapping[] {
     }))
 }
 
-function entriesOf(pagemap: number, { start, end, pageSize }: Mapping): BigUint64Array {
-  const entries = new BigUint64Array((end - start) / pageSize)
-  readSync(pagemap, entries, 0, entries.byteLength, (start / pageSize) * entries.BYTES_PER_ELEMENT)
-  return entries
+/** The pages that are in memory. */
+function* pagesOf(pagemap: number, { start, end, pageSize }: Mapping) {
+  const halves = new Uint32Array((2 * (end - start)) / pageSize)
+  readSync(pagemap, halves, 0, halves.byteLength, (start / pageSize) * entryBytes)
+  for (let at = 0; at < halves.length; at += 2) {
+    const upper = halves[at + 1] ?? 0
+    if ((upper & presentBit) === 0) continue
+    yield { frame: (upper & frameBits) * 2 ** 32 + (halves[at] ?? 0), isOfFile: (upper & fileBit) !== 0 }
+  }
 }
 
 function sumOver(ids: readonly number[], part: (id: number) => number): number {

@@ -18,7 +18,7 @@ import { cpuTimeOf, type Memory, memoryOf } from "./footprint.ts"
 import { whySkipped } from "./peers.ts"
 import { type Bench, type Section, verdictLine } from "./section.ts"
 
-/** From the start of the agents. V8 keeps compiling for a while, and Pacemaker's first election takes 20 s. */
+/** V8 keeps compiling for a while, and Pacemaker's first election takes 20 s. */
 const settleTime = 45_000
 /** A multiple of Pacemaker's monitor interval. */
 const duration = 30_000
@@ -126,7 +126,8 @@ function addressesOf({ floating }: Stage, count: number): readonly string[] {
 
 async function startAll(labs: readonly Lab[]): Promise<void> {
   const settled = sleep(settleTime)
-  for (const { system, stage } of labs) {
+  // The peers start first, because Pacemaker takes the longest.
+  for (const { system, stage } of labs.toReversed()) {
     await system.prepare(stage)
     await stage.machines.turnOn()
     for (const node of nodes) system.startOne(stage, node)
