@@ -245,6 +245,7 @@ export class Simulator {
         break
       case "start-service":
       case "stop-service":
+      case "drain-service":
       case "look-at-service":
       case "keep-clone":
       case "answer-question":

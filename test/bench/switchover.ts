@@ -111,7 +111,7 @@ async function onStage(
     for (const node of nodes) stage.machines.of(node).startOnNetwork("greeter", greeter(node))
     mover = await begin(stage)
     await stage.settled(formationLimit)
-    const client = new Connections(stage, [stage.floating.ipv4], connectionInterval)
+    const client = new Connections(stage, [stage.floating.ipv4], { interval: connectionInterval })
     await sleep(1_000)
     const first = now()
     const moves: Move[] = []

@@ -59,7 +59,7 @@ const withNamespaces = [
   "postgresql-backups",
   "copies",
   "disk-faults",
-  "timeline",
+  ...["timeline", "switchover"],
   "address-routes",
   "advice",
   "dns-name-server",

@@ -6,7 +6,7 @@ import { type Due, noWakeUp } from "../step/due.ts"
 import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
 import { checkObstacles, nextObstacleCheck, onObstacleChecked, onPrechecked } from "./ability.ts"
-import { nextStart, renewServices } from "./activations.ts"
+import { nextStart, onServiceDrained, renewServices } from "./activations.ts"
 import { onCheckRan, sendChecks } from "./checks/reports.ts"
 import { driveClones, onCloneReport } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
@@ -97,6 +97,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onCloneReport(step, event)
     case "replica-told":
       return onReplicaReport(step, event.service, event.told)
+    case "service-drained":
+      return onServiceDrained(step, event.service, event.epoch)
     case "service-stopped":
       return onServiceStopped(step, event.service, event.operation)
     case "service-stop-failed":

@@ -33,16 +33,25 @@ export function greeter(node: string): readonly string[] {
   return [process.execPath, join(import.meta.dirname, "greeter.ts"), node, `${greeterPort}`]
 }
 
+interface Pace {
+  /** Between two connections to each address, in ms. */
+  readonly interval: number
+  /** Between the handshake and the request, in ms. */
+  readonly pause?: number
+  /** A command prefix. */
+  readonly before?: readonly string[]
+}
+
 export class Connections {
   readonly #lines: NewLines
   readonly #client: Child
   readonly #all: Connection[] = []
 
-  /** Starts the client. It connects to each address every `interval` ms. */
-  constructor(stage: Stage, addresses: readonly string[], interval: number) {
+  /** Starts the client. */
+  constructor(stage: Stage, addresses: readonly string[], { interval, pause = 0, before = [] }: Pace) {
     const file = join(stage.directory, "connections.log")
     const script = [process.execPath, join(import.meta.dirname, "connector.ts")]
-    const program = [...script, `${interval}`, `${greeterPort}`, ...addresses]
+    const program = [...before, ...script, `${interval}`, `${pause}`, `${greeterPort}`, ...addresses]
     this.#client = stage.machines.of("client").startOnNetwork("connector", program, file)
     this.#lines = new NewLines(file)
   }

@@ -5,13 +5,14 @@
  *   BEGAN ENDED ADDRESS RESULT
  *
  * RESULT is the name of the node that answered, or an error code. Times are CLOCK_MONOTONIC in milliseconds.
- * Started with the milliseconds between two connections to each address, the port, and the addresses.
+ * Started with the milliseconds between two connections to each address, those between the handshake and the request,
+ * the port, and the addresses.
  * After SIGTERM it opens no more, and exits when all have ended.
  */
 import "../runner/keep-compiled.ts"
 import { connect } from "node:net"
 
-const [interval = "", port = "", ...addresses] = process.argv.slice(2)
+const [interval = "", pause = "", port = "", ...addresses] = process.argv.slice(2)
 /** Leaves time for three retransmissions of a SYN. */
 const timeout = 8_000
 
@@ -20,7 +21,10 @@ const now = (): number => Number(process.hrtime.bigint()) / 1e6
 
 function open(host: string): void {
   const began = now()
-  const socket = connect({ host, port: Number(port), timeout }, () => socket.write("who"))
+  const socket = connect({ host, port: Number(port), timeout }, () => {
+    if (pause === "0") socket.write("who")
+    else setTimeout(() => socket.write("who"), Number(pause))
+  })
   let result = "EOF"
   socket.on("data", (answer) => {
     result = String(answer)

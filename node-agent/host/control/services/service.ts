@@ -34,6 +34,7 @@ import { operationsDirectory } from "../../programs/operation.ts"
 import { NotBegun } from "../../programs/outcome.ts"
 import type { ControlEvent } from "../messages.ts"
 import { type ActivationPhase, readActivation, removeActivation, writeActivation } from "./activation-file.ts"
+import { isDrained } from "./drain.ts"
 import { inTurn } from "./first-checks.ts"
 import { createKeeper, type ReplicaKeeper } from "./keeper.ts"
 import { Monitors } from "./monitors.ts"
@@ -166,6 +167,12 @@ export class ServiceRunner {
       )
       if (failure === undefined && !signal.aborted) this.pointers.begin(epoch)
     })
+  }
+
+  async drain(epoch: string): Promise<void> {
+    const { service, emit } = this.#options
+    if (await isDrained(service, this.#starts.signal))
+      emit({ kind: "service-drained", service: this.name, epoch })
   }
 
   /** `inOrder`: a primary first sends outstanding writes to its replicas (SPEC RS14). */
