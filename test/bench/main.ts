@@ -5,7 +5,6 @@
 import { parseArgs } from "node:util"
 import { reasonOf } from "../../protocol/result.ts"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
-import { alertsSection } from "./alerts.ts"
 import { clients } from "./clients.ts"
 import { failover } from "./failover/section.ts"
 import { idle } from "./idle.ts"
@@ -21,7 +20,8 @@ import { siteSections } from "./sites.ts"
 import { status } from "./status.ts"
 import { type Figure, summaryTable } from "./summary.ts"
 import { switchover } from "./switchover.ts"
-import { witnessLoad } from "./witness-load.ts"
+import { alertsSection } from "./witness/alerts.ts"
+import { witnessLoad } from "./witness/load.ts"
 
 /** What runs if no section is named. */
 const headline: readonly Section[] = [

@@ -44,7 +44,8 @@ export const ringSections: readonly Section[] = [
   },
   {
     name: "stress",
-    title: "a ring under stress-ng: changes of membership, expired leases, a closed gate and the largest lateness",
+    title:
+      "a ring under stress-ng: changes of membership, expired leases, a closed gate and the largest lateness",
     options: {
       sizes: sizesOption,
       profiles: profilesOption,

@@ -1,6 +1,6 @@
 /** Resource usage of the witness's workerd, read from /proc. */
 import { readdirSync, readFileSync } from "node:fs"
-import type { Cluster } from "../support/cluster/cluster.ts"
+import type { Cluster } from "../../support/cluster/cluster.ts"
 
 export interface Workerd {
   cpuMilliseconds(): number

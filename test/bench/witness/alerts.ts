@@ -1,16 +1,16 @@
 /** Latency and cost of an alert, from event to pager: one embedded witness, one receiver on this machine. */
 import { readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { loadConfigFile } from "../../node-agent/host/files/toml-file.ts"
-import { wallTime } from "../../protocol/units.ts"
-import type { ReportedEvent } from "../../protocol/witness/summaries.ts"
-import { Cluster } from "../support/cluster/cluster.ts"
-import { type Poster, posterOf, unwrap } from "../support/cluster/poster.ts"
-import { now, waitFor } from "../support/cluster/waiting.ts"
-import { AnsweringServer } from "../support/receivers/answering-server.ts"
+import { loadConfigFile } from "../../../node-agent/host/files/toml-file.ts"
+import { wallTime } from "../../../protocol/units.ts"
+import type { ReportedEvent } from "../../../protocol/witness/summaries.ts"
+import { Cluster } from "../../support/cluster/cluster.ts"
+import { type Poster, posterOf, unwrap } from "../../support/cluster/poster.ts"
+import { now, waitFor } from "../../support/cluster/waiting.ts"
+import { AnsweringServer } from "../../support/receivers/answering-server.ts"
+import type { Bench, Section } from "../section.ts"
+import { formatStatistics, statisticsOf } from "../statistics.ts"
 import { workerdOf } from "./processes.ts"
-import type { Bench, Section } from "./section.ts"
-import { formatStatistics, statisticsOf } from "./statistics.ts"
 
 /** A cluster may report 2000 events a day: both parts together stay below. */
 const singles = 90
