@@ -68,8 +68,8 @@ export const ledgerOf = (seed: number): Ledger => (seed % 3 === 0 ? "replicas" :
 /** Two of five fresh seeds have health checks. */
 export const hasChecksIn = (seed: number): boolean => seed % 5 < 2
 
-/** One of seven fresh seeds has the profile `fast`. */
-export const isFastIn = (seed: number): boolean => seed % 7 === 0
+/** One of 29 fresh seeds has the profile `fast`, whose heartbeats make a run twenty times as long. */
+export const isFastIn = (seed: number): boolean => seed % 29 === 0
 
 export function runSeed(options: RunOptions): RunResult {
   const { seed, duration, ledger = "plain", hasChecks = false } = options
