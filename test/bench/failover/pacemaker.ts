@@ -50,9 +50,7 @@ export function pacemaker(name: string, title: string, settings: PacemakerSettin
     async configure(stage) {
       const [first = ""] = stage.nodes
       const ask = (command: string): boolean => output(inside(stage, first, command)) !== undefined
-      await until(120_000, () =>
-        ask("cibadmin --query >/dev/null && crmadmin --dc_lookup --timeout=1000 >/dev/null"),
-      )
+      await until(120_000, () => ask("cibadmin --query >/dev/null && crmadmin --dc_lookup >/dev/null"))
       const option = (key: string, value: string): string =>
         `crm_attribute --type crm_config --name ${key} --update ${value}`
       const primitive =
