@@ -103,7 +103,7 @@ function beginOf({ segments }: FlightRecord): Instant {
 }
 
 /** The timeline of a failover, and its longest phase. */
-function takeoverLines(
+export function takeoverLines(
   service: string,
   { from, to, epoch, lastHeard, left, view, assignedAt, ranAt }: Takeover,
   timeOf: (at: Instant) => string,

@@ -217,7 +217,7 @@ test("all members learn how far replicas are behind, and of data that diverged",
   const [offset, reached] = [6_000_000, 1_000_000]
   tell(1, { kind: "progress", offset, replicas: [2, 3].map((id) => ({ node: nodeId(id), offset: reached })) })
   const shown = () => statusOf(world.core(2), localTime(world.host(2), world.now)).services[0]?.replicas?.[2]
-  expect(world.runUntil(() => shown()?.behind === 2 ** 22, 100)).toBe(true)
+  expect(world.runUntil(() => shown()?.behind === 2 ** 22 && shown()?.timeline === 4, 100)).toBe(true)
   expect(shown()).toMatchObject({ timeline: 4, diverged: { path: "/diverged", acknowledged: true } })
   expect(world.log.some(({ event }) => event === "data-diverged")).toBe(true)
 })

@@ -21,7 +21,7 @@ function statusOf(members: readonly string[], owner: string, heard_ms: number): 
   } as unknown as NodeStatus
 }
 
-function startAfter(reason: string, heardAgo: number) {
+function startAfter(reason: string, heardAgo: number, begins = 1_405) {
   const line = (at: number, event: string, fields = {}): LogLine => ({
     at: wallTime(at),
     level: "info",
@@ -32,7 +32,7 @@ function startAfter(reason: string, heardAgo: number) {
     line(1_300, "gather", { reason }),
     line(1_312, "view-installed", { members: "2", active_in_ms: 88 }),
     line(1_358, "voice-granted"),
-    line(1_405, "service-starting", { service: "web" }),
+    line(begins, "service-starting", { service: "web" }),
     line(1_440, "service-running", { service: "web" }),
   ]
   const watch = new StartWatch()
@@ -46,6 +46,15 @@ it("a failover between two statuses has all its steps, and the promise from befo
   expect(loss).toEqual({ kind: "node", name: "a1", heard_at_ms: 1_000, promised_ms: 900 })
   expect(steps.map(({ step, at_ms }) => `${step} ${at_ms}`)).toEqual([
     ...["noticed 1300", "membership 1312", "vote 1358", "leases 1400", "assigned 1405", "running 1440"],
+  ])
+})
+
+it("[S33] the wait for the leases is a step also if, by rounding, the start begins before its end", () => {
+  const { steps = [] } = startAfter("successor-silent", 500, 1_399) ?? {}
+  expect(steps.slice(-3).map(({ step, at_ms }) => `${step} ${at_ms}`)).toEqual([
+    "leases 1399",
+    "assigned 1399",
+    "running 1440",
   ])
 })
 
