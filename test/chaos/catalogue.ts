@@ -1,11 +1,13 @@
 /** Everything that a course can draw, and the checks. A new feature adds its entries here. */
 import type { CheckOf } from "./check.ts"
 import { honesty } from "./checks/honesty.ts"
+import { noLeftovers } from "./checks/no-leftovers.ts"
 import { oneOwner } from "./checks/one-owner.ts"
 import { recovery } from "./checks/recovery.ts"
 import { survival } from "./checks/survival.ts"
 import { machineFaults } from "./faults/machines.ts"
 import { networkFaults } from "./faults/network.ts"
+import { takeoverFaults } from "./faults/takeover.ts"
 import { witnessFaults } from "./faults/witness.ts"
 import { changes } from "./operator/changes.ts"
 import { commands } from "./operator/commands.ts"
@@ -32,9 +34,10 @@ export const services: readonly Service[] = [
 export const steps: readonly Step[] = [
   ...machineFaults,
   ...networkFaults,
+  ...takeoverFaults,
   ...witnessFaults,
   ...commands,
   ...changes,
 ]
 
-export const checks: readonly CheckOf[] = [oneOwner, survival, honesty, recovery]
+export const checks: readonly CheckOf[] = [oneOwner, survival, honesty, recovery, noLeftovers]

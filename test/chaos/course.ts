@@ -4,7 +4,7 @@ import { services, steps } from "./catalogue.ts"
 import { between, pick, shuffled } from "./chance.ts"
 import { type LayoutName, layoutNames, layouts, type Plan } from "./plan.ts"
 
-export interface Course {
+export interface Course extends Pick<Plan, "profile"> {
   readonly layout: LayoutName
   /** Names from the catalogue. */
   readonly services: readonly string[]
@@ -28,7 +28,7 @@ export interface Turn {
 }
 
 /** What the command line fixes. The seed decides the rest. */
-export interface Wishes {
+export interface Wishes extends Pick<Plan, "profile"> {
   readonly layout?: LayoutName | undefined
   readonly services?: readonly string[] | undefined
   readonly steps?: readonly string[] | undefined
@@ -41,6 +41,7 @@ export function drawCourse(seed: number, wishes: Wishes): Course {
   const drawnLayout = pick(random, layoutNames)
   const drawnServices = shuffled(random, services).slice(0, between(random, 1, 3))
   const cluster = {
+    profile: wishes.profile,
     layout: wishes.layout ?? drawnLayout,
     services: wishes.services ?? drawnServices.map(({ name }) => name),
   }
@@ -64,8 +65,8 @@ function drawRound(random: Random, names: readonly string[]): Round {
   return draw(random) < 0.25 ? { turns, haste: between(random, 0, 10_000) } : { turns }
 }
 
-export function planOf({ layout, services: names }: Omit<Course, "rounds">): Plan {
-  return { layout, sites: layouts[layout], services: names.map((name) => named(services, name)) }
+export function planOf({ profile, layout, services: names }: Omit<Course, "rounds">): Plan {
+  return { profile, layout, sites: layouts[layout], services: names.map((name) => named(services, name)) }
 }
 
 export function named<T extends { readonly name: string }>(entries: readonly T[], name: string): T {

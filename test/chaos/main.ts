@@ -41,7 +41,7 @@ async function runAll(options: Options, program: string): Promise<number> {
   const { signal } = interruption
   const outcomes: Outcome[] = []
   for (let seed = first; seed < first + seeds && now() < end && !signal.aborted; seed++) {
-    const course = fixedCourses[fixed ?? ""] ?? drawCourse(seed, wishes)
+    const course = { profile: wishes.profile, ...(fixedCourses[fixed ?? ""] ?? drawCourse(seed, wishes)) }
     const title = fixed === undefined ? `seed ${seed}` : `course ${fixed}`
     if (course.rounds.length === 0) return refuse(`${title}: no step fits the layout ${course.layout}`)
     say(`${title}: ${course.layout} with ${course.services.join(", ")}`)

@@ -4,7 +4,7 @@ import { parseArgs } from "node:util"
 import { services, steps } from "./catalogue.ts"
 import type { Wishes } from "./course.ts"
 import { fixedCourses } from "./fixed-courses.ts"
-import { layoutNames } from "./plan.ts"
+import { layoutNames, profileNames } from "./plan.ts"
 import { type Fix, fixes } from "./reverted/fixes.ts"
 
 const namesOf = (entries: readonly { readonly name: string }[]): readonly string[] =>
@@ -20,6 +20,7 @@ docs/testing.md. Uses only its own networks, so several can run side by side.
   --minutes=N      begin new courses for this long
   --rounds=N       rounds of faults in a course (6)
   --layout=NAME    ${layoutNames.join(", ")} (drawn)
+  --profile=NAME   ${profileNames.join(", ")} (industrial)
   --services=LIST  any of ${namesOf(services).join(", ")} (drawn)
   --steps=LIST     any of ${namesOf(steps).join(", ")} (all)
   --course=NAME    a fixed course instead: ${Object.keys(fixedCourses).join(", ")}
@@ -48,7 +49,7 @@ export function readOptions(args: readonly string[]): Options {
     args,
     options: {
       ...{ seed: text, seeds: text, minutes: text, rounds: text },
-      ...{ layout: text, services: text, steps: text, course: text },
+      ...{ profile: text, layout: text, services: text, steps: text, course: text },
       ...{ reverted: { type: "boolean" }, fixes: text },
       help: { type: "boolean", short: "h" },
     },
@@ -67,6 +68,7 @@ export function readOptions(args: readonly string[]): Options {
     course: oneOf("course", values.course, Object.keys(fixedCourses)),
     wishes: {
       rounds: number("rounds", values.rounds, 1) ?? 6,
+      profile: oneOf("profile", values.profile, profileNames),
       layout: oneOf("layout", values.layout, layoutNames),
       services: someOf("services", values.services, namesOf(services)),
       steps: someOf("steps", values.steps, namesOf(steps)),

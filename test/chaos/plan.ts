@@ -15,7 +15,11 @@ export type LayoutName = keyof typeof layouts
 
 export const layoutNames = Object.keys(layouts) as readonly LayoutName[]
 
+export const profileNames = ["industrial", "energy", "fast"] as const
+
 export interface Plan {
+  /** The default is `industrial`. */
+  readonly profile?: (typeof profileNames)[number] | undefined
   readonly layout: LayoutName
   readonly sites: readonly SitePlan[]
   readonly services: readonly Service[]

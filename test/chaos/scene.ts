@@ -39,7 +39,7 @@ export class Scene {
   promisesKept = 0
 
   constructor(plan: Plan) {
-    const { sites, services } = plan
+    const { sites, services, profile = "industrial" } = plan
     const { mandate_ttl_ms, wan_silent_ms, voice_ttl_ms } = timingsOfNewClusters
     // One layout has the long vote of new clusters. In the others, the default keeps the courses short.
     const vote = plan.layout === "2x1" ? { voice_ttl_ms } : {}
@@ -52,7 +52,7 @@ export class Scene {
       resources: resources(plan),
     }))
     this.lab = new Lab({
-      ...{ name: "chaos", sites, hasWitness: true, hasLedger: false },
+      ...{ name: "chaos", profile, sites, hasWitness: true, hasLedger: false },
       timings: hasSites(plan) ? { mandate_ttl_ms, wan_silent_ms, ...vote } : {},
       tickets: hasSites(plan) ? Object.fromEntries(tickets.map(({ name, sites }) => [name, sites])) : {},
       services: this.servicePlans,

@@ -34,7 +34,7 @@ export function overlapIn(answers: readonly Answer[]): readonly Answer[] | undef
   const byArrival = answers.toSorted((one, other) => one.at - other.at)
   const byNode = Map.groupBy(byArrival, ({ node }) => node)
   const next = (node: string, { at }: Answer): Answer | undefined =>
-    byNode.get(node)?.find(({ sent }) => sent > at)
+    firstAskedAfter(byNode.get(node) ?? [], at)
   for (const first of byArrival)
     for (const other of byNode.keys()) {
       const second = other === first.node ? undefined : next(other, first)
@@ -45,6 +45,18 @@ export function overlapIn(answers: readonly Answer[]): readonly Answer[] | undef
       if (fourth !== undefined && fourth.at - first.sent < span) return [first, second, third, fourth]
     }
   return undefined
+}
+
+/** `answers` are in the order of arrival. One that was asked for after `time` has also arrived after it. */
+function firstAskedAfter(answers: readonly Answer[], time: number): Answer | undefined {
+  let [low, high] = [0, answers.length]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if ((answers[middle]?.at ?? 0) > time) high = middle
+    else low = middle + 1
+  }
+  while (low < answers.length && (answers[low]?.sent ?? 0) <= time) low++
+  return answers[low]
 }
 
 function describe({ node, epoch, sent, at, location }: Answer): string {

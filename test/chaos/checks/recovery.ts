@@ -33,7 +33,11 @@ export function started(scene: Scene): Promise<void> {
   ])
 }
 
-async function until(problem: string, limit: number, lacks: () => Promise<readonly string[]>): Promise<void> {
+export async function until(
+  problem: string,
+  limit: number,
+  lacks: () => Promise<readonly string[]>,
+): Promise<void> {
   let last: readonly string[] = []
   try {
     await waitFor({ what: problem, limit, interval: 500 }, async () => {

@@ -29,7 +29,9 @@ function echo({ host, port, from }: Target, answered: Answered): void {
     answered(Number(sent), node, epoch)
   })
   socket.bind(from)
-  setInterval(() => socket.send(now().toFixed(1), port, host, () => undefined), 50)
+  // A way through one neighbour is there to find a second owner, which may answer only briefly.
+  const interval = from === 0 ? 50 : 10
+  setInterval(() => socket.send(now().toFixed(1), port, host, () => undefined), interval)
 }
 
 /** A commit that the server acknowledges. It writes a record, so it waits for the replicas like any other. */

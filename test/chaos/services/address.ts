@@ -29,6 +29,7 @@ const pointer = {
 
 export const address: Service = {
   name: "address",
+  hasAddresses: true,
   ticket: { name: "home", sites: ["a"] },
   keys: (plan) => (hasSites(plan) ? { nodes: plan.sites[0]?.nodes ?? [] } : {}),
   resources: (plan) => [{ kind: "ip", name: "address", address: `${addressIn(plan)}/24` }, pointer],

@@ -14,6 +14,8 @@ export interface Service {
   readonly keys: (plan: Plan) => Keys
   readonly resources: (plan: Plan) => readonly Keys[]
   readonly ways: (plan: Plan, machines: Machines) => readonly Way[]
+  /** Its ways lead to virtual IPs. */
+  readonly hasAddresses?: boolean
   /** Disks that each machine needs. */
   readonly disks?: Readonly<Record<string, DiskPlan>>
   /** Shell commands for each boot of a machine. /run is empty but for `quorumbeat`, the runtime directory. */

@@ -15,6 +15,7 @@ function addressesIn(plan: Plan) {
 
 export const siteAddresses: Service = {
   name: "site-addresses",
+  hasAddresses: true,
   keys: () => ({}),
   resources: (plan) =>
     addressesIn(plan).map(({ key, name, address }) => ({
