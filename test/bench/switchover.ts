@@ -25,6 +25,8 @@ const nodes = ["a1", "a2", "a3"]
 const goals = { median: 15, p95: 30 }
 /** In ms. */
 const connectionInterval = 2
+/** Below the agents. A client or server that is not scheduled would stretch its connections beyond the drain. */
+const realtime = ["chrt", "--rr", "--reset-on-fork", "1"]
 /** Fractions of the golden ratio fall evenly into every interval. */
 const goldenRatio = 0.618_033_988_75
 
@@ -108,10 +110,14 @@ async function onStage(
   let mover: Mover | undefined
   try {
     await stage.open()
-    for (const node of nodes) stage.machines.of(node).startOnNetwork("greeter", greeter(node))
+    for (const node of nodes)
+      stage.machines.of(node).startOnNetwork("greeter", [...realtime, ...greeter(node)])
     mover = await begin(stage)
     await stage.settled(formationLimit)
-    const client = new Connections(stage, [stage.floating.ipv4], { interval: connectionInterval })
+    const client = new Connections(stage, [stage.floating.ipv4], {
+      interval: connectionInterval,
+      before: realtime,
+    })
     await sleep(1_000)
     const first = now()
     const moves: Move[] = []

@@ -30,7 +30,13 @@ const failures: Readonly<Record<string, Outcome>> = {
 
 /** The command that serves connections on `node`. */
 export function greeter(node: string): readonly string[] {
-  return [process.execPath, join(import.meta.dirname, "greeter.ts"), node, `${greeterPort}`]
+  return [
+    process.execPath,
+    "--single-threaded-gc",
+    join(import.meta.dirname, "greeter.ts"),
+    node,
+    `${greeterPort}`,
+  ]
 }
 
 interface Pace {
@@ -50,7 +56,7 @@ export class Connections {
   /** Starts the client. */
   constructor(stage: Stage, addresses: readonly string[], { interval, pause = 0, before = [] }: Pace) {
     const file = join(stage.directory, "connections.log")
-    const script = [process.execPath, join(import.meta.dirname, "connector.ts")]
+    const script = [process.execPath, "--single-threaded-gc", join(import.meta.dirname, "connector.ts")]
     const program = [...before, ...script, `${interval}`, `${pause}`, `${greeterPort}`, ...addresses]
     this.#client = stage.machines.of("client").startOnNetwork("connector", program, file)
     this.#lines = new NewLines(file)
