@@ -1,6 +1,6 @@
 /**
- * Shares the kernel's answers about addresses, interfaces and routes among checks that run together. Otherwise
- * each virtual IP would list all addresses, and the cost would grow with the square of their number.
+ * Shares the kernel's answers about addresses, interfaces and routes among checks that run together.
+ * Otherwise each virtual IP would list all addresses, and the cost would grow quadratically.
  *
  * An answer is never kept while the process waits, and a command to the kernel discards all answers.
  */
@@ -27,7 +27,7 @@ export function readingOnce<Result>(work: () => Result): Result {
   }
 }
 
-/** Like `readingOnce`, for the rest of a timer's callback and for the promises that settle without waiting. */
+/** Like `readingOnce`, for the rest of a timer's callback and the promises that settle without waiting. */
 export function readOnceInThisTurn(): void {
   known = new Map()
   // Node runs this callback when no microtask is left, and before any other timer or I/O.
