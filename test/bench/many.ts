@@ -22,11 +22,13 @@ const servicesMax = 32
 /** In ms. */
 const probeInterval = 5
 const delayMax = 100
+/** A cluster is used for this many faults. With more, a node would be held out as flapping (SPEC R17). */
+const pullsMax = 5
 
 export const many: Section = {
   name: "many",
   title: `1 and ${servicesMax} services with one address each, ${profile}: the owner's cable pulled, until the last address answers`,
-  repeats: 8,
+  repeats: pullsMax,
   async measure(bench) {
     const one = await series(bench, 1, 120)
     const all = await series(bench, servicesMax, 121)
@@ -40,8 +42,40 @@ export const many: Section = {
   },
 }
 
+interface Trial {
+  readonly outage: number
+  /** The takeover time that the status named before the fault. */
+  readonly named: number
+}
+
 async function series({ workplace, repeats, say }: Bench, count: number, number: number) {
-  const stage = new Stage({ number, nodes, directory: join(workplace.directory, `many-${count}`) })
+  const delays = Array.from(
+    { length: repeats },
+    (_, index) => ((index + 0.5) / repeats) * profiles[profile].heartbeat,
+  )
+  const trials: Trial[] = []
+  while (trials.length < repeats) {
+    const directory = join(workplace.directory, `many-${count}-${trials.length}`)
+    const next = delays.slice(trials.length, trials.length + pullsMax)
+    trials.push(...(await onCluster({ number, directory, program: workplace.program }, count, next)))
+  }
+  const statistics = statisticsOf(trials.map(({ outage }) => outage))
+  const named = Math.min(...trials.map((each) => each.named))
+  say(`  ${String(count).padStart(2)} ${formatStatistics(statistics)}; status names ${named} ms`)
+  return { ...statistics, named }
+}
+
+/** Causes one fault for each of the `delays` after a renewal. */
+async function onCluster(
+  {
+    number,
+    directory,
+    program,
+  }: { readonly number: number; readonly directory: string; readonly program: string },
+  count: number,
+  delays: readonly number[],
+): Promise<readonly Trial[]> {
+  const stage = new Stage({ number, nodes, directory })
   const addresses = Array.from({ length: count }, (_, index) => `10.78.${number}.${100 + index}`)
   const services = addresses.map((address, index) => ({
     name: `s${index}`,
@@ -50,26 +84,22 @@ async function series({ workplace, repeats, say }: Bench, count: number, number:
   }))
   let cluster: Cluster | undefined
   try {
-    cluster = await prepareCluster(stage, { program: workplace.program, profile, services, trace: false })
+    cluster = await prepareCluster(stage, { program, profile, services, trace: false })
     const client = startClient(stage, addresses)
     cluster.startAgents()
-    const outages: number[] = []
+    const trials: Trial[] = []
     let lost: string | undefined
-    let named = Number.POSITIVE_INFINITY
-    for (let repeat = 0; repeat < repeats; repeat += 1) {
+    for (const delay of delays) {
       const { owner, takeover } = await settled(cluster, lost)
       lost = owner
-      named = Math.min(named, takeover)
       await client.watch()
       await renewal(cluster.agent(owner).node.runtimeDirectory)
-      await sleep(((repeat + 0.5) / repeats) * profiles[profile].heartbeat)
+      await sleep(delay)
       stage.machines.of(owner).unplug()
-      outages.push(await client.outage())
+      trials.push({ outage: await client.outage(), named: takeover })
       stage.machines.of(owner).plug()
     }
-    const statistics = statisticsOf(outages)
-    say(`  ${String(count).padStart(2)} ${formatStatistics(statistics)}; status names ${named} ms`)
-    return { ...statistics, named }
+    return trials
   } finally {
     await cluster?.end()
     await stage.machines.remove()

@@ -27,7 +27,7 @@ export function readingOnce<Result>(work: () => Result): Result {
   }
 }
 
-/** Like `readingOnce`, for the rest of a timer's callback and the promises that settle without waiting. */
+/** Like `readingOnce`, for the rest of this callback and the promises that settle without waiting. */
 export function readOnceInThisTurn(): void {
   known = new Map()
   // Node runs this callback when no microtask is left, and before any other timer or I/O.

@@ -24,7 +24,7 @@ import {
   removeAddress,
 } from "../../host/kernel/interface.ts"
 import { attempt, loadNative, type Native } from "../../host/kernel/native.ts"
-import { readingOnce } from "../../host/kernel/readings.ts"
+import { readingOnce, readOnceInThisTurn } from "../../host/kernel/readings.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
 import { type Finding, failureOf, type Resource } from "../resource.ts"
@@ -97,14 +97,13 @@ export class IpResource implements Resource {
 
   /** Probes and checks the routes (SPEC G7.5). Adding the address takes too little time to be done early. */
   async prepare(): Promise<void> {
-    const library = await native()
     // The probe's wait is the longest step, so it begins on the interface that the last precheck found.
     const expected = this.#neighbours?.on
     if (this.#neighbours !== undefined && this.#isIdle()) this.#duplicates.probeEarly(this.#neighbours)
-    // Lets the other addresses send their probes.
-    await Promise.resolve()
+    readOnceInThisTurn()
+    const library = await native()
     if (!this.#isIdle()) return
-    const on = readingOnce(() => this.#place(library))
+    const on = this.#place(library)
     if ("cause" in on || on.isLoopback) return
     if (!this.#isPreparedOn(on)) this.#prepared = { index: on.index, at: monotonicNow() }
     const neighbours = this.#neighboursOn(library, on)
@@ -296,8 +295,10 @@ export class IpResource implements Resource {
   }
 
   async #start(right: Right, isCancelled: () => boolean): Promise<void> {
+    // Addresses that start together share the kernel's answers.
+    readOnceInThisTurn()
     const library = await native()
-    const [on, holders] = readingOnce(() => [this.#place(library), this.#holders(library)] as const)
+    const [on, holders] = [this.#place(library), this.#holders(library)] as const
     if ("cause" in on) throw new Error(on.detail)
     this.#stopAnnouncing()
     // A loopback interface has no neighbours. A routing daemon announces its addresses.

@@ -7,12 +7,12 @@
  *
  * A node that expects a start probes early, so that the wait overlaps the old owner's lease or stop.
  */
-import { setTimeout as sleep } from "node:timers/promises"
 import { type AdjustedInstant, after, elapsed, type Millis, millis } from "../../../protocol/units.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { NetworkInterface } from "../../host/kernel/interface.ts"
 import type { Native } from "../../host/kernel/native.ts"
 import { isUnchanged, Neighbours } from "./neighbours.ts"
+import { waitUntil } from "./waiting.ts"
 
 /**
  * Times in ms to wait for answers. Neighbours on the same network answer within 1 ms, and a takeover waits
@@ -159,14 +159,4 @@ function probe(neighbours: Neighbours): AdjustedInstant {
   neighbours.claimants()
   neighbours.probe()
   return monotonicNow()
-}
-
-const neverChanged = new Int32Array(new SharedArrayBuffer(4))
-
-/** Timers are up to a millisecond early or late, so the process blocks for the last one. */
-async function waitUntil(end: AdjustedInstant): Promise<void> {
-  for (let left = elapsed(monotonicNow(), end); left > 0; left = elapsed(monotonicNow(), end)) {
-    if (left > 1) await sleep(Math.max(left - 1, 1))
-    else Atomics.wait(neverChanged, 0, 0, left)
-  }
 }

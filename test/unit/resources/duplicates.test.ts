@@ -51,6 +51,20 @@ describe("[G7] an early probe", () => {
     expect(probes).toHaveLength(2)
   })
 
+  it("ends together with those of other addresses, and not before the last one's 10 ms", async () => {
+    const both = [setUp(), setUp()]
+    for (const { prepare } of both) prepare()
+    const order: string[] = []
+    const starts = both.map(async ({ start }) => {
+      await start()
+      order.push("probed")
+      process.nextTick(() => order.push("reported"))
+      expect(now - (both[1]?.probes[0] ?? now)).toBeGreaterThanOrEqual(10)
+    })
+    await Promise.all(starts)
+    expect(order.slice(0, 2)).toEqual(["probed", "probed"])
+  })
+
   it("is too old after 250 ms", async () => {
     const { probes, prepare, start } = setUp()
     prepare()
