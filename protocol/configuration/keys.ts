@@ -396,6 +396,12 @@ export const clusterKeys = {
     defaults.profile,
     "Predefined set of consistent timings. See the table below.",
   ).with({ liveSince: changesServices }),
+  wanProfile: withOmittedDefault(
+    "wan_profile",
+    oneOf("standard", "metro"),
+    "standard",
+    "Predefined timings between sites. `metro` replaces a lost site sooner, and needs a short, reliable WAN.",
+  ).with(live),
   timings: optional(
     "timings",
     table("[timings]", shape(timingKeys)),

@@ -163,6 +163,27 @@ export const timingsOfNewClusters = {
   voice_ttl_ms: 40_000,
 } as const
 
+/** What `wan_profile = "metro"` changes in a profile. */
+export const metroTimings = {
+  /**
+   * 1.9 s: a lost site is replaced within 2.2 s. The holder has eleven sixteenths of it to wake the
+   * witness's vote (SPEC M12), which is just enough for an answer that takes 1.2 s.
+   */
+  mandateTtl: millis(1_900),
+  /**
+   * 300 ms: both sites post to the witness as soon as they miss each other, so an idle witness has started
+   * by the time its vote is needed.
+   */
+  wanSilent: millis(300),
+  /** 100 ms, the longest that T12 allows. */
+  wanHeartbeat: millis(100),
+} as const satisfies Partial<Timings>
+
+/** The timings of a file that sets none of its own. */
+export function predefinedTimings(profile: ProfileName, wanProfile: string | undefined): Timings {
+  return { ...profiles[profile], ...(wanProfile === "metro" && metroTimings) }
+}
+
 /** Thresholds for alerts. No timing depends on them. */
 export const linkThresholds = {
   /** 5 ms: a switched network has tenths of a millisecond, and more means that frames queue somewhere. */

@@ -70,7 +70,7 @@ const formingPasses = 6
 /**
  * Passes until an ordered message is delivered everywhere: one to pick it up, two until all members have it.
  */
-const orderPasses = 3
+export const orderPasses = 3
 /** Heartbeats that must be missing before another site treats the holder as gone (SPEC M10). */
 const heartbeatsMissing = 3
 

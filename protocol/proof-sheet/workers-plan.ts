@@ -145,7 +145,8 @@ export function witnessCost(config: ClusterConfig): WitnessCost {
   }
 }
 
-function degradedUse(config: ClusterConfig, interval: number): WitnessUse {
+/** Daily usage if each site posts once per `interval`, in ms. */
+export function degradedUse(config: ClusterConfig, interval: number): WitnessUse {
   const renewing = config.tickets.filter(({ sites }) => sites.length % 2 === 0).length
   const spokenFor = config.sites.filter(({ name }) => siteLayout(config, name).weight > 0).length
   const writers = Math.max(Math.min(config.sites.length, renewing), spokenFor)

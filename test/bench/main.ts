@@ -16,7 +16,7 @@ import { postgresql } from "./postgresql/section.ts"
 import { qnetd } from "./qnetd.ts"
 import { ringSections } from "./ring/sections.ts"
 import type { Section } from "./section.ts"
-import { siteSections } from "./sites.ts"
+import { metro } from "./sites.ts"
 import { status } from "./status.ts"
 import { type Figure, summaryTable } from "./summary.ts"
 import { switchover } from "./switchover.ts"
@@ -34,13 +34,13 @@ const headline: readonly Section[] = [
   idle,
 
   // Two sites
+  metro,
 
   // Commands
   status,
 ]
 const sections: readonly Section[] = [
   ...headline,
-  ...siteSections,
   clients,
   witnessLoad,
   alertsSection,

@@ -1,117 +1,116 @@
 /**
- * Two sites of two nodes and the witness, with the timings of new clusters: the holder's site loses its power, the WAN is cut,
- * and the witness is down while the WAN is cut. Agents and workerd are real; nodes share one machine.
+ * Two sites of two nodes, a WAN with a round trip of 10 ms, and the witness: the holder's site is lost, and
+ * the WAN is cut while the witness is slow. Agents and workerd are real; nodes share one machine.
  */
 
 import { setTimeout as sleep } from "node:timers/promises"
-import { loadConfigFile } from "../../node-agent/host/files/toml-file.ts"
-import { kinds } from "../../node-agent/resources/kinds.ts"
 import { profiles, timingsOfNewClusters } from "../../protocol/configuration/profiles.ts"
-import { faultBounds } from "../../protocol/proof-sheet/failover.ts"
 import type { Cluster } from "../support/cluster/cluster.ts"
-import { unwrap } from "../support/cluster/poster.ts"
 import { now, waitFor } from "../support/cluster/waiting.ts"
 import { type Bench, formationLimit, type Section, verdictLine, withCluster } from "./section.ts"
 import { formatStatistics, statisticsOf } from "./statistics.ts"
 
-const repeats = 5
-/** Half of the losses have to be replaced within this time. */
-const takeoverGoal = 5_000
-/** A pause as long as a ring lease would mean that a right had lapsed. */
-const gapGoal = profiles.industrial.lease
-const witnessAway = 30_000
-/** The witness's vote rests after it has run out once. */
-const restLimit = 2 * timingsOfNewClusters.voice_ttl_ms
+/** All in ms. */
+const takeoverGoal = 2_200
+const wanRoundTrip = 10
+const slowAnswer = 1_200
+const cutLength = 3_500
+/** A pause of half a ring lease is far above the interval of the writes. */
+const gapGoal = profiles.industrial.lease / 2
+
+/**
+ * Each fault waits until the witness's vote is idle, which takes `voice_ttl_ms`. So that is short here. It has
+ * no part in the measured times.
+ */
+const shortVote = { voice_ttl_ms: 4_500, renewal_ms: 1_500, summary_interval_ms: 1_500 }
+const { mandate_ttl_ms, wan_silent_ms } = timingsOfNewClusters
 
 const plan = {
   sites: [
     { name: "north", nodes: ["n1", "n2"] },
     { name: "south", nodes: ["s1", "s2"] },
   ],
+  // The owner is not the coordinator, so it learns of each vote one step later.
+  serviceNodes: ["n2", "n1", "s2", "s1"],
   profile: "industrial",
-  timings: timingsOfNewClusters,
   hasWitness: true,
   trace: false,
 } as const
 
-export const siteSections: readonly Section[] = [
-  {
-    name: "site-loss",
-    title: "2 + 2 nodes: kill -9 of the holder's whole site until active at the other",
-    measure: (bench) => withCluster(bench, plan, (cluster) => loseSites(bench, cluster)),
+export const metro: Section = {
+  name: "metro",
+  title: `2 + 2 nodes, WAN of ${wanRoundTrip} ms: loss of a site, and a cut WAN with a slow witness`,
+  repeats: 4,
+  async measure(bench) {
+    const { say, summarize, repeats } = bench
+    const timings = { ...shortVote, mandate_ttl_ms, wan_silent_ms }
+    let standard = Number.NaN
+    await withCluster(bench, { ...plan, timings }, async (cluster) => {
+      const statistics = statisticsOf(await loseSites(cluster, Math.ceil(repeats / 4)))
+      say(`  site lost, timings of init   ${formatStatistics(statistics)}`)
+      standard = statistics.max
+    })
+    await withCluster(bench, { ...plan, wanProfile: "metro", timings: shortVote }, async (cluster) => {
+      await cutWan(bench, cluster)
+      const statistics = statisticsOf(await loseSites(cluster, repeats))
+      say(`  site lost, metro             ${formatStatistics(statistics)}`)
+      say(verdictLine(`every loss within ${takeoverGoal} ms`, statistics.max <= takeoverGoal))
+      const peer = { name: "timings of init", value: standard }
+      summarize({ what: "loss of a site, metro, max", value: statistics.max, unit: "ms", peer })
+    })
   },
-  {
-    name: "wan-cut",
-    title: `2 + 2 nodes: longest pause in the holder's writes when the WAN is cut, and when the witness is away for ${witnessAway / 1000} s then`,
-    measure: (bench) => withCluster(bench, plan, (cluster) => cutWan(bench, cluster)),
-  },
-]
-
-function rested(cluster: Cluster): Promise<true> {
-  const what = "the witness's vote rests"
-  return waitFor(
-    { what, limit: restLimit, interval: 500 },
-    async () => (await cluster.voteRests()) || undefined,
-  )
 }
 
-async function loseSites({ say }: Bench, cluster: Cluster): Promise<void> {
-  const bound = boundOf(cluster)
-  const latencies: number[] = []
-  for (let repeat = 0; repeat < repeats; repeat++) {
-    await rested(cluster)
+async function openWan({ network }: Cluster): Promise<void> {
+  await network.setDirection("north", "south", "open", wanRoundTrip / 2)
+  await network.setDirection("south", "north", "open", wanRoundTrip / 2)
+}
+
+/** Waits until no site needs the witness's vote, and then for `offset` ms, to vary the instant of a fault. */
+async function settled(cluster: Cluster, offset: number): Promise<void> {
+  await openWan(cluster)
+  await cluster.whole(formationLimit)
+  await waitFor(
+    { what: "the witness's vote is idle", limit: formationLimit, interval: 100 },
+    async () => (await cluster.voteRests()) || undefined,
+  )
+  await sleep(offset)
+}
+
+/** The sites take turns. Returns the times in ms until the first write at the other site. */
+async function loseSites(cluster: Cluster, count: number): Promise<readonly number[]> {
+  const times: number[] = []
+  for (let repeat = 1; repeat <= count; repeat++) {
+    await settled(cluster, (500 * repeat) / count)
     const before = await cluster.active(formationLimit)
     const lost = cluster.agentsOf(cluster.agent(before.node).node.site)
     const names = lost.map(({ name }) => name)
     const killed = now()
     await Promise.all(lost.map((agent) => agent.kill()))
-    const after = await cluster.succession(names, killed, 2 * restLimit)
-    latencies.push(after.at - killed)
-    for (const agent of lost) agent.start()
-    await cluster.healthy(formationLimit)
+    times.push((await cluster.succession(names, killed, formationLimit)).at - killed)
+    if (repeat < count) for (const agent of lost) agent.start()
   }
-  const statistics = statisticsOf(latencies)
-  say(`  total  ${formatStatistics(statistics)}`)
-  say(verdictLine(`median below ${takeoverGoal} ms`, statistics.median < takeoverGoal))
-  say(verdictLine(`never later than the ${bound} ms that config check prints`, statistics.max <= bound))
+  return times
 }
 
-/** `config check` prints this bound for the loss of the site that holds the ticket. The start comes on top. */
-function boundOf({ layout }: Cluster): number {
-  const config = unwrap(loadConfigFile(layout.configFile))
-  const [service] = config.services
-  const bounds = service === undefined ? [] : faultBounds(config, service, kinds)
-  return Math.ceil(bounds.find(({ fault }) => fault === "the site that holds the ticket is lost")?.worst ?? 0)
-}
-
-async function cutWan({ say }: Bench, cluster: Cluster): Promise<void> {
-  const [cuts, absences]: [number[], number[]] = [[], []]
-  let moved = 0
-  for (let repeat = 0; repeat < repeats; repeat++) {
-    await rested(cluster)
-    const before = await cluster.active(formationLimit)
+/** Not only the first answer is slow, but each one while the WAN is cut. */
+async function cutWan({ say, summarize, repeats }: Bench, cluster: Cluster): Promise<void> {
+  const delayAnswers = (delay: number) =>
+    Promise.all(plan.sites.map(({ name }) => cluster.network.setUplink(name, "open", delay)))
+  const { epoch } = await cluster.active(formationLimit)
+  const gaps: number[] = []
+  for (let repeat = 0; repeat < repeats / 4; repeat++) {
+    await settled(cluster, 130 * repeat)
+    await delayAnswers(slowAnswer)
     const cut = now()
     await cluster.network.setWan("cut")
-    await sleep(10_000)
-    const away = now()
-    cuts.push(cluster.ledger.longestGap(cut, away))
-    await cluster.witness.kill()
-    await sleep(witnessAway)
-    await cluster.witness.start()
-    await sleep(5_000)
-    absences.push(cluster.ledger.longestGap(away, now()))
-    const after = await cluster.active(formationLimit)
-    if (after.epoch !== before.epoch) moved += 1
-    await cluster.network.heal()
-    await cluster.healthy(formationLimit)
+    await sleep(cutLength)
+    gaps.push(cluster.ledger.longestGap(cut, now()))
+    await delayAnswers(0)
   }
-  for (const [what, gaps] of [
-    ["WAN cut     ", cuts],
-    ["witness away", absences],
-  ] as const) {
-    const statistics = statisticsOf(gaps)
-    say(`  ${what}  ${formatStatistics(statistics)}`)
-    say(verdictLine(`no pause: ${Math.round(statistics.max)} ms`, statistics.max < gapGoal))
-  }
-  say(verdictLine(`${moved} new epochs`, moved === 0))
+  const statistics = statisticsOf(gaps)
+  const isKept = (await cluster.active(formationLimit)).epoch === epoch
+  say(`  WAN cut, metro, longest gap  ${formatStatistics(statistics)}`)
+  say(verdictLine(`no pause with answers of ${slowAnswer} ms`, isKept && statistics.max < gapGoal))
+  summarize({ what: "WAN cut, slow witness, longest gap in writes", value: statistics.max, unit: "ms" })
 }

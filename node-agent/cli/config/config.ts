@@ -3,14 +3,20 @@
 import { reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
+import { readEditedText } from "../../host/files/toml-file.ts"
 import { agentOption, fetchConfigurationText } from "../agent-client.ts"
-import { CommandFailure, exitStatus, print } from "../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { command } from "../command-line/parse.ts"
 import { hasText } from "../input.ts"
-import { applyConfiguration, ensureConfiguration, resumeChange } from "./apply.ts"
+import { currentFile, refuseUnfinished } from "../operator/services.ts"
+import { defaultPaths } from "../paths.ts"
+import { applyConfiguration, applyText, ensureConfiguration, resumeChange } from "./apply.ts"
+import { betweenSitesLines } from "./check/between-sites.ts"
 import { checkAction } from "./check/check.ts"
+import { withVersion } from "./text/cluster-text.ts"
+import { withWanProfile } from "./wan-profile.ts"
 
 export const config = command("config", {
   summary: "check a configuration, or apply it to the running cluster",
@@ -56,6 +62,15 @@ abandons the change, and restarts the services. You can repeat the command at an
           destroyed: destroyed.map(siteId),
         }),
     }),
+    "wan-profile": action({
+      summary: "switch the timings between sites of the running cluster: metro or standard",
+      changes: true,
+      about: `With metro, sets wan_profile and removes the keys of [timings] that would override it. With standard, removes wan_profile
+and writes the timings of a new cluster. Shows the difference, and applies it with --yes. Services keep running.`,
+      words: ["NAME"],
+      options: { yes: { about: "apply the change" }, ...agentOption },
+      run: ({ words: [name], values }) => switchWanProfile(name, values["runtime-dir"], values.yes),
+    }),
     resume: action({
       summary: "apply the remaining steps of an unfinished change, or show what they wait for",
       changes: true,
@@ -74,6 +89,23 @@ edit of cluster.toml that the cluster has not accepted.`,
     }),
   },
 })
+
+async function switchWanProfile(name: string, runtimeDirectory: string, yes: boolean): Promise<number> {
+  if (name !== "metro" && name !== "standard") throw usageFailure(`${name}: expected metro or standard`)
+  const { text, active } = await currentFile(runtimeDirectory)
+  refuseUnfinished(active)
+  const edited = withWanProfile(text, active, name)
+  if (edited === text) {
+    noteChange(false)
+    print(`the cluster already has the ${name} timings; nothing has changed`)
+    return exitStatus.done
+  }
+  const next = withVersion(edited, active.version + 1)
+  const read = readEditedText(next)
+  if (read.kind === "error") throw new CommandFailure(exitStatus.failed, read.error)
+  for (const line of betweenSitesLines(read.value, true)) print(line)
+  return applyText({ text: next, file: defaultPaths.config, runtimeDirectory }, { yes })
+}
 
 async function fetchTo(file: string, runtimeDirectory: string): Promise<number> {
   const text = await fetchConfigurationText(runtimeDirectory)

@@ -18,11 +18,13 @@ import type { Storage } from "../../../protocol/configuration/storage.ts"
 import { checksOf } from "../../core/step/check.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { siteLossWarnings } from "./site-loss.ts"
+import { overriddenMetro } from "./wan-profile.ts"
 
 export function warningsOf(config: ClusterConfig): readonly string[] {
   const { services, clones = [], fences = [] } = config
   return [
     ...hazardWarnings(config, kinds),
+    ...overriddenMetro(config),
     ...services.flatMap((service) =>
       [
         ...unfencedData(service),

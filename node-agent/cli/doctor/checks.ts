@@ -8,6 +8,7 @@ import { interfaceChecks } from "./checks/interfaces.ts"
 import { loadChecks } from "./checks/load.ts"
 import { peerChecks } from "./checks/peers.ts"
 import { serviceChecks } from "./checks/services.ts"
+import { siteTimingsCheck } from "./checks/sites.ts"
 import { spareChecks } from "./checks/spares.ts"
 import { timeChecks } from "./checks/time.ts"
 import { trafficChecks } from "./checks/traffic.ts"
@@ -17,7 +18,7 @@ export const groups: Readonly<Record<string, readonly Check[]>> = {
   time: timeChecks,
   machine: [...hardwareChecks, ...loadChecks],
   services: [...serviceChecks, healthPortCheck],
-  cluster: clusterChecks,
+  cluster: [...clusterChecks, siteTimingsCheck],
   corosync: corosyncChecks,
 }
 

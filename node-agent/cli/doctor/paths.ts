@@ -1,6 +1,7 @@
 /** The network paths from this node to its peers, and what the agent's pings show about them. */
 import type { NodeConfig, UdpAddress } from "../../../protocol/configuration/cluster.ts"
 import { datagramBytesMax, pingBytesMin } from "../../../protocol/frames/frame.ts"
+import type { Echo } from "../../core/step/effects.ts"
 import { CommandFailure } from "../command.ts"
 import { pingOnce } from "../ping/series.ts"
 import type { Machine } from "./machine.ts"
@@ -21,6 +22,8 @@ export interface ProbedPath extends Path {
   readonly sent: number
   readonly small: number
   readonly full: number
+  /** The shortest round trip in ms. Undefined without an answer. */
+  readonly roundTrip?: number | undefined
   /** Why the agent sent no more pings. */
   readonly refusal?: string
 }
@@ -90,9 +93,15 @@ async function probePeer(
       sent: path.sent + 1,
       small: path.small + Number(small.echoes[path.link] !== undefined),
       full: path.full + Number(full.echoes[path.link] !== undefined),
+      roundTrip: shortest(path.roundTrip, [small.echoes[path.link], full.echoes[path.link]]),
     }))
   }
   return probed
+}
+
+function shortest(known: number | undefined, echoes: readonly (Echo | undefined)[]): number | undefined {
+  const times = [known ?? [], ...echoes.map((echo) => (echo ? echo.received - echo.sent : []))].flat()
+  return times.length === 0 ? undefined : Math.min(...times)
 }
 
 export const isAnswered = ({ small, full }: ProbedPath): boolean => small + full > 0

@@ -75,6 +75,10 @@ const cluster: Terms = {
     "Whether all members have the same configuration. While they differ, no service is started, stopped or moved.",
   "profile, fast, energy, industrial, relaxed":
     "A set of timings, from the fastest failover (fast) to the most tolerance for slow machines and networks (relaxed).",
+  "wan_profile, metro":
+    "The timings between sites. With metro, a lost site is replaced in about 2 s, which needs a short, reliable WAN. `quorumbeat config wan-profile metro` switches to it.",
+  "slowest witness":
+    "The longest time that the witness may take to answer without a pause when the WAN is cut. `quorumbeat doctor` compares it with recent answers.",
 }
 
 const services: Terms = {

@@ -24,6 +24,7 @@ import { authorityOption } from "../witness/authority.ts"
 import { invitationNote, readInvitation } from "../witness/invitation-input.ts"
 import { locationOption } from "../witness/place.ts"
 import { admitOne, inviteDefaults } from "./invite.ts"
+import { suggestMetro } from "./metro-suggestion.ts"
 import { createCluster, resumeCluster } from "./new-cluster.ts"
 import { noteNode, prepareNodeKey, prepareRingKey, prepareState } from "./node-files.ts"
 import { type Given, isNewCluster } from "./questions.ts"
@@ -110,7 +111,10 @@ then does not vote until any vote that it may have cast has expired.`,
     for (const warning of [...hazardWarnings(config, kinds), ...(await addressWarnings(config, self))])
       print(`warning: ${warning}`)
     await prepareState(values["state-dir"], config, self)
-    return hasRingKey ? ready(config, self) : exitStatus.failed
+    if (!hasRingKey) return exitStatus.failed
+    const status = ready(config, self)
+    for (const line of await suggestMetro(config, self)) print(line)
+    return status
   },
 })
 

@@ -163,7 +163,8 @@ starts the agent.`,
       print(
         `${name} is a node of cluster ${config.name}; ${naming}start its agent: systemctl enable --now quorumbeat`,
       )
-    for (const line of await suggestionsFor(config, findSelf(config, name))) print(line)
+    const inviter = { site: welcome.site, roundTrip: caller.roundTrip }
+    for (const line of await suggestionsFor(config, findSelf(config, name), { inviter })) print(line)
     for (const line of nextSteps(config, site)) print(line)
     return exitStatus.done
   },

@@ -5,6 +5,7 @@ import { fastProfile, profiles, tickObstacle } from "../../../protocol/configura
 import { roundTripTo } from "../../host/joining/reach.ts"
 import { kernelTick } from "../../host/kernel/clock.ts"
 import { loadNative } from "../../host/kernel/native.ts"
+import { type Inviter, suggestMetro } from "./metro-suggestion.ts"
 
 /** The measurements, which tests replace. */
 export interface Measure {
@@ -15,9 +16,10 @@ export interface Measure {
 export async function suggestionsFor(
   config: ClusterConfig,
   self: NodeConfig,
-  measure: Measure = { roundTripTo, obstaclesHere },
+  { inviter, ...replaced }: Partial<Measure> & { readonly inviter?: Inviter } = {},
 ): Promise<readonly string[]> {
-  return await fastSuggestion(config, self, measure)
+  const measure = { roundTripTo, obstaclesHere, ...replaced }
+  return [...(await fastSuggestion(config, self, measure)), ...(await suggestMetro(config, self, inviter))]
 }
 
 /** Why this machine cannot run the profile `fast`. */

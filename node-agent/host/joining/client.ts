@@ -18,6 +18,8 @@ export class Caller {
   readonly #identity: string
   /** The local address of the last connection, at which other nodes can reach this node. */
   ownAddress = ""
+  /** The shortest TCP handshake with the inviting node, in ms. */
+  roundTrip: number | undefined
 
   constructor(invitation: Pick<Invitation, "host" | "port" | "secret">, identity = tokenIdentity) {
     this.#invitation = invitation
@@ -70,6 +72,12 @@ export class Caller {
         checkServerIdentity: () => undefined,
       }
       const request = https.request(options)
+      const began = performance.now()
+      request.on("socket", (socket) =>
+        socket.once("connect", () => {
+          this.roundTrip = Math.min(this.roundTrip ?? Number.POSITIVE_INFINITY, performance.now() - began)
+        }),
+      )
       request.on("timeout", () => request.destroy(new Error("no answer")))
       request.on("error", (cause) => resolve(err(reasonFor(cause, `${host}:${port}`))))
       request.on("response", (response) => {

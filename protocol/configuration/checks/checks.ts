@@ -8,7 +8,7 @@ import { describe } from "../errors.ts"
 import { type Draft, timingKeys } from "../keys.ts"
 import { endsWithGate, type Kinds, kindNamedBy, kindsWhere } from "../kind.ts"
 import { keysFor } from "../lookup.ts"
-import { fastProfile, profiles } from "../profiles.ts"
+import { fastProfile, predefinedTimings } from "../profiles.ts"
 import { has, type Keys, refuse } from "../schema.ts"
 import { serviceKeys } from "../services.ts"
 import { leaseTooShort, spareTimings } from "../spare-links.ts"
@@ -289,7 +289,7 @@ function checkLinkThresholds({ links }: Draft): void {
  */
 function checkTimings(draft: Draft): void {
   if (draft.profile === undefined) return
-  const timings = timingsFrom(profiles[draft.profile], draft.timings)
+  const timings = timingsFrom(predefinedTimings(draft.profile, draft.wanProfile), draft.timings)
   const read: Readonly<Record<string, unknown>> = draft.timings ?? {}
   const written = Object.entries(timingKeys).filter(
     ([, { name }]) => draft.timings !== undefined && has(draft.timings.table, name),
@@ -299,6 +299,8 @@ function checkTimings(draft: Draft): void {
   const refuseFor = (keys: readonly string[], message: string) => {
     if (keys.some((key) => wrong.includes(key))) return
     const blamed = keys.find((key) => names.includes(key))
+    if (blamed === undefined && draft.wanProfile === "metro" && keys.includes("mandate_ttl_ms"))
+      return refuse(draft.table, ["wan_profile"], `the ring's timings are too slow for it: ${message}`)
     refuse(draft.table, ["timings", ...(blamed === undefined ? [] : [blamed])], message)
   }
   const tooShort = passTooShort(timings, largestSite(draft))

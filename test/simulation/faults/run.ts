@@ -15,7 +15,7 @@ import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
 import { decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
 import { dataFaults, type FaultKind, type FaultTable, replicaFaults, siteFaults } from "./tables.ts"
-import { describeTopology, drawTopology, type Ledger } from "./topology.ts"
+import { describeTopology, drawTopology, type Ledger, withMetro } from "./topology.ts"
 
 export interface RunOptions {
   readonly seed: number
@@ -76,7 +76,8 @@ export function runSeed(options: RunOptions): RunResult {
   const random = createRandom(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b)
   const further = seed % 8 === 7 ? "in-order" : seed % 4 === 3 ? "independent" : "none"
   const ofChecks = createRandom(Math.imul(seed, 0x2545f491) ^ 0x3c6ef372)
-  const drawn = drawTopology(random, further, ledger, options.isFast)
+  const plain = drawTopology(random, further, ledger, options.isFast)
+  const drawn = seed % 10 === 9 ? withMetro(plain) : plain
   const { config, tables } = hasChecks ? withChecks(ofChecks, drawn.tables) : drawn
   const known = new Map<string, Tables>()
   const world = drawWorld(config, random, options, known)

@@ -32,6 +32,17 @@ export function drawTopology(
   throw new Error("no valid configuration drawn")
 }
 
+/** The same cluster with the metro timings, if it has several sites and its ring is fast enough for them. */
+export function withMetro(drawn: ReturnType<typeof drawTopology>): ReturnType<typeof drawTopology> {
+  const tables = {
+    ...drawn.tables,
+    wan_profile: "metro",
+    timings: { voice_ttl_ms: drawn.config.timings.voiceTtl },
+  }
+  const config = drawn.config.sites.length > 1 ? readTables(tables) : undefined
+  return config === undefined ? drawn : { config, tables }
+}
+
 /** A short human-readable description. */
 export function describeTopology(config: ClusterConfig): string {
   const sites = config.sites.map(({ name, policy, tieBreaker }) => {
@@ -49,7 +60,7 @@ export function describeTopology(config: ClusterConfig): string {
     return `${proof.kind}@${ticket}${given.join("")}`
   })
   const witness = config.witness === undefined ? "no witness" : "witness"
-  return `${sites.join(" + ")} nodes, ${witness}, ${config.profile}, ${links} links, ${services.join(", ")}`
+  return `${sites.join(" + ")} nodes, ${witness}, ${config.profile}${config.wanProfile === undefined ? "" : ", metro"}, ${links} links, ${services.join(", ")}`
 }
 
 /** Runs on all nodes, and another service only beside it. */

@@ -23,6 +23,7 @@ export interface ServicePlan {
 export interface ClusterSettings {
   readonly sites: readonly SitePlan[]
   readonly profile: ProfileName
+  readonly wanProfile?: "metro"
   /** Keys of `[timings]`. */
   readonly timings: Readonly<Record<string, number>>
   readonly hasWitness: boolean
@@ -53,7 +54,12 @@ export function clusterToml(layout: ClusterLayout, settings: ClusterSettings, ke
   const { tickets = ticketPerSite ? Object.fromEntries(sites.map(({ name }) => [name, [name]])) : {} } =
     settings
   return [
-    table("", { cluster: layout.name, version: 1, profile: settings.profile }),
+    table("", {
+      cluster: layout.name,
+      version: 1,
+      profile: settings.profile,
+      wan_profile: settings.wanProfile,
+    }),
     Object.keys(timings).length === 0 ? "" : table("[timings]", timings),
     hasWitness ? table("[witness]", { url: layout.witnessUrl, public_key: keys.witness }) : "",
     ...sites.map(({ name, witnessUrl }, index) =>

@@ -26,6 +26,7 @@ import { aligned } from "../../table.ts"
 import { siteLossLines } from "../site-loss.ts"
 import { findSelf, readConfiguration, withPartialAdvice } from "../this-node.ts"
 import { warningsOf } from "../warnings.ts"
+import { betweenSitesDocument, betweenSitesLines } from "./between-sites.ts"
 import { profileLines } from "./profile-lines.ts"
 import { proofSheet } from "./proof-sheet.ts"
 import { spareLines } from "./spare-lines.ts"
@@ -128,7 +129,8 @@ function textOf(checked: Checked, isAll: boolean): string {
     ],
     summaryOf(config, isAll),
     ...(isAll ? [] : failureTables(config)),
-  ]
+    betweenSitesLines(config, isAll),
+  ].filter((lines) => lines.length > 0)
   const text = paragraphs.map((lines) => lines.join("\n")).join("\n\n")
   return isAll ? `${text}\n${proofSheet(config)}` : text
 }
@@ -254,5 +256,6 @@ function documentOf({ config, warnings, machine }: Checked): object {
     return { name: service.name, node_loss: loss(node), site_loss: site && loss(site), failures }
   })
   const { name: cluster, version, checksum } = config
-  return { cluster, version, checksum, warnings, services, resources: machine }
+  const between_sites = betweenSitesDocument(config)
+  return { cluster, version, checksum, warnings, services, between_sites, resources: machine }
 }

@@ -130,7 +130,7 @@ function cost(config: ClusterConfig): readonly string[] {
 }
 
 /** Cloudflare serves neither an IP address nor this port. On loopback, a tunnel may lead to it. */
-function isOwnWitness(url: string): boolean {
+export function isOwnWitness(url: string): boolean {
   const { hostname = "", port = "" } = URL.parse(url) ?? {}
   if (/^(localhost|127\.[\d.]+|\[::1\])$/.test(hostname)) return false
   return port === "8787" || /^([\d.]+|\[.*\])$/.test(hostname)
@@ -144,6 +144,6 @@ function dollars(value: number): string {
   return `$${value.toFixed(2)}`
 }
 
-function count(value: number): string {
+export function count(value: number): string {
   return Math.round(value).toLocaleString("en-US")
 }

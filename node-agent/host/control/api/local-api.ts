@@ -49,6 +49,8 @@ export interface StatusAnswer {
   readonly unproved_stops?: readonly UnprovedStop[]
   /** The witness's location, if it has reported one to this node. */
   readonly witness_location?: string | undefined
+  /** The slowest of the witness's last answers to this node. */
+  readonly witness_answer_ms?: number | undefined
   /** The key file of this node, if it has a new key that the cluster has not accepted (SPEC LC15). */
   readonly unaccepted_key?: string | undefined
   /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
@@ -85,8 +87,8 @@ export class LocalApi {
   #status: StatusReport | undefined
   /** The active configuration. */
   configuration: RunningConfiguration | undefined
-  /** The witness's location, for display. */
-  witnessLocation: () => string | undefined = () => undefined
+  /** What is known about the witness, for display. */
+  witness: { readonly location: string | undefined; readonly answerTime: number | undefined } | undefined
   virtualIps: (status: NodeStatus) => readonly ActiveVirtualIps[] = () => []
   unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
   failedStops: () => readonly FailedStop[] = () => []
@@ -193,7 +195,7 @@ export class LocalApi {
   /** A report of the real-time process, with what only this process knows. */
   answerTo({ at, status, host, unproved_stops }: StatusReport): StatusAnswer {
     const virtualIps = this.virtualIps(status)
-    const witness_location = this.witnessLocation()
+    const witness_location = this.witness?.location
     const failedStops = this.failedStops()
     const impairments = this.impairments()
     const unbound = this.unboundHealthPorts()
@@ -203,6 +205,7 @@ export class LocalApi {
       host,
       unproved_stops,
       witness_location,
+      witness_answer_ms: this.witness?.answerTime,
       unaccepted_key: this.unacceptedKey(),
       failed_stops: failedStops.length > 0 ? failedStops : undefined,
       impairments: impairments.length > 0 ? impairments : undefined,

@@ -8,7 +8,7 @@ import { join } from "node:path"
 import * as v from "valibot"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import { type AdjustedInstant, after, type Millis } from "../../../../protocol/units.ts"
+import { type AdjustedInstant, after, elapsed, type Millis } from "../../../../protocol/units.ts"
 import {
   encodePost,
   parsePostReplies,
@@ -48,6 +48,8 @@ export interface WitnessClientOptions {
 export const postsMax = 8
 /** A region, a jurisdiction and an airport code take about half of this. */
 const locationCharactersMax = 80
+/** Five minutes of keepalives. */
+const answersKept = 10
 /** Why a post failed. `refused:<word>` contains the witness's own reason. */
 export type WitnessFault =
   | PostFault
@@ -86,6 +88,8 @@ export class WitnessClient {
   #route = { addresses: "", isApart: false }
   /** The location that the witness reports, for display. `undefined` before the first reply. */
   location: string | undefined
+  /** In ms, the newest last. */
+  #answerTimes: readonly number[] = []
 
   constructor({
     config,
@@ -117,6 +121,7 @@ export class WitnessClient {
     this.#take(config)
     if (this.#url?.href === previous) return
     this.location = undefined
+    this.#answerTimes = []
     this.#isAtCloudflare = false
     this.#edgeFault = undefined
     this.#watch?.close()
@@ -182,7 +187,9 @@ export class WitnessClient {
 
   /** Emits its outcome, at the latest at the instant `timeout`. */
   async post({ post, summary, timeout }: Extract<ControlEffect, { kind: "post-summary" }>): Promise<void> {
+    const sent = monotonicNow()
     const replied = (reply: Reply): void => {
+      this.#answerTimes = [...this.#answerTimes, elapsed(sent, monotonicNow())].slice(-answersKept)
       this.#watch?.answered()
       this.#emit({ kind: "witness-replied", post, reply })
       this.#noteRoute()
@@ -202,6 +209,11 @@ export class WitnessClient {
     const isApart = onDifferentInterfaces(link, source)
     if (isApart !== this.#route.isApart) this.#emit({ kind: "uplink-checked", problem: undefined, isApart })
     this.#route = { addresses, isApart }
+  }
+
+  /** The slowest of the last answers, in ms. `undefined` before the first. */
+  get answerTime(): number | undefined {
+    return this.#answerTimes.length === 0 ? undefined : Math.ceil(Math.max(...this.#answerTimes))
   }
 
   /** The address of the last connection. `undefined` before the first. */

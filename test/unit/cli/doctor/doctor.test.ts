@@ -742,6 +742,12 @@ const cases: readonly Case[] = [
       },
     }),
   ),
+  { id: "site-timings", finds: "pass", says: /took up to 900 ms/, more: twoSites("metro", 10, 900) },
+  { id: "site-timings", finds: "warn", says: /took up to 1400 ms/, more: twoSites("metro", 10, 1_400) },
+  { id: "site-timings", finds: "warn", says: /takes 80 ms, and .* 50 ms/, more: twoSites("metro", 80, 90) },
+  { id: "site-timings", finds: "unknown", says: /witness has not answered/, more: twoSites("metro", 10) },
+  { id: "site-timings", finds: "unknown", says: /answered a ping/, more: twoSites("metro") },
+  { id: "site-timings", finds: "pass", says: /wan-profile metro/, more: twoSites("standard", 10, 90) },
   { id: "third-vote", finds: "pass", says: /the witness answers/, more: corosyncNode() },
   { id: "third-vote", finds: "fail", says: /does not answer: timeout/, more: corosyncNode("timeout") },
   ...(
@@ -765,6 +771,17 @@ const cases: readonly Case[] = [
     }),
   ),
 ]
+
+function twoSites(wan_profile: string, roundTrip?: number, witness_answer_ms?: number): Partial<Machine> {
+  const timings = wan_profile === "metro" ? { mandate_ttl_ms: 1_900, wan_silent_ms: 300 } : {}
+  const config = configOf("2x1", { wan_profile, timings })
+  const node = config.nodes[0] && { config, self: config.nodes[0] }
+  return {
+    node,
+    probe: async () => pathsOf(node).map((path) => ({ ...path, sent: 1, small: 1, full: 1, roundTrip })),
+    agent: { age_ms: 0, ...healthy, witness_answer_ms } as unknown as StatusAnswer,
+  }
+}
 
 function corosyncNode(failure?: string): Partial<Machine> {
   const ring = { members: [1, 2], configured: [1, 2], algorithm: "ffsplit", quorate: true }
