@@ -21,7 +21,7 @@ it("a second site joins through a NAT, and gets a service by a switchover", asyn
   })
   await machines.must("a1", "kill -9 $(cat invite.pid)")
   const token = await cluster.invite("a1", `${invite} --wan a1=${outside}`)
-  expect(await machines.must("b1", `quorumbeat join ${token}`)).toMatch(/^suggestion.* wan-profile metro$/m)
+  await machines.must("b1", `quorumbeat join ${token}`)
   for (const name of ["a1", "b1"] as const) await machines.must(name, "systemctl start quorumbeat")
   await cluster.healthy("a1", "b1")
   await machines.must("a1", "quorumbeat service add ip 10.98.1.50/24 web")
