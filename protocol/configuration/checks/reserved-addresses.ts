@@ -102,3 +102,8 @@ export function useInNetwork(
     bytes.length === 4 && network.every((byte, index) => bytes[index] === (byte | hostMask(index)))
   return isBroadcast ? `the broadcast address of its /${prefix}` : undefined
 }
+
+/** Whether the service has resources other than virtual IPs. */
+export function hasPrograms({ resources }: Pick<ServiceConfig, "resources">, kinds: Kinds): boolean {
+  return resources.some((resource) => virtualIpsOf({ resources: [resource] }, kinds).length === 0)
+}

@@ -43,6 +43,11 @@ beforeAll(async () => {
   cluster = await prepareCluster(stage, { program: workplace.program, profile: "industrial", services })
   for (const node of nodes) {
     stage.network.run(node, "sysctl", ["-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1"])
+    // Redirects would use up the kernel's rate limit for the errors that a client notices.
+    stage.network.run(node, "sysctl", [
+      "-qw",
+      ...["all", "eth0"].map((on) => `net.ipv4.conf.${on}.send_redirects=0`),
+    ])
     stage.network.run(node, "nft", ["-f", "-"], rejecting)
     stage.machines.of(node).startOnNetwork("greeter", [...realtime, ...greeter(node), fileOf(node)])
   }

@@ -1,9 +1,8 @@
 /** Finds out when the virtual IPs of a service have no new connection left (SPEC G13). */
 import { setTimeout as sleep } from "node:timers/promises"
-import { virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
+import { hasPrograms, virtualIpsOf } from "../../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { kinds } from "../../../resources/kinds.ts"
-import { hasPrograms } from "../../gated-services.ts"
 import { addressesWithNewConnections } from "../../kernel/connections.ts"
 import { attempt, loadNative } from "../../kernel/native.ts"
 
@@ -19,7 +18,7 @@ export async function isDrained(
   signal: AbortSignal,
 ): Promise<boolean> {
   const addresses = virtualIpsOf(service, kinds).map(({ address }) => address)
-  await sleep(hasPrograms(service) ? firstPauses.withPrograms : firstPauses.addressesOnly)
+  await sleep(hasPrograms(service, kinds) ? firstPauses.withPrograms : firstPauses.addressesOnly)
   while (!signal.aborted) {
     const busy = await nextLook()
     if (busy === undefined) return false
