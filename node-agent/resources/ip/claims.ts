@@ -30,9 +30,9 @@ const icmpv6Filter = 1
 const socketLevel = 1
 const bindToIndex = 62
 
-/** Where the claimed address and the claimant's hardware address are in what the socket receives. */
-const arpLayout = { address: 28, hardware: 22, length: 42 }
-const advertisementLayout = { address: 8, hardware: 26, length: 32 }
+/** Offsets of the claimed address, its last four bytes, and the claimant's hardware address. */
+const arpLayout = { address: 28, end: 28, hardware: 22, length: 42 }
+const advertisementLayout = { address: 8, end: 20, hardware: 26, length: 32 }
 /** Packets read per call, which is more than a receive buffer of the default size holds. */
 const packetsMax = 1_024
 /** More claimants of one address are a flood. */
@@ -41,6 +41,8 @@ const claimantsMax = 16
 interface Watch {
   readonly index: number
   readonly address: Buffer
+  /** The last four bytes of the address. */
+  readonly end: number
   /** Hardware addresses, in hexadecimal. */
   readonly claimants: Set<string>
 }
@@ -60,7 +62,8 @@ export class Claims {
     this.#key = isIpv6 ? index : -1
     this.#listener = listeners.get(this.#key) ?? new Listener(native, isIpv6 ? index : undefined)
     listeners.set(this.#key, this.#listener)
-    this.#watch = { index, address: Buffer.from(address), claimants: new Set() }
+    const bytes = Buffer.from(address)
+    this.#watch = { index, address: bytes, end: bytes.readUInt32BE(bytes.length - 4), claimants: new Set() }
     this.#listener.add(this.#watch)
   }
 
@@ -113,12 +116,11 @@ class Listener {
     // Earlier claims are not the new watch's.
     this.read()
     this.#watches.add(watch)
-    if (this.#passed.has(endOf(watch))) return
-    this.#passed = new Set([...this.#watches].map(endOf))
-    const offset = this.#layout.address + watch.address.length - 4
+    if (this.#passed.has(watch.end)) return
+    this.#passed = new Set([...this.#watches].map(({ end }) => end))
     // If the kernel refuses the new filter, the old one must not stay.
     filterSocket(this.#native, this.#descriptor, undefined)
-    filterSocket(this.#native, this.#descriptor, passAnyOf(offset, [...this.#passed]))
+    filterSocket(this.#native, this.#descriptor, passAnyOf(this.#layout.end, [...this.#passed]))
   }
 
   /** Returns whether that was the last watch, which closes the socket. */
@@ -138,8 +140,11 @@ class Listener {
       // An advertisement names its sender only if it has that option.
       if (length < at.length || (this.#index !== undefined && packet[24] !== targetOption)) continue
       const on = this.#index ?? this.#from.readInt32LE(4)
-      for (const { index, address, claimants } of this.#watches) {
-        const isAbout = index === on && address.compare(packet, at.address, at.address + address.length) === 0
+      const end = packet.readUInt32BE(at.end)
+      for (const watch of this.#watches) {
+        if (watch.end !== end || watch.index !== on) continue
+        const { address, claimants } = watch
+        const isAbout = address.compare(packet, at.address, at.end + 4) === 0
         if (isAbout && claimants.size < claimantsMax)
           claimants.add(packet.toString("hex", at.hardware, at.hardware + 6))
       }
@@ -178,8 +183,4 @@ class Listener {
       throw cause
     }
   }
-}
-
-function endOf({ address }: Watch): number {
-  return address.readUInt32BE(address.length - 4)
 }
