@@ -39,7 +39,7 @@ export interface RealtimeReport {
   readonly forChildren: <T>(work: () => T) => T
   /** The kernel's tick in ms, if it is known. */
   readonly tick?: number | undefined
-  /** Gives a process's main thread the lowest SCHED_FIFO priority, or takes it back. Needs `fifo`. */
+  /** Gives a process's main thread a low SCHED_FIFO priority, or takes it back. Needs `fifo`. */
   readonly setUrgent?: ((pid: number, isUrgent: boolean) => void) | undefined
 }
 
@@ -56,6 +56,12 @@ export interface RealtimeOptions {
  * value, 50).
  */
 const fifoPriority = 50
+/**
+ * A failover runs code that was never needed before, and V8 then compiles for 100 ms. Its threads must delay
+ * neither the ring nor the start. They stay above normal processes, because a collection waits for them.
+ */
+const compilerPriority = 1
+const urgentPriority = 2
 /** Time in microseconds without a blocking call after which the kernel kills the process (SIGXCPU). */
 const runawayMicros = 2_000_000
 /** RLIM_INFINITY. The control process raises its own limit to this, so that services do not inherit ours. */
@@ -123,15 +129,21 @@ function schedule(
 /** Sets the policy of every thread. Their children start at normal priority. */
 function setPolicy(native: Native, policy: number, priority: number): void {
   const setScheduler = native.declare("sched_setscheduler", "int", ["int", "int", "bytes"])
-  const parameter = words(4, [priority])
-  for (const thread of threads()) setScheduler(thread, policy | schedResetOnFork, parameter)
+  for (const thread of threads()) {
+    const own = isCompiler(thread) ? Math.min(priority, compilerPriority) : priority
+    setScheduler(thread, policy | schedResetOnFork, words(4, [own]))
+  }
+}
+
+function isCompiler(thread: number): boolean {
+  return readFileSync(`/proc/self/task/${thread}/comm`, "utf8").includes("V8Worker")
 }
 
 /** A refusal costs only time, and is ignored. Children of an urgent process start at normal priority. */
 function urgencySetter(native: Native): RealtimeReport["setUrgent"] {
   const setScheduler = native.declare("sched_setscheduler", "int", ["int", "int", "bytes"])
   return (pid, isUrgent) => {
-    const [policy, priority] = isUrgent ? [schedFifo, 1] : [schedOther, 0]
+    const [policy, priority] = isUrgent ? [schedFifo, urgentPriority] : [schedOther, 0]
     attempt(() => setScheduler(pid, policy | schedResetOnFork, words(4, [priority])))
   }
 }

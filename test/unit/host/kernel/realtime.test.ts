@@ -25,6 +25,7 @@ const program = `
   console.log(JSON.stringify({
     report, limit, before, locked: Number(locked), threads: policies.length,
     policies: [...new Set(policies)],
+    priorities: [...new Set(of("stat").map((text) => fields(text)[37]))],
     nice: [...new Set(of("stat").map((text) => Number(fields(text)[16])))],
     processors: [...new Set(of("status").map(allowed))],
     child: { policy: fields(child)[38], nice: Number(fields(child)[16]), processors: allowed(child) },
@@ -41,12 +42,15 @@ function prepared(way: "with" | "without") {
 }
 
 it("[H11] the report shows the actual result, which holds for all threads and not for children", () => {
-  const { report, policies, threads, child, limit, nice, item, locked, processors, before } = prepared("with")
+  const { report, policies, threads, child, limit, nice, item, locked, processors, before, priorities } =
+    prepared("with")
   expect(threads).toBeGreaterThan(4)
   expect(child.policy).toBe("0")
   expect(child.nice).toBeGreaterThanOrEqual(0)
   if (report.got === "fifo") {
     expect(policies).toEqual(["1"])
+    // The main thread is the first, and V8's compiler threads have the lower priority.
+    expect(priorities).toEqual(["50", "1"])
     expect(limit).toBe("2000000")
     expect(item("runaway-guard").reason).toBe("")
   } else {
