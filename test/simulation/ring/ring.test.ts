@@ -72,8 +72,8 @@ describe("the token", () => {
     })
     const passes = order.filter((id) => id === 2).length
     expect(passes).toBeGreaterThan(12)
-    // Twelve in a burst, then one each fortieth of the interval.
-    expect(passes).toBeLessThanOrEqual(12 + 40 + 1)
+    // 24 in a burst, then 28 in each interval.
+    expect(passes).toBeLessThanOrEqual(24 + 28 + 1)
   })
 })
 

@@ -50,8 +50,9 @@ test.each([
   {
     what: "an operator stops them",
     stop: (world: World) => {
+      // Node 2 has to wait for the token, so the three commands are ordered together.
       for (const name of [database, app, web])
-        world.command(1, { kind: "service-stop", service: serviceName(name) })
+        world.command(2, { kind: "service-stop", service: serviceName(name) })
     },
   },
 ])("[S28] services stop in reverse order when $what", ({ stop }) => {
