@@ -92,7 +92,7 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     ...betweenSites,
   },
   /**
-   * For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 3 * 5 + 5 = 34. The rest of the
+   * For a dedicated network and SCHED_FIFO (`fastProfile`). 10 + 2 * 2 + 3 * 5 + 8 = 37. The rest of the
    * lease lets a new membership form in time, so that services survive the loss of another node (SPEC S7).
    */
   fast: {
@@ -100,11 +100,11 @@ export const profiles: Readonly<Record<ProfileName, Timings>> = {
     /** Short enough that the gate stays open if a datagram is lost. */
     retransmit: millis(5),
     misses: 3,
-    lease: millis(42),
+    lease: millis(45),
     /** Five nodes at a third of a millisecond a hop (SPEC T17). */
     pass: millis(2),
     /** All that the gate allows (SPEC T19). */
-    lateness: millis(5),
+    lateness: millis(8),
     /** No failover waits for it, because the lost node is accused. So a late node gets nearly a lease. */
     gatherWait: millis(40),
     ...betweenSites,

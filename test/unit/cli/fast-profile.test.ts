@@ -19,7 +19,7 @@ describe("config check", () => {
 
   test("[T20] rates links by the size of the site, unless the file is stricter", () => {
     const limit = (nodes: number, more = {}) => linkThresholdsOf(accepted(fast(nodes, more))).rtt
-    expect([limit(3), limit(5), limit(3, { links: { rtt_ms: 1 } })]).toEqual([3, 1.8, 1])
+    expect([limit(3), limit(5), limit(3, { links: { rtt_ms: 1 } })]).toEqual([4, 2.4, 1])
     expect(limit(3, { profile: "energy" })).toBe(50)
   })
 
@@ -31,7 +31,7 @@ describe("config check", () => {
 
   test("says what it requires and costs, and that a pair waits for its witness", () => {
     expect(profileLines(accepted(fast(3))).join("\n")).toMatch(
-      /SCHED_FIFO .* 250 Hz .* below 3 ms\n.* 100 heartbeats .* more than 5 ms, .* from 15 ms [^\n]*$/,
+      /SCHED_FIFO .* 250 Hz .* below 4 ms\n.* 100 heartbeats .* more than 8 ms, .* from 15 ms [^\n]*$/,
     )
     expect(profileLines(accepted(fast(2, { witness: witnessTable() }))).at(-1)).toContain(
       "waits for the witness",

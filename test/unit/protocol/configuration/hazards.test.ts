@@ -64,9 +64,9 @@ describe("timings with which the gate of a healthy node closes", () => {
   })
 
   test("[T19] with the profile fast count on the tick that it requires", () => {
-    const late = { ...oneSite(), profile: "fast", timings: { lateness_ms: 6 } }
+    const late = { ...oneSite(), profile: "fast", timings: { heartbeat_ms: 11 } }
     expect(JSON.stringify(found(withIps(late, "10.0.0.50/24")))).toContain(
-      "0.899 * 42 - 18 >= 10 + 4 + 6 is false",
+      "0.899 * 45 - 18 >= 11 + 4 + 8 is false",
     )
   })
 
