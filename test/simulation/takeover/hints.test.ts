@@ -11,16 +11,18 @@ const web = serviceName("web")
 
 class Watched extends World {
   seen: string[] = []
+  showsCommits = false
 
   protected override effect(host: Host, effect: NodeEffect): void {
     if (effect.kind === "prepare-service") this.seen.push(`n${host.id} prepares, from n${effect.from}`)
+    if (effect.kind === "log" && effect.event === "commit" && this.showsCommits) this.seen.push("commit")
     if (effect.kind === "stop-service") this.seen.push(`n${host.id} stops`)
     if (effect.kind === "start-service") this.seen.push(`n${host.id} starts`)
     super.effect(host, effect)
   }
 }
 
-function effectsOf(cause: (world: World) => unknown): readonly string[] {
+function effectsOf(cause: (world: Watched) => unknown): readonly string[] {
   const world = new Watched(configOf("1x3", { service: [service("web", ipService)] }), { seed: 1 })
   world.start()
   world.run(3_000)
@@ -32,9 +34,19 @@ function effectsOf(cause: (world: World) => unknown): readonly string[] {
   return [...new Set(world.seen)]
 }
 
-test("[S32] the successor of a lost owner prepares the start", () => {
-  expect(effectsOf((world) => world.kill(1))).toEqual(["n2 prepares, from n1", "n2 starts"])
-})
+test.each([1, 2, 3])(
+  "[S32] the successor of the lost owner n%i prepares before the next ring forms",
+  (owner) => {
+    const seen = effectsOf((world) => {
+      world.command(1, { kind: "service-move", service: web, to: nodeId(owner) })
+      world.run(3_000)
+      Object.assign(world, { seen: [], showsCommits: true })
+      world.kill(owner)
+    })
+    const successor = owner === 1 ? 2 : 1
+    expect(seen).toEqual([`n${successor} prepares, from n${owner}`, "commit", `n${successor} starts`])
+  },
+)
 
 test.each<[string, number, (world: World) => unknown]>([
   ["move", 3, (world) => world.command(1, { kind: "service-move", service: web, to: nodeId(3) })],

@@ -13,6 +13,13 @@ import type { ServiceState, ServiceStep } from "../state.ts"
 import { targetOf } from "./candidates.ts"
 import { isExpectedHere } from "./sequence.ts"
 
+/** Called in Gather. The next membership may take longer than is left of the owner's lease. */
+export function hintAccusation(step: ServiceStep, accused: NodeId): void {
+  const { ordered, view } = step.node
+  if (view === undefined || view.standing.kind === "minority" || !view.members.includes(accused)) return
+  for (const record of ordered.services) if (record.assignment?.owner === accused) hint(step, record)
+}
+
 /** Called when a view is installed. An owner that has been gone for long is no reason for a hint. */
 export function hintTakeovers(step: ServiceStep, before: View | undefined, view: View): void {
   if (view.standing.kind === "minority") return
