@@ -24,7 +24,7 @@ const pingTimeout = 30
 export const preparationLife = 250
 /**
  * Pauses in ms after which an early probe is repeated if it was answered. A member that hands over answers
- * until its stop. They are few, because switches limit the rate of ARP packets.
+ * until it drains. They are few, because switches limit the rate of ARP packets.
  */
 const earlyPauses = [1, 1, 1, 2, 4]
 /** This probe delays nothing. */

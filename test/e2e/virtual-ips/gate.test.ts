@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
 import { Namespaces } from "../../support/namespaces.ts"
+import { driveAddress } from "../../support/virtual-ips/driven-address.ts"
 import { DrivenGate, type DrivenGatePlan } from "../../support/virtual-ips/driven-gate.ts"
 import { databasePort, otherNode, probePort } from "../../support/virtual-ips/ports.ts"
 
@@ -95,6 +96,23 @@ describe("the gate", () => {
     expect(open()).toEqual([false, false])
     expect(answersArp(virtualIp)).toBe(false)
     expect(answers(plain)).toBe(true)
+  })
+
+  it("[G13] a draining address answers its clients, but no duplicate probe", async () => {
+    const driver = gateOf()
+    await ready(driver)
+    const successors = await Promise.all([
+      driveAddress(network, "far", { address: virtualIp, prefix: 24 }),
+      driveAddress(network, "far", { address: floating6, prefix: 64 }),
+    ])
+    const all = (command: string) => Promise.all(successors.map(({ says }) => says(command)))
+    await driver.says("open 60000")
+    expect(await all("duplicate")).toEqual(["address-in-use", "address-in-use"])
+    await driver.says("drain")
+    expect(await all("duplicate")).toEqual(["none", "none"])
+    expect(open()).toEqual([true, true])
+    const ofMachine = await driveAddress(network, "far", { address: plain, prefix: 24 })
+    expect(await ofMachine.says("duplicate")).toBe("address-in-use")
   })
 
   it("[G9] the port of a primary passes during its lease, and for nodes and local programs always", async () => {

@@ -1,7 +1,7 @@
 /**
  * A virtual IP with no cluster behind it, for tests: `prepare`, `start`, `prepared start`, `stop`, `monitor`,
  * `precheck`, `elsewhere`, `peer ADDRESS`, `also ADDRESS` (starts another one),
- * `obstacle` and `impairment` as lines on standard input, one line of output each.
+ * `obstacle`, `duplicate` and `impairment` as lines on standard input, one line of output each.
  * Started with the address, the prefix and, if one is configured, the device.
  */
 import "../runner/keep-compiled.ts"
@@ -64,6 +64,7 @@ async function obey(line: string): Promise<void> {
     peers.push({ name: "b1", host, from })
     say("known")
   } else if (line === "obstacle") say((await resource.standingObstacle())?.cause ?? "none")
+  else if (line === "duplicate") say((await resource.obstacle())?.cause ?? "none")
   else if (line === "impairment") say(resource.impairment()?.cause ?? "none")
   else say(`unknown ${line}`)
 }
