@@ -22,9 +22,9 @@ const silenceMax = 100
 const socketsMax = 1_000
 
 const netlinkSocketDiagnostics = 4
-const byFamily = 20
-const families = { ipv4: 2, ipv6: 10 } as const
-const tcp = 6
+/** TCPDIAG_GETSOCK lists both IP versions in one walk of the kernel's table, which takes about 1 ms. */
+const getSockets = 18
+const inet = 2
 const infoAttribute = 2
 const synReceived = 3
 /** ESTABLISHED, SYN_RECV, FIN_WAIT1, CLOSE_WAIT, LAST_ACK, CLOSING: the client may still lack an answer. */
@@ -39,7 +39,7 @@ export function addressesWithNewConnections(native: Native): ReadonlySet<string>
   if (socketsInUse("sockstat") + socketsInUse("sockstat6") > socketsMax) return undefined
   const socket = new NetlinkSocket(native, netlinkSocketDiagnostics)
   try {
-    const all = Object.values(families).flatMap((family) => socket.ask(question(family)))
+    const all = socket.ask(question())
     return new Set(all.filter(isNew).map(localAddress))
   } finally {
     socket.close()
@@ -55,12 +55,12 @@ function socketsInUse(file: string): number {
   }
 }
 
-/** `struct inet_diag_req_v2` */
-function question(family: number): Uint8Array {
-  const request = Buffer.alloc(56)
-  request.set([family, tcp, 1 << (infoAttribute - 1)])
-  request.writeUInt32LE(states, 4)
-  return netlinkMessage(byFamily, requestFlag | dumpFlags, [request])
+/** `struct inet_diag_req`: family, two lengths, extensions, the socket's id, states, tables. */
+function question(): Uint8Array {
+  const request = Buffer.alloc(60)
+  request.set([inet, 0, 0, 1 << (infoAttribute - 1)])
+  request.writeUInt32LE(states, 52)
+  return netlinkMessage(getSockets, requestFlag | dumpFlags, [request])
 }
 
 function isNew(answer: Uint8Array): boolean {
@@ -74,6 +74,6 @@ function isNew(answer: Uint8Array): boolean {
 
 function localAddress(answer: Uint8Array): string {
   const bytes = answer.subarray(headerLength + message.source).subarray(0, 16)
-  if (answer[headerLength] === families.ipv4) return addressText(bytes.subarray(0, 4))
+  if (answer[headerLength] === inet) return addressText(bytes.subarray(0, 4))
   return addressText(mappedPrefix.equals(bytes.subarray(0, 12)) ? bytes.subarray(12) : bytes)
 }
