@@ -69,7 +69,7 @@ async function measure(bench: Bench): Promise<void> {
 async function agents(stage: Stage, program: string): Promise<Mover> {
   const resources = [{ kind: "ip", name: "ipv4", address: `${stage.floating.ipv4}/24` }]
   const services = [{ name: "address", resources }]
-  const cluster = await prepareCluster(stage, { program, profile: "industrial", services })
+  const cluster = await prepareCluster(stage, { program, profile: "industrial", services, trace: false })
   cluster.startAgents()
   await cluster.whole(formationLimit)
   return {
