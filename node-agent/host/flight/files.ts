@@ -10,6 +10,7 @@
 import { mkdirSync, type StatsFs, statfsSync, writeFileSync } from "node:fs"
 import { mkdir, readdir, rm, statfs, writeFile } from "node:fs/promises"
 import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../protocol/result.ts"
 import { elapsed, type Instant, millis } from "../../../protocol/units.ts"
 import type { CommandResult, NodeEffect } from "../../core/step/effects.ts"
@@ -20,6 +21,11 @@ const filesMax = 8
 const pause = millis(10_000)
 /** In ms. */
 const takeoverTimeout = 5_000
+/**
+ * Pauses in ms before an automatic record, and after each of its parts. Formatting takes a processor at
+ * real-time priority, which would keep the control process from stopping or starting a service.
+ */
+const pauses = { before: 100, afterPart: 2 }
 const suffix = ".flight"
 const directoryMode = { recursive: true, mode: 0o700 } as const
 /** The reason of a record that an operator requested. Such records do not evict the records of faults. */
@@ -71,7 +77,7 @@ export class FlightFiles {
     this.#requireRoom(await statfs(this.#directory))
     const { path, parts } = this.#dump(reason)
     try {
-      await writeFile(path, parts, { mode: 0o600 })
+      await writeFile(path, reason === asked ? parts : paced(parts), { mode: 0o600 })
     } catch (cause) {
       await rm(path, { force: true })
       throw cause
@@ -80,11 +86,12 @@ export class FlightFiles {
     return path
   }
 
-  /** Writes a record after an event. Returns `undefined` if another one was written just before. */
+  /** Writes a record shortly after an event. Returns `undefined` if another one was written just before. */
   async keepAfter(reason: string): Promise<string | undefined> {
     const now = this.#now()
     if (this.#last !== undefined && elapsed(this.#last, now) < pause) return undefined
     this.#last = now
+    await sleep(pauses.before)
     return this.keep(reason)
   }
 
@@ -117,5 +124,12 @@ export class FlightFiles {
     )
     for (const name of files.sort().slice(0, -filesMax))
       await rm(join(this.#directory, name), { force: true })
+  }
+}
+
+async function* paced(parts: Iterable<Buffer>): AsyncIterable<Buffer> {
+  for (const part of parts) {
+    yield part
+    await sleep(pauses.afterPart)
   }
 }

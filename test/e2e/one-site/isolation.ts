@@ -27,6 +27,9 @@ export function testIsolation(lab: Lab): void {
         records().find((each) => each.endsWith("right-lost.flight") && !previous.includes(each)),
       )
       const record = join(folder, name)
+      await waitFor({ what: "the record is complete", limit: timeout }, () => {
+        return readFileSync(record, "utf8").endsWith('{"end":true}\n') || undefined
+      })
       const shown = await lab.cluster.quorumbeat("blackbox", "show", record)
       expect(shown).toContain("keep-record reason=right-lost")
       expect(shown).toContain("view-installed")
