@@ -14,6 +14,8 @@ const offsetMin = 500
 const witnessAheadMin = 5_000
 /** In ms. A node that stalls records late, which distorts all measurements within about this time. */
 const stallMax = 3_000
+/** This many further measurements in a row confirm a small offset. */
+const confirmations = 3
 
 interface Offset {
   /** By the clock that is corrected. */
@@ -29,7 +31,8 @@ export function alignClocks(all: readonly Source[]): {
   const clocks: string[] = []
   const sources = all.map(({ name, entries, ahead }): Source => {
     const measured = [...landmarks(entries)].flatMap(([key, at]): Offset[] => {
-      const there = known.get(key)
+      // Two nodes may record different rings with one sequence number, so they compare only whole ring ids.
+      const there = name !== "witness" && key.startsWith("member ") ? undefined : known.get(key)
       return there === undefined ? [] : [{ at, ahead: at - there }]
     })
     const offsets = measured.filter((offset) => isConfirmed(offset, measured, ahead))
@@ -51,12 +54,30 @@ export function alignClocks(all: readonly Source[]): {
   return { sources, clocks }
 }
 
-/** A clock stays wrong and a stall passes, so a small offset must also show at another time, if any. */
+/**
+ * A clock stays wrong and a stall passes. A busy node stalls often, so a small offset must show in all of the
+ * next measurements on one side, or in all others if there are few.
+ */
 function isConfirmed({ at, ahead }: Offset, all: readonly Offset[], aheadNow: number | undefined): boolean {
   if (Math.abs(ahead) < offsetMin || Math.abs(ahead) > stallMax) return true
-  const others = all.filter((each) => Math.abs(each.at - at) > stallMax).map((each) => each.ahead)
-  if (aheadNow !== undefined) others.push(aheadNow)
-  return others.length === 0 || others.some((other) => Math.abs(other - ahead) < offsetMin / 2)
+  const agrees = (other: number): boolean => Math.abs(other - ahead) < offsetMin / 2
+  const before = nextOffsets(all, at, -1)
+  const after = nextOffsets(all, at, 1)
+  if (aheadNow !== undefined && [...after, aheadNow].every(agrees)) return true
+  if ([before, after].some((side) => side.length === confirmations && side.every(agrees))) return true
+  return aheadNow === undefined && [...before, ...after].every(agrees)
+}
+
+/** The nearest measurements in one direction of time that are too far apart to share a stall. */
+function nextOffsets(all: readonly Offset[], from: number, direction: 1 | -1): readonly number[] {
+  const found: number[] = []
+  let last = from
+  for (const { at, ahead } of all.toSorted((a, b) => (a.at - b.at) * direction)) {
+    if ((at - last) * direction <= stallMax) continue
+    if (found.push(ahead) === confirmations) break
+    last = at
+  }
+  return found
 }
 
 function clockNote(name: string, ahead: number, reference: string): string {

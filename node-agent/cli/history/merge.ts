@@ -48,10 +48,11 @@ export function mergeHistories(sources: readonly Source[], service?: string): re
   for (const line of all) {
     const index = latest.get(line.text) ?? -1
     const known = merged[index]
-    // An event or command that one node has twice happened twice. A state is also repeated by a restart.
+    // Only the node that received a command records it. An event that one node has twice happened twice,
+    // but a state is also repeated by a restart.
     const isAgain =
-      (line.id !== undefined || line.subject === "") &&
-      known?.origins.some((origin) => line.origins.includes(origin))
+      line.subject === "" ||
+      (line.id !== undefined && known?.origins.some((origin) => line.origins.includes(origin)))
     if (known === undefined || isAgain || line.at_ms - known.at_ms > sameWithinMs)
       latest.set(line.text, merged.push(line) - 1)
     else merged[index] = { ...withSourcesOf(known, line), origins: [...known.origins, ...line.origins] }

@@ -138,10 +138,16 @@ export function extendedFile(
     ),
     ...added.map((each) => `service ${service}: new resource ${each.name} with ${each.address} at ${site}`),
   ])
+  const short = edits
+    .filter(({ missing }) => missing.length > 0)
+    .map(
+      ({ name: service, missing }) =>
+        `service ${service} gets fewer addresses at ${site}, and does not have ${missing.join(", ")} there: repeat --address ${service}=ADDRESS/PREFIX for each address that it needs`,
+    )
   return {
     text,
     changes,
-    warnings: [...left, ...manual, ...added.flatMap((each) => stray(each, active, site))],
+    warnings: [...left, ...manual, ...short, ...added.flatMap((each) => stray(each, active, site))],
   }
 }
 
@@ -187,7 +193,7 @@ function editOf(
   { text, active }: File,
   service: ServiceConfig,
   { ticket, site, addresses }: { ticket: TicketConfig; site: string; addresses: readonly string[] },
-): ServiceEdit {
+): ServiceEdit & { readonly missing: readonly string[] } {
   const { name, replicas } = service
   const file = new TomlEditor(text)
   const hasNodes = file.get([...pathOf(file, "service", name), "nodes"]) !== undefined
@@ -207,9 +213,15 @@ function editOf(
     ({ resource, text }) =>
       (addresses.length > 0 || isPrepared) && !isScoped(resource) && !addresses.includes(text),
   )
+  // A resource with several addresses is limited as a whole, so its given addresses need a new one.
+  const limitedNames = [...new Set(limited.map(({ resource }) => resource.name))]
+  const isShort = !isPrepared && addresses.length < ips.filter(({ resource }) => !isScoped(resource)).length
+  const missing = isShort ? limited.map(({ text }) => text) : []
   const taken = withPointers(service).map((resource) => resource.name)
   const isThere = (address: string): boolean =>
-    all.some(({ resource, text }) => text === address && there.some((node) => appliesTo(resource, node)))
+    all
+      .filter(({ resource }) => !limitedNames.includes(resource.name))
+      .some(({ resource, text }) => text === address && there.some((node) => appliesTo(resource, node)))
   const added = addresses
     .filter((address) => !isThere(address))
     .map((address) => {
@@ -222,7 +234,7 @@ function editOf(
   const kept = replicas === true && !hasNodes ? present : undefined
   const isWidened = replicas !== true && hasNodes && addresses.length > 0
   const nodes = isWidened ? [...present, ...there.map((node) => node.name)] : kept
-  return { name, nodes, limited: limited.map(({ resource }) => resource.name), added }
+  return { name, nodes, limited: limitedNames, added, missing }
 }
 
 /** Leaves room for a number within the length of a name. */

@@ -9,6 +9,8 @@ type Event = NodeStatus["events"][number]
 
 /** Number of events that `--all` lists. The log has the others. */
 const eventsShown = 6
+/** Number of further services that a warning names. */
+const othersNamed = 4
 
 export function eventLines({ events }: NodeStatus): readonly string[] {
   const lines = events
@@ -49,17 +51,34 @@ const shownAsState: readonly string[] = [
 
 /**
  * Problems that only an event tells of. A condition of this node is listed until it ends. Others are listed
- * for as long as a one-off alert lasts, because another node may report their end.
+ * for as long as a one-off alert lasts, because another node may report their end. One cause often affects
+ * many services, so they share a line.
  */
-export function warningsIn({ events, node }: NodeStatus, now: number): readonly Problem[] {
-  return events.flatMap(({ kind, subject, severity, detail, at_ms }, index) => {
-    if (severity === "info" || shownAsState.includes(kind)) return []
-    const { effect, noun, title, advice } = entryOfKind(kind, severity)
+export function warningsIn({ events, node, services }: NodeStatus, now: number): readonly Problem[] {
+  const current = events.filter(({ kind, subject, severity, at_ms }, index) => {
+    if (severity === "info" || shownAsState.includes(kind)) return false
+    if (kind === "service-lapsed" && !services.some(({ name }) => name === subject)) return false
     const successors = [kind, ...endsOf(kind)]
     if (events.slice(index + 1).some((each) => each.subject === subject && successors.includes(each.kind)))
-      return []
-    if (now - at_ms > lastsMs && !(effect === "opens" && subject === node.name)) return []
-    const text = `${secondText(at_ms)} UTC  ${noun} ${subject} ${title}${detail === "" ? "" : ` (${detail})`}`
-    return [{ text, fix: advice }]
+      return false
+    return now - at_ms <= lastsMs || (entryOfKind(kind, severity).effect === "opens" && subject === node.name)
   })
+  const alike = Map.groupBy(current, (event) =>
+    entryOfKind(event.kind, event.severity).noun === "service" ? `${event.kind} ${event.detail}` : event,
+  )
+  return [...alike.values()].flatMap((group) => {
+    const [latest, ...others] = group.toReversed()
+    if (latest === undefined) return []
+    const { kind, subject, severity, detail, at_ms } = latest
+    const { noun, title, advice } = entryOfKind(kind, severity)
+    const text = `${secondText(at_ms)} UTC  ${noun} ${subject} ${title}${detail === "" ? "" : ` (${detail})`}`
+    return [{ text: `${text}${likewise(others)}`, fix: advice }]
+  })
+}
+
+function likewise(others: readonly Event[]): string {
+  if (others.length === 0) return ""
+  const names = others.slice(0, othersNamed).map(({ subject }) => subject)
+  const rest = others.length - names.length
+  return `; also ${names.join(", ")}${rest === 0 ? "" : ` and ${rest} more`}`
 }

@@ -63,7 +63,7 @@ const holdAdvice: Readonly<Record<StartHold["kind"], string>> = {
 export function judge(answer: StatusAnswer): Verdict {
   const { age_ms, status } = answer
   const nothing = { not_running: [], threats: [], limits: [], site_loss: [], standby_site: [] }
-  if (age_ms > ageMax) {
+  if (age_ms > ageMax || (answer.overdue === true && age_ms > rightsLastFor(status))) {
     const text = `the real-time process has not reported for ${age_ms} ms`
     return {
       ...{ kind: "hangs", state: "hangs", ...nothing },
@@ -106,6 +106,12 @@ export function judge(answer: StatusAnswer): Verdict {
   const kind = reasonsOf(found).length === 0 ? "healthy" : "degraded"
   const state = found.not_running.length > 0 ? "service-down" : kind
   return { kind, state, ...found, next_failure: withLinkDoubts(nextFailureOf(status, found), answer) }
+}
+
+/** Time in ms after a status until the first of its rights expires, unless it is renewed. */
+function rightsLastFor({ rights }: StatusAnswer["status"]): number {
+  const others = [rights.voice, ...rights.mandates].flatMap(({ remaining_ms }) => remaining_ms ?? [])
+  return Math.min(rights.ring_lease_ms ?? 0, ...others)
 }
 
 /** The reasons why a status is not healthy, most urgent first. */

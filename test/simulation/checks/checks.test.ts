@@ -167,7 +167,7 @@ describe.each([
     const world = formed({ ...keys, failback_after_s: 1 })
     become(world, "fails", [1])
     expect(answerTo(world, { kind: "service-move", service: ledger, to: nodeId(1) })).toBe(
-      "refused: n1 fails check proxy (it fails), so ledger stays",
+      "refused: n1 fails check proxy (it fails), so ledger is not moved",
     )
     expect(starts(world)).toEqual([1, 2])
     become(world, "passes", [1])

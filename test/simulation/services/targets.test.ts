@@ -71,7 +71,7 @@ test("[O7] a preference for a node that is away is accepted, and the answer says
   world.powerOff(3)
   world.run(10_000)
   const move = { kind: "service-move", service: ledger, to: nodeId(3) } as const
-  expect(answerTo(world, { ...move, once: true })).toBe("refused: n3 is offline, so ledger stays")
+  expect(answerTo(world, { ...move, once: true })).toBe("refused: n3 is offline, so ledger is not moved")
   expect(answerTo(world, move)).toBe(
     "done: service-move is ordered; n3 is offline, so ledger moves there once that is resolved",
   )

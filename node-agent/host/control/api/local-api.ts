@@ -1,13 +1,13 @@
 /**
  * The local API: HTTP over a Unix socket that only the agent's user can open.
  *
- * `GET /v1/status` returns the newest status with its age, which shows when the real-time process hangs.
+ * `GET /v1/status` returns the newest status with its age, after checking that the real-time process runs.
  * `POST /v1/commands` hands an operator's command to the core and waits for the answer.
  */
 import { chmodSync, existsSync, rmSync } from "node:fs"
 import type { Server, ServerResponse } from "node:http"
 import { dirname, join } from "node:path"
-import { setTimeout as sleep } from "node:timers/promises"
+import { setImmediate as afterInput, setTimeout as sleep } from "node:timers/promises"
 import * as v from "valibot"
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
 import {
@@ -26,7 +26,7 @@ import { monotonicNow } from "../../kernel/clock.ts"
 import type { UnboundHealthPort } from "../health/ports.ts"
 import type { HistoryEntry } from "../history/history.ts"
 import type { SuccessorRun } from "../history/last-runs.ts"
-import type { HostStatus, StatusReport, UnprovedStop } from "../messages.ts"
+import type { FromControl, HostStatus, StatusReport, UnprovedStop } from "../messages.ts"
 import type { RunningConfiguration } from "../own-file.ts"
 import type { FailedStop } from "../services/old-services.ts"
 import type { Impairment } from "../services/runners.ts"
@@ -43,6 +43,8 @@ export const apiSocketPath = (runtimeDirectory: string): string => join(runtimeD
 export interface StatusAnswer {
   /** Age of the status. More than a few seconds means that the real-time process is hung. */
   readonly age_ms: number
+  /** The real-time process was asked for a new status and has sent none in time. Otherwise left out. */
+  readonly overdue?: true | undefined
   readonly status: NodeStatus
   readonly host: HostStatus
   /** Services that cannot be changed, because absent nodes may still run them. */
@@ -78,6 +80,12 @@ const commandsMax = 16
 
 /** In ms. */
 const firstStatusTimeout = 2_000
+/** In ms. A process that answers a probe later may have lost its rights since its last status. */
+const probeTimeout = 200
+/** In ms. A status arrives every second, and up to 100 ms late. */
+const statusDueAfter = 1_200
+/** In ms. A requested status is sent after 200 ms. The rest allows for a busy machine. */
+const newStatusTimeout = 1_000
 
 export class LocalApi {
   readonly #server: Server
@@ -96,9 +104,12 @@ export class LocalApi {
   unboundHealthPorts: () => readonly UnboundHealthPort[] = () => []
   successorRuns: (status: NodeStatus) => readonly SuccessorRun[] = () => []
   instance: (request: InstanceRequest) => InstanceAnswer = () => ({ error: "the agent is starting" })
-  /** Asks for a new status soon. */
-  lookAgain: () => void = () => undefined
-  readonly #firstStatus = Promise.withResolvers<void>()
+  /** Sends to the real-time process. Without it, a status is not checked. */
+  send: ((message: FromControl) => void) | undefined
+  #nextStatus = Promise.withResolvers<void>()
+  #isOverdue = false
+  /** Concurrent requests share one check. */
+  #checking: Promise<void> | undefined
   /** Called when an operator's command arrives. Returns the function that records its result. */
   noteCommand: (by: string, command: OperatorCommand) => (result?: CommandResult) => void = () => () =>
     undefined
@@ -156,7 +167,14 @@ export class LocalApi {
 
   set status(report: StatusReport) {
     this.#status = report
-    this.#firstStatus.resolve()
+    this.#isOverdue = false
+    this.#nextStatus.resolve()
+    this.#nextStatus = Promise.withResolvers()
+  }
+
+  /** Asks for a new status soon. */
+  lookAgain(): void {
+    this.send?.({ kind: "status-wanted" })
   }
 
   /** For commands of the control process itself. Resolves with `undefined` if there is no answer. */
@@ -186,10 +204,36 @@ export class LocalApi {
 
   async #answerStatus(response: ServerResponse): Promise<void> {
     // A control process that has just restarted gets its first status within a second.
-    if (this.#status === undefined)
-      await Promise.race([this.#firstStatus.promise, sleep(firstStatusTimeout, undefined, { ref: false })])
+    if (this.#status === undefined) await this.#awaitStatus(firstStatusTimeout)
+    else if (this.send !== undefined && !this.#isOverdue) {
+      this.#checking ??= this.#check(this.#status).finally(() => {
+        this.#checking = undefined
+      })
+      await this.#checking
+    }
     if (this.#status === undefined) answer(response, 503, { error: "the agent is starting" })
     else answer(response, 200, this.answerTo(this.#status))
+  }
+
+  /**
+   * A lease may be much shorter than the time between two reports, so a recent report does not prove that the
+   * node still has its rights. Only a request causes a probe, so an idle node does no extra work.
+   */
+  async #check(last: StatusReport): Promise<void> {
+    const isRunning =
+      age(last.at) <= statusDueAfter &&
+      (await this.#run((request) => this.send?.({ kind: "probe", request }), probeTimeout)) !== undefined
+    if (isRunning) return
+    const before = this.#status
+    this.lookAgain()
+    await this.#awaitStatus(newStatusTimeout)
+    this.#isOverdue = this.#status === before
+  }
+
+  async #awaitStatus(timeout: number): Promise<void> {
+    // If this process was stalled, its timers fire before it reads what has arrived meanwhile.
+    const expired = sleep(timeout, undefined, { ref: false }).then(() => afterInput())
+    await Promise.race([this.#nextStatus.promise, expired])
   }
 
   /** A report of the real-time process, with what only this process knows. */
@@ -201,6 +245,7 @@ export class LocalApi {
     const unbound = this.unboundHealthPorts()
     return {
       age_ms: Math.round(age(at)),
+      overdue: this.#isOverdue || undefined,
       status,
       host,
       unproved_stops,

@@ -158,6 +158,17 @@ describe("ticket extend", () => {
     expect([addressesAt(text, "north"), addressesAt(text, "south")]).toEqual([["10.0.0.50"], ["10.2.0.50"]])
   })
 
+  it("names the address that is missing if only one of a resource's two is given", () => {
+    const two = 'addresses = ["10.0.0.50/24", "fd00::50/64"]'
+    const file = withSouth(pair.replace('address = "10.0.0.50/24"', two))
+    const { text, warnings } = extended(file, "web=10.0.0.50/24")
+    expect(addressesAt(text, "south")).toEqual(["10.0.0.50"])
+    expect(warnings).toContainEqual(expect.stringContaining("does not have fd00::50/64 there"))
+    const both = extended(file, "web=10.0.0.50/24", "web=fd02::50/64")
+    expect(addressesAt(both.text, "south")).toEqual(["10.0.0.50", "fd02::50"])
+    expect(both.warnings.join()).not.toContain("fewer")
+  })
+
   it("warns of an address outside the site's networks, and does not ignore its correction", () => {
     const { text, warnings } = extended(withSouth(pair), "web=10.20.0.50/24")
     expect(warnings).toEqual([expect.stringContaining("10.20.0.50/24 is not in the network")])

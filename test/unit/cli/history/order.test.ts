@@ -70,3 +70,30 @@ it("lists once what the witness concluded from a node's report", () => {
     "2000 service web runs on a2 (epoch e-a2) [a2,witness]",
   ])
 })
+
+it("lists the same command on two nodes twice", () => {
+  const sources = sourcesOf({
+    a1: [command(1_000, "service-move web a3"), command(3_000, "service-move web a2")],
+    a3: [command(5_000, "service-move web a3")],
+  })
+  expect(mergeHistories(sources).map(({ at_ms, by }) => `${at_ms} ${by}`)).toEqual([
+    "1000 a1",
+    "3000 a1",
+    "5000 a3",
+  ])
+})
+
+it.each([
+  { late: [0, 750, 0, 0, 800, 0], ahead: 0, notes: 0 },
+  { late: [0, 0, 0, 0, 750, 800], ahead: 0, notes: 0 },
+  { late: [0, 0, 0, 0, 750, 800], ahead: 780, notes: 1 },
+  { late: [800, 750, 790, 770, 0, 0], ahead: 0, notes: 1 },
+])("tells stalls from a clock that was set: $late, now $ahead", ({ late, ahead, notes }) => {
+  const entries = (delays: readonly number[]) =>
+    delays.map((delay, index) => runs(10_000 * (index + 1) + delay, `n${index}`))
+  const { clocks } = alignClocks([
+    { name: "a1", entries: entries(late.map(() => 0)) },
+    { name: "a2", entries: entries(late), ahead },
+  ])
+  expect(clocks).toHaveLength(notes)
+})

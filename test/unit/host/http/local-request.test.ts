@@ -40,7 +40,7 @@ it("gives up on a silent server", async () => {
 })
 
 it.each([
-  { sent: "", says: "cannot reach the agent (ECONNRESET)" },
+  { sent: "", says: "cannot reach the agent (ECONNRESET); its control process hung or exited" },
   { sent: "HTTP/1.1 200 OK\r\nconte", says: "cannot reach the agent (ECONNRESET)" },
   { sent: 'HTTP/1.1 200 OK\r\n\r\n{"nodes":[', says: "the agent's answer is incomplete" },
 ])("an agent that ends after $sent is unreachable", async ({ sent, says }) => {

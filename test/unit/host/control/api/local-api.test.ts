@@ -2,8 +2,13 @@ import { existsSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { fetchStatus } from "../../../../../node-agent/cli/agent-client.ts"
+import { judge } from "../../../../../node-agent/cli/status/verdict.ts"
+import { statusOf } from "../../../../../node-agent/core/status.ts"
 import { parseCommand } from "../../../../../node-agent/host/control/api/command-schema.ts"
 import { apiSocketPath, LocalApi } from "../../../../../node-agent/host/control/api/local-api.ts"
+import { monotonicNow } from "../../../../../node-agent/host/kernel/clock.ts"
+import { configOf } from "../../../../support/layouts.ts"
+import { at, nodeInView } from "../../../core/node-builder.ts"
 import { temporaryDirectory } from "../../fixtures.ts"
 
 it("listens again after a program has removed its socket, or the whole directory", async () => {
@@ -30,7 +35,7 @@ it("a status that is asked for just after a restart of the control process is an
     () => undefined,
   )
   onTestFinished(() => api.close())
-  api.lookAgain = () =>
+  api.send = () =>
     setImmediate(() => {
       api.status = {
         kind: "status",
@@ -41,6 +46,49 @@ it("a status that is asked for just after a restart of the control process is an
     })
   await api.listen(apiSocketPath(directory))
   expect((await fetchStatus(directory)).status.node.name).toBe("a1")
+})
+
+describe("a status that is recent", () => {
+  const healthy = statusOf(nodeInView(configOf("1x3"), [1, 2, 3]), at(1200))
+
+  /** The real-time process is a stand-in that answers only the given kinds of message. */
+  async function agentWith(lease: number, answers: readonly string[]) {
+    const directory = temporaryDirectory()
+    const api = new LocalApi(
+      () => undefined,
+      () => undefined,
+    )
+    onTestFinished(() => api.close())
+    const voice = { ...healthy.rights.voice, remaining_ms: lease }
+    const status = { ...healthy, rights: { ...healthy.rights, ring_lease_ms: lease, voice } }
+    const report = (): void => {
+      api.status = { kind: "status", at: monotonicNow(), status, host: { gate: { kind: "none" } } } as never
+    }
+    api.send = (message) => {
+      if (!answers.includes(message.kind)) return
+      if (message.kind === "probe") api.answered(message.request, { kind: "done", message: "" })
+      else setImmediate(report)
+    }
+    await api.listen(apiSocketPath(directory))
+    report()
+    return { report, api, hangs: async () => judge(await fetchStatus(directory)).kind === "hangs" }
+  }
+
+  it("is out of date if the real-time process is silent beyond its lease, until it reports", async () => {
+    const { hangs, report, api } = await agentWith(45, [])
+    expect([await hangs(), await hangs()]).toEqual([true, true])
+    api.send = () => setImmediate(report)
+    report()
+    expect(await hangs()).toBe(false)
+  })
+
+  it.each([
+    ["answers the probe", 45, ["probe", "status-wanted"]],
+    ["misses the probe, but reports", 45, ["status-wanted"]],
+    ["is silent within its lease", 60_000, []],
+  ])("is valid if the real-time process %s", async (_, lease, answers) => {
+    expect(await (await agentWith(lease, answers)).hangs()).toBe(false)
+  })
 })
 
 describe("an operator's command", () => {
