@@ -138,6 +138,7 @@ describe("one site of three nodes", () => {
     const [other = victim] = lab.others(victim)
     const stopped = await atWorstMoment(victim, other, () => victim.signal("SIGSTOP"))
     const after = await lab.succession(before, stopped)
+    expect(await victim.complaints()).toEqual([expect.stringContaining("has not reported")])
     victim.signal("SIGCONT")
     await lab.settled()
     await lab.undisturbed(after, 1_000)
