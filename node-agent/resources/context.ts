@@ -4,17 +4,19 @@
  */
 import { join } from "node:path"
 import type { NodeConfig, ResourceConfig } from "../../protocol/configuration/cluster.ts"
-import type { AdjustedInstant, NodeId, ServiceName } from "../../protocol/units.ts"
+import { type AdjustedInstant, elapsed, type NodeId, type ServiceName } from "../../protocol/units.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
-import { rightUntil } from "../host/files/lease.ts"
+import { isRenewed, leaseFilePath, renewalTimeout, rightUntil } from "../host/files/lease.ts"
+import { monotonicNow } from "../host/kernel/clock.ts"
 import type { NetworkInterface } from "../host/kernel/interface.ts"
 import {
   bootId,
+  late,
   type OperationRecord,
   operationsDirectory,
   runOperation,
 } from "../host/programs/operation.ts"
-import { type Limits, statusOf } from "../host/programs/outcome.ts"
+import { type Limits, type Outcome, statusOf } from "../host/programs/outcome.ts"
 import { OutputFile } from "../host/programs/output-file.ts"
 import { type Answer, ask } from "../host/programs/query.ts"
 
@@ -136,8 +138,9 @@ export function createContext(
   const environmentOf = ({ environment, verb }: Invocation): Readonly<Record<string, string>> => {
     return { ...environment, ...shared.environment, QUORUMBEAT_RESOURCE: resource, QUORUMBEAT_ACTION: verb }
   }
-  const run = async (change: Change): Promise<number> => {
+  const attempt = async (change: Change): Promise<Outcome> => {
     const { verb, action } = change
+    const right = "right" in change ? change.right : undefined
     operations += 1
     const id = `${service}.${resource}.${verb}.${process.pid}-${operations}`
     const outcome = await runOperation({
@@ -146,9 +149,20 @@ export function createContext(
       directory: operationsDirectory(runtimeDirectory),
       environment: environmentOf(change),
       output: output().forProgram(),
-      deadline: "right" in change ? rightUntil(runtimeDirectory, service, change.right) : undefined,
+      deadline: right && rightUntil(runtimeDirectory, service, right),
+      lease: right && { path: leaseFilePath(runtimeDirectory, service), epoch: right.epoch },
     })
     output().drain()
+    return outcome
+  }
+  /** A program that found its right lapsed is spawned again if the right returns (SPEC H6). */
+  const run = async (change: Change): Promise<number> => {
+    let outcome = await attempt(change)
+    if (!("right" in change)) return statusOf(outcome)
+    const until = (): AdjustedInstant => rightUntil(runtimeDirectory, service, change.right)
+    const since = monotonicNow()
+    const isOver = (): boolean => change.signal.aborted || elapsed(since, monotonicNow()) > renewalTimeout
+    while (outcome === late && (await isRenewed(until, isOver))) outcome = await attempt(change)
     return statusOf(outcome)
   }
   const query = (question: Question): Promise<Answer> => {

@@ -56,7 +56,7 @@ export function rightUntil(
 }
 
 /** In ms. The core gives up a right after one more lease period, which is 2 s in the slowest profile. */
-const renewalTimeout = 2_000
+export const renewalTimeout = 2_000
 const renewalPoll = 20
 
 /**

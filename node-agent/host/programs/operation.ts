@@ -11,13 +11,14 @@
  * 3. When the outcome is known, both files are deleted. They stay if processes survive SIGKILL.
  *
  * The child also compares its deadline with /proc/uptime right before the exec. A control process that is
- * paused between the decision and the start therefore cannot start a service too late.
+ * paused between the decision and the start therefore cannot start a service too late. Spawning may take
+ * longer than a short lease, so the child itself reads the lease file for a later deadline.
  */
 import { spawn } from "node:child_process"
-import { closeSync, openSync, readFileSync } from "node:fs"
+import { closeSync, openSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import { reasonOf } from "../../../protocol/result.ts"
-import { type AdjustedInstant, elapsed } from "../../../protocol/units.ts"
+import { type AdjustedInstant, adjustedInstant, elapsed } from "../../../protocol/units.ts"
 import { createPrivateDirectory } from "../files/lease.ts"
 import { removeQuietly, replaceFileNow } from "../files/replace.ts"
 import { monotonicNow } from "../kernel/clock.ts"
@@ -46,6 +47,8 @@ export interface OperationOptions extends Limits {
   readonly isBare?: boolean
   /** The program must not begin after this instant. `undefined` if there is no limit. */
   readonly deadline: AdjustedInstant | undefined
+  /** The lease file that extends the deadline while it has this epoch. */
+  readonly lease?: { readonly path: string; readonly epoch: string } | undefined
   /** A pipe would break programs that outlive this process. */
   readonly output: ProgramOutput
 }
@@ -62,9 +65,14 @@ const runsUnrecorded: readonly OperationRecord["action"][] = ["stop", "check"]
 const revokedStatus = 213
 const lateStatus = 214
 const unwrittenStatus = 215
+/** The outcome of a program whose right had expired. Nothing has run, so it may be tried again. */
+export const late: Outcome = notBegun("the right to start has expired")
 /**
  * $1 is the PID file, $2 the deadline in milliseconds of uptime, or 0, and $3 the action. Only a stop or a
  * check runs if the file cannot be written, because the next control process could not find the program.
+ *
+ * $4 is the lease file, $5 the epoch, and $6 what converts the file's deadline to uptime. The clock is read
+ * after the file. A late child empties the PID file, because a program may exit with the same status.
  */
 const wrapper = `
 set -C
@@ -73,9 +81,13 @@ if true > "$1"; then printf '%s\\n' "$stat" >| "$1"
 elif [ -e "$1" ]; then exit ${revokedStatus}
 else false
 fi || [ "$3" = stop ] || [ "$3" = check ] || exit ${unwrittenStatus}
-read -r up idle < /proc/uptime
-[ "$2" -eq 0 ] || [ "\${up%.*}\${up#*.}0" -lt "$2" ] || exit ${lateStatus}
-shift 3
+before() { read -r up idle < /proc/uptime && [ "\${up%.*}\${up#*.}0" -lt "$1" ]; }
+renewed() {
+  { read -r lease_end && read -r lease_epoch; } 2> /dev/null < "$1" && [ "$lease_epoch" = "$2" ] || return
+  case $lease_end in 0* | *[!0-9]*) false ;; ???????*) before $((\${lease_end%??????} + $3)) ;; *) false ;; esac
+}
+[ "$2" -eq 0 ] || before "$2" || renewed "$4" "$5" "$6" || { true >| "$1"; exit ${lateStatus}; }
+shift 6
 exec "$@"`
 
 /** Spawns the program before it returns. A timeout or an abort kills the whole process group. */
@@ -95,7 +107,10 @@ export async function runOperation(options: OperationOptions): Promise<Outcome> 
     cwd: options.isBare === true ? "/" : undefined,
   })
   feed(child, options.input)
-  const outcome = await outcomeOf(child, options).then(unwrapped, (cause) => notBegun(reasonOf(cause)))
+  const outcome = await outcomeOf(child, options).then(
+    (ended) => unwrapped(ended, pidPath(directory, record.id)),
+    (cause) => notBegun(reasonOf(cause)),
+  )
   // A health check has nothing to clean up, and its next run is waiting.
   const grace = record.action === "check" ? 0 : undefined
   // An operation whose processes survive keeps its record, and "stopped" is only reported once they have
@@ -134,10 +149,23 @@ export function revokeOperation(directory: string, id: string): boolean {
 }
 
 /** The command line that records its PID, checks its deadline and execs the program. */
-function wrapped({ directory, record, deadline, program }: OperationOptions): readonly string[] {
-  const latest = String(uptimeDeadline(deadline))
+function wrapped({ directory, record, deadline, lease, program }: OperationOptions): readonly string[] {
+  const latest = uptimeDeadline(deadline)
+  // A suspend after this moment makes the converted deadlines earlier, never later.
+  const offset = lease === undefined ? 0 : asUptime(adjustedInstant(0))
+  const renewal = [lease?.path ?? "", lease?.epoch ?? "", String(offset)]
   const pidFile = pidPath(directory, record.id)
-  return ["/bin/sh", "-c", wrapper, "quorumbeat", pidFile, latest, record.action, ...program]
+  return [
+    "/bin/sh",
+    "-c",
+    wrapper,
+    "quorumbeat",
+    pidFile,
+    String(latest),
+    record.action,
+    ...renewal,
+    ...program,
+  ]
 }
 
 /** Returns the reason if the record cannot be written, otherwise `undefined`. */
@@ -158,13 +186,16 @@ function writeRecord(directory: string, record: OperationRecord): string | undef
  * Subtracts 10 ms for rounding. The uptime is read first, so a pause between the two readings makes the
  * deadline earlier, never later.
  */
-export function uptimeDeadline(
-  deadline: AdjustedInstant | undefined,
-  clocks = { uptime: readUptime, monotonic: monotonicNow },
-): number {
-  if (deadline === undefined) return 0
+function asUptime(deadline: AdjustedInstant, clocks = machineClocks): number {
   const uptime = clocks.uptime()
-  return Math.max(Math.floor(uptime + elapsed(clocks.monotonic(), deadline) - 10), 1)
+  return Math.floor(uptime + elapsed(clocks.monotonic(), deadline) - 10)
+}
+
+const machineClocks = { uptime: readUptime, monotonic: monotonicNow }
+
+/** The deadline as the child gets it: 0 stands for none. */
+export function uptimeDeadline(deadline: AdjustedInstant | undefined, clocks = machineClocks): number {
+  return deadline === undefined ? 0 : Math.max(asUptime(deadline, clocks), 1)
 }
 
 /** In ms, rounded down to ten. */
@@ -174,13 +205,21 @@ function readUptime(): number {
 }
 
 /** Recognizes the exit statuses of the wrapper. */
-function unwrapped(outcome: Outcome): Outcome {
+function unwrapped(outcome: Outcome, pidFile: string): Outcome {
   if (outcome.kind !== "exited") return outcome
   if (outcome.status === revokedStatus) return notBegun("revoked")
-  if (outcome.status === lateStatus) return notBegun("the right to start has expired")
+  if (outcome.status === lateStatus && isEmpty(pidFile)) return late
   if (outcome.status === unwrittenStatus)
     return notBegun("its process id cannot be written to the runtime directory")
   return outcome
+}
+
+function isEmpty(path: string): boolean {
+  try {
+    return statSync(path).size === 0
+  } catch {
+    return false
+  }
 }
 
 function notBegun(reason: string): Outcome {
