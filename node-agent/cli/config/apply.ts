@@ -18,7 +18,7 @@ import { readInput } from "../input.ts"
 import { defaultPaths } from "../paths.ts"
 import { refuseAbsentOwners } from "./absent-owners.ts"
 import { makeSteps } from "./apply-steps.ts"
-import { profileLines } from "./check/profile-lines.ts"
+import { changeRiskLines, profileLines } from "./check/profile-lines.ts"
 import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
 import { downNodes, outlookOf, unrunnable } from "./preview/next-failure.ts"
@@ -146,6 +146,7 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
       print(
         `warning: all instances of ${name} stay replicas. To keep using a database: quorumbeat service remove ${name}`,
       )
+  for (const line of isPossible ? changeRiskLines(active, next) : []) print(line)
   for (const site of destroyed) print(planWithout(site, active))
   for (const line of [...findingLines(findings), ...outlook.changes]) print(line)
   if (outlook.changes.length > 0 && next.witness !== undefined && status.witness?.state === "unreachable")

@@ -9,7 +9,7 @@ import { readFile } from "node:fs/promises"
 import { setTimeout as sleep } from "node:timers/promises"
 import { reasonOf } from "../../../protocol/result.ts"
 import type { Millis } from "../../../protocol/units.ts"
-import { readDocument } from "./configuration-document.ts"
+import { textOfDocument } from "./configuration-document.ts"
 import { replaceFile } from "./replace.ts"
 
 /** The configuration file of a running agent. */
@@ -39,7 +39,7 @@ export class ConfigFile {
 
 /** Writes the text of the document to the file. Returns the reason if that fails, otherwise `undefined`. */
 export async function replaceConfigFile(path: string, document: string): Promise<string | undefined> {
-  const text = readDocument(document)?.text
+  const text = textOfDocument(document)
   if (text === undefined) return "the document cannot be read"
   const current = await readFile(path, "utf8").catch(() => undefined)
   if (current === text) return undefined

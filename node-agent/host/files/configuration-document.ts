@@ -66,19 +66,34 @@ export function configurationReader(): (document: string) => ClusterConfig | und
   }
 }
 
-/** Returns `undefined` if the text is not a valid document. */
-export function readDocument(document: string): ConfigurationDocument | undefined {
+function contentOf(document: string): Content | undefined {
   try {
     const bytes = inflateRawSync(Buffer.from(document, "base64"), { maxOutputLength: contentBytesMax })
     const content: Content = JSON.parse(bytes.toString("utf8"))
-    if (typeof content?.text !== "string") return undefined
+    return typeof content?.text === "string" ? content : undefined
+  } catch {
+    // The text is not deflated, not JSON, or too long.
+    return undefined
+  }
+}
+
+/** The file's text in a document that has been validated. Validating it again would delay the ring. */
+export function textOfDocument(document: string): string | undefined {
+  return contentOf(document)?.text
+}
+
+/** Returns `undefined` if the text is not a valid document. */
+export function readDocument(document: string): ConfigurationDocument | undefined {
+  const content = contentOf(document)
+  if (content === undefined) return undefined
+  try {
     const config = parseConfig(content.plain, kinds, sha256Hex)
     if (config.kind === "error") return undefined
     const { text, nextStep } = content
     if (nextStep === undefined) return { config: config.value, text }
     return isNextStep(nextStep) ? { config: { ...config.value, nextStep }, text } : undefined
   } catch {
-    // The text is not deflated, not JSON, or too long.
+    // A field has an unexpected type.
     return undefined
   }
 }

@@ -1,11 +1,12 @@
 /** What commands say about the profile `fast`. */
 import { describe, expect, test } from "vitest"
-import { profileLines } from "../../../node-agent/cli/config/check/profile-lines.ts"
+import { changeRiskLines, profileLines } from "../../../node-agent/cli/config/check/profile-lines.ts"
 import { suggestionsFor } from "../../../node-agent/cli/joining/suggestions.ts"
 import { roundTripTo } from "../../../node-agent/host/joining/reach.ts"
 import { linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
 import { witnessTable } from "../../simulation/faults/topology.ts"
 import { accepted, errorsOf, oneSite, parse } from "../../support/config-builder.ts"
+import { configOf } from "../../support/layouts.ts"
 
 const fast = (nodes: number, more = {}) => parse({ ...oneSite(nodes), profile: "fast", ...more })
 
@@ -72,4 +73,15 @@ describe("init and join", () => {
     const place = { host: "127.0.0.1", port: 44_001 }
     expect(await roundTripTo(place, place)).toBeGreaterThan(0)
   })
+})
+
+test("the preview of a change to, under or from fast warns that other services may restart", () => {
+  const ledger = { ...configOf("1x3"), profile: "industrial" } as const
+  const short = { ...ledger, profile: "fast" } as const
+  const warning = [expect.stringContaining("may then be interrupted or restart")]
+  expect(changeRiskLines(short, short)).toEqual(warning)
+  expect(changeRiskLines(short, ledger)).toEqual(warning)
+  expect(changeRiskLines(ledger, short)).toEqual(warning)
+  expect(changeRiskLines(ledger, ledger)).toEqual([])
+  expect(changeRiskLines({ ...short, services: [] }, short)).toEqual([])
 })

@@ -21,3 +21,14 @@ export function profileLines(config: ClusterConfig): readonly string[] {
     ),
   ]
 }
+
+/** For the preview of a change. The change runs under the old timings and the ring forms under the new. */
+export function changeRiskLines(active: ClusterConfig, next: ClusterConfig): readonly string[] {
+  const isFast = active.profile === "fast" || next.profile === "fast"
+  const isKept = active.services.some(({ name }) => next.services.some((each) => each.name === name))
+  if (!isFast || !isKept) return []
+  return [
+    "warning: with profile fast, a change can take longer than the lease. Services that it does not touch " +
+      "may then be interrupted or restart",
+  ]
+}

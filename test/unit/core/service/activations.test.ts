@@ -5,7 +5,7 @@ import { reconcileActivations } from "../../../../node-agent/core/service/activa
 import { nextActivationWork } from "../../../../node-agent/core/service/outcomes.ts"
 import type { NodeEffect } from "../../../../node-agent/core/step/effects.ts"
 import type { FoundService, NodeEvent } from "../../../../node-agent/core/step/events.ts"
-import { incarnation, nodeId, serviceName } from "../../../../protocol/units.ts"
+import { incarnation, millis, nodeId, serviceName } from "../../../../protocol/units.ts"
 import { service } from "../../../support/config-builder.ts"
 import { configOf, ipService } from "../../../support/layouts.ts"
 import { at, nodeInView, pendingOf, stepAt, type TestNode } from "../node-builder.ts"
@@ -147,6 +147,24 @@ describe("ending", () => {
     expect(kinds(tick(node, 1799))).toEqual([])
     expect(kinds(tick(node, 1800))).toEqual(["lease none", "stop-service"])
     expect(activation(node)).toMatchObject({ phase: "stopping", right: undefined })
+  })
+
+  test("[S6] with a short lease, a right may lapse for 180 ms", () => {
+    const node = running()
+    node.config = { ...config, timings: { ...config.timings, lease: millis(45) } }
+    node.ring = undefined
+    expect(kinds(tick(node, 1579))).toEqual([])
+    expect(kinds(tick(node, 1580))).toEqual(["lease none", "stop-service"])
+  })
+
+  test("a start that is reported after its right has expired logs no negative time", () => {
+    const node = assigned()
+    tick(node, 1020)
+    node.ring = undefined
+    const effects = tell(node, 1500, { kind: "service-started", service: ledger, operation: operation(node) })
+    expect(effects).toContainEqual(
+      expect.objectContaining({ event: "service-running", fields: expect.objectContaining({ right_ms: 0 }) }),
+    )
   })
 
   test("[S7] a revoked assignment is given up", () => {

@@ -56,3 +56,10 @@ test("[LC7] a file that cannot be written is reported", async () => {
   await file.finish(timeout)
   expect(failures).toEqual([expect.stringContaining("ENOENT")])
 })
+
+test("[LC7] the text is not validated again while the new membership forms", async () => {
+  const { path, failures, file } = fileIn(temporaryDirectory())
+  file.replace(documentOf("version = 2\n"))
+  await file.finish(timeout)
+  expect([readFileSync(path, "utf8"), failures]).toEqual(["version = 2\n", []])
+})
