@@ -10,10 +10,16 @@ export const siteTimingsCheck: Check = {
   find: (machine) =>
     (machine.node?.config.sites.length ?? 0) < 2
       ? []
-      : withAgent(machine, ({ witness_answer_ms }) => findings(machine, witness_answer_ms)),
+      : withAgent(machine, (agent) =>
+          findings(machine, agent.witness_answer_ms, agent.witness_second_answer_ms),
+        ),
 }
 
-async function findings({ node, probe }: Machine, witness: number | undefined): Promise<readonly Finding[]> {
+async function findings(
+  { node, probe }: Machine,
+  witness: number | undefined,
+  second: number | undefined,
+): Promise<readonly Finding[]> {
   if (node === undefined) return []
   const { config, self } = node
   const trips = (await probe()).flatMap(({ peer, roundTrip }) =>
@@ -32,6 +38,10 @@ async function findings({ node, probe }: Machine, witness: number | undefined): 
   if (witnessMax !== undefined) {
     if (witness === undefined)
       return [...slowWan, unknown("the witness has not answered this node yet", "run this check in a minute")]
+    if (witness > witnessMax && second !== undefined && second <= witnessMax) {
+      const once = `one answer of the witness took ${witness} ms, perhaps during a network outage; the others took up to ${second} ms, and the timings allow ${witnessMax} ms`
+      return [...slowWan, unknown(once, "run this check again in five minutes")]
+    }
     const ofWitness = `the witness took up to ${witness} ms recently, and the timings allow ${witnessMax} ms`
     const more =
       config.wanProfile === "metro" ? "" : ", and voice_ttl_ms if config check still names too short a time"

@@ -53,6 +53,8 @@ export interface StatusAnswer {
   readonly witness_location?: string | undefined
   /** The slowest of the witness's last answers to this node. */
   readonly witness_answer_ms?: number | undefined
+  /** The second slowest. */
+  readonly witness_second_answer_ms?: number | undefined
   /** The key file of this node, if it has a new key that the cluster has not accepted (SPEC LC15). */
   readonly unaccepted_key?: string | undefined
   /** Services that a change has removed or replaced and that this node cannot stop (SPEC H21). */
@@ -96,7 +98,7 @@ export class LocalApi {
   /** The active configuration. */
   configuration: RunningConfiguration | undefined
   /** What is known about the witness, for display. */
-  witness: { readonly location: string | undefined; readonly answerTime: number | undefined } | undefined
+  witness: { readonly location: string | undefined; readonly answerTimes: readonly number[] } | undefined
   virtualIps: (status: NodeStatus) => readonly ActiveVirtualIps[] = () => []
   unacceptedKey: () => StatusAnswer["unaccepted_key"] = () => undefined
   failedStops: () => readonly FailedStop[] = () => []
@@ -250,7 +252,8 @@ export class LocalApi {
       host,
       unproved_stops,
       witness_location,
-      witness_answer_ms: this.witness?.answerTime,
+      witness_answer_ms: this.witness?.answerTimes[0],
+      witness_second_answer_ms: this.witness?.answerTimes[1],
       unaccepted_key: this.unacceptedKey(),
       failed_stops: failedStops.length > 0 ? failedStops : undefined,
       impairments: impairments.length > 0 ? impairments : undefined,

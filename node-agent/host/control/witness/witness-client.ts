@@ -3,12 +3,13 @@
  * Each post results in one event by its timeout, with one word as the reason if it failed. A reply that
  * arrives later is passed on too, because a lease is measured from when its claim was sent.
  */
+
 import { existsSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
-import { type AdjustedInstant, after, elapsed, type Millis } from "../../../../protocol/units.ts"
+import { type AdjustedInstant, after, type Millis } from "../../../../protocol/units.ts"
 import {
   encodePost,
   parsePostReplies,
@@ -25,6 +26,7 @@ import { isPinned } from "../../witness/certificate-pin.ts"
 import { type EdgeFault, edgeFault } from "../../witness/path-advice.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEffect, ControlEvent } from "../messages.ts"
+import { AnswerTimes } from "./answer-times.ts"
 import { Documents, type ReplyFault } from "./documents.ts"
 import { onDifferentInterfaces } from "./route.ts"
 import { UplinkWatch } from "./uplink-watch.ts"
@@ -48,8 +50,6 @@ export interface WitnessClientOptions {
 export const postsMax = 8
 /** A region, a jurisdiction and an airport code take about half of this. */
 const locationCharactersMax = 80
-/** Five minutes of keepalives. */
-const answersKept = 10
 /** Why a post failed. `refused:<word>` contains the witness's own reason. */
 export type WitnessFault =
   | PostFault
@@ -88,8 +88,7 @@ export class WitnessClient {
   #route = { addresses: "", isApart: false }
   /** The location that the witness reports, for display. `undefined` before the first reply. */
   location: string | undefined
-  /** In ms, the newest last. */
-  #answerTimes: readonly number[] = []
+  #answerTimes = new AnswerTimes()
 
   constructor({
     config,
@@ -121,7 +120,7 @@ export class WitnessClient {
     this.#take(config)
     if (this.#url?.href === previous) return
     this.location = undefined
-    this.#answerTimes = []
+    this.#answerTimes = new AnswerTimes()
     this.#isAtCloudflare = false
     this.#edgeFault = undefined
     this.#watch?.close()
@@ -189,7 +188,7 @@ export class WitnessClient {
   async post({ post, summary, timeout }: Extract<ControlEffect, { kind: "post-summary" }>): Promise<void> {
     const sent = monotonicNow()
     const replied = (reply: Reply): void => {
-      this.#answerTimes = [...this.#answerTimes, elapsed(sent, monotonicNow())].slice(-answersKept)
+      this.#answerTimes.note(sent, monotonicNow())
       this.#watch?.answered()
       this.#emit({ kind: "witness-replied", post, reply })
       this.#noteRoute()
@@ -211,9 +210,9 @@ export class WitnessClient {
     this.#route = { addresses, isApart }
   }
 
-  /** The slowest of the last answers, in ms. `undefined` before the first. */
-  get answerTime(): number | undefined {
-    return this.#answerTimes.length === 0 ? undefined : Math.ceil(Math.max(...this.#answerTimes))
+  /** How long the last answers took, in ms. The slowest is first. */
+  get answerTimes(): readonly number[] {
+    return this.#answerTimes.slowestFirst
   }
 
   /** The address of the last connection. `undefined` before the first. */

@@ -772,14 +772,19 @@ const cases: readonly Case[] = [
   ),
 ]
 
-function twoSites(wan_profile: string, roundTrip?: number, witness_answer_ms?: number): Partial<Machine> {
+function twoSites(
+  wan_profile: string,
+  roundTrip?: number,
+  witness_answer_ms?: number,
+  witness_second_answer_ms?: number,
+): Partial<Machine> {
   const timings = wan_profile === "metro" ? { mandate_ttl_ms: 1_900, wan_silent_ms: 300 } : {}
   const config = configOf("2x1", { wan_profile, timings })
   const node = config.nodes[0] && { config, self: config.nodes[0] }
   return {
     node,
     probe: async () => pathsOf(node).map((path) => ({ ...path, sent: 1, small: 1, full: 1, roundTrip })),
-    agent: { age_ms: 0, ...healthy, witness_answer_ms } as unknown as StatusAnswer,
+    agent: { age_ms: 0, ...healthy, witness_answer_ms, witness_second_answer_ms } as unknown as StatusAnswer,
   }
 }
 
@@ -809,6 +814,24 @@ describe("quorumbeat doctor", () => {
     expect(rows.filter(({ verdict, fix }) => (verdict === "pass") === (fix !== undefined))).toEqual([])
     if (each.finds === "unknown") expect(rows.filter(({ verdict }) => verdict !== "warn")).toEqual([])
     if (each.finds === "pass") expect(rows.filter(({ verdict }) => verdict !== "pass")).toEqual([])
+  })
+
+  it("advises leaving the metro timings after two slow answers of the witness, and not after one", async () => {
+    const advice = async (second: number) => {
+      const machine = machineOf({
+        id: "site-timings",
+        finds: "warn",
+        says: /./,
+        more: twoSites("metro", 10, 5_728, second),
+      })
+      const rows = await rowsOf(
+        checks.filter(({ id }) => id === "site-timings"),
+        machine,
+      )
+      return rows.map(({ fix }) => fix)
+    }
+    expect(await advice(20)).toEqual(["run this check again in five minutes"])
+    expect(await advice(2_000)).toEqual(["quorumbeat config wan-profile standard"])
   })
 
   it("has a case with a fault and one without for each check", () => {
