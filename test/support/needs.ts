@@ -24,7 +24,7 @@ const withHealthPorts = ["load-balancer", "patroni-haproxy", "patroni-answers"]
 
 const databasePages = ["postgresql-upgrades", "postgresql-from-patroni"]
 
-const withNewSites = ["adding-sites", "new-site", "two-sites-page"]
+const withNewSites = ["adding-sites", "new-site", "two-sites-page", "wan-profile"]
 
 const corosyncPages = ["proxmox-page", "pcs-page", "qnetd-changes", "forced-quorum"]
 

@@ -23,6 +23,7 @@ import { readNote } from "./older-agents.ts"
 import { nameSitesBehind } from "./other-sites.ts"
 import { downNodes, outlookOf, unrunnable } from "./preview/next-failure.ts"
 import { findingLines, type NodeFindings, preflight } from "./preview/preflight.ts"
+import { shorterTimingsLines } from "./preview/shorter-timings.ts"
 import { unfitForFast, withoutRealTime } from "./real-time.ts"
 import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./steps.ts"
 import { withVersion } from "./text/cluster-text.ts"
@@ -148,7 +149,8 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
       )
   for (const line of isPossible ? changeRiskLines(active, next) : []) print(line)
   for (const site of destroyed) print(planWithout(site, active))
-  for (const line of [...findingLines(findings), ...outlook.changes]) print(line)
+  for (const line of [...findingLines(findings), ...outlook.changes, ...shorterTimingsLines(active, next)])
+    print(line)
   if (outlook.changes.length > 0 && next.witness !== undefined && status.witness?.state === "unreachable")
     print("next failure: this assumes that the witness answers, which it does not now")
   if (dead.length > 0 && change.mayBeSame && !consent.force)

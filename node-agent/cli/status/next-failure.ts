@@ -46,11 +46,24 @@ export function nextFailureOf(
   const longest = Math.max(0, ...forecast.map(({ within_ms = 0 }) => within_ms))
   if (outlook.length > 1 || first.takeover_ms === undefined || successor === undefined) {
     const text = longest === 0 ? "survived" : `survived: any one failure within ${duration(longest)}`
-    return { outcome: "survived", text, details: slowLines(forecast, 0) }
+    return { outcome: "survived", text, details: [...slowLines(forecast, 0), ...oldTimingsLines(status)] }
   }
   const vote = first.needs_witness ? ", with the witness's vote" : ""
   const text = `survived: without ${first.owner}, ${first.service} runs on ${successor} within ${duration(first.takeover_ms)}${vote}`
-  return { outcome: "survived", text, details: slowLines(forecast, first.takeover_ms) }
+  return {
+    outcome: "survived",
+    text,
+    details: [...slowLines(forecast, first.takeover_ms), ...oldTimingsLines(status)],
+  }
+}
+
+function oldTimingsLines({ configuration: { old_timings: old } }: NodeStatus): readonly string[] {
+  if (old === undefined) return []
+  const end =
+    old.ends_in_ms === undefined
+      ? "after the next quorumbeat config apply FILE --yes, even if the file only raises the version"
+      : `automatically in ${Math.ceil(old.ends_in_ms / 1_000)} s`
+  return [`failovers still wait for the previous, longer timings; the new ones take effect ${end}`]
 }
 
 /** A held node is no member, so the forecast leaves it out anyway. */

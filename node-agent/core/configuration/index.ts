@@ -7,7 +7,7 @@ import { reportDifferences } from "./own-file.ts"
 import { relayOn } from "./received.ts"
 import { driveRequest, nextRequestWork } from "./request.ts"
 import { spreadToSites } from "./site-files.ts"
-import { nextLeaseSettling, settleLease } from "./spread.ts"
+import { nextSettling, settleTimings } from "./spread.ts"
 import type { ChangeStep } from "./state.ts"
 
 export const configurationDue = {
@@ -18,6 +18,6 @@ export const configurationDue = {
   file: { run: reportDifferences, next: noWakeUp },
   agreedFile: { run: spreadFile, next: noWakeUp },
   siteFiles: { run: spreadToSites, next: noWakeUp },
-  /** Ends the period in which ring leases of a longer `lease_ms` may still be valid. */
-  lease: { run: settleLease, next: nextLeaseSettling },
+  /** Ends the period in which ring leases and votes of longer timings may still be valid. */
+  lease: { run: settleTimings, next: nextSettling },
 } satisfies Record<string, Due<ChangeStep>>

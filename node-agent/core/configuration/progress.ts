@@ -1,7 +1,9 @@
 /** The progress of a configuration change, for the status (SPEC LC23, LC24). */
+import { elapsed, type Instant } from "../../../protocol/units.ts"
 import { isChangeProved, isRegistered } from "./change.ts"
 import { takesHolds } from "./holds.ts"
 import { whyWitnessIsNeeded } from "./lost-witness.ts"
+import { nextSettling } from "./spread.ts"
 import type { ChangeState } from "./state.ts"
 
 /** Older agents send none of this. */
@@ -14,9 +16,11 @@ export interface ChangeProgress {
   readonly waits_for?: string | undefined
   /** The active version is one step of a change. `site` orders the next step. */
   readonly unfinished?: { readonly last_version: number; readonly site: string } | undefined
+  /** Failovers still wait for longer, earlier timings. Without `ends_in_ms`, until the next live change. */
+  readonly old_timings?: { readonly ends_in_ms: number | undefined } | undefined
 }
 
-export function changeProgress(node: ChangeState): ChangeProgress {
+export function changeProgress(node: ChangeState, now: Instant = node.steppedAt): ChangeProgress {
   const { request, prepared } = node.configuration
   const { nextStep } = node.config
   const holds = node.view?.holds?.filter((hold) => hold.version > node.config.version) ?? []
@@ -27,7 +31,17 @@ export function changeProgress(node: ChangeState): ChangeProgress {
     changing: version === undefined ? undefined : { version, services },
     waits_for: waitsFor(node),
     unfinished: nextStep && { last_version: nextStep.lastVersion, site: nextStep.site },
+    old_timings: oldTimings(node, now),
   }
+}
+
+function oldTimings(node: ChangeState, now: Instant): ChangeProgress["old_timings"] {
+  const { timings, sites } = node.config
+  const { longest, adopting } = node.configuration
+  const hasOldVotes = sites.length > 1 && longest.mandateTtl > timings.mandateTtl
+  if (adopting !== undefined || !(hasOldVotes || longest.lease > timings.lease)) return undefined
+  const end = nextSettling(node)
+  return { ends_in_ms: end === undefined ? undefined : Math.max(0, Math.ceil(elapsed(now, end))) }
 }
 
 export function waitsFor(node: ChangeState): string | undefined {

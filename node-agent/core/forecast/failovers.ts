@@ -8,7 +8,7 @@ import { fencingDelay } from "../service/coordinator/fencing.ts"
 import { forecastWithout } from "../service/coordinator/forecast.ts"
 import { type ExcludedNode, type Reason, reasonText } from "../service/coordinator/reasons.ts"
 import { prerequisitesOf } from "../service/coordinator/sequence.ts"
-import { oldMarginOf, safetyOf } from "../service/grade.ts"
+import { configInForce, oldMarginOf, safetyOf } from "../service/grade.ts"
 import { failoverHindrance } from "../service/replicas/notes.ts"
 import { newestSet } from "../ticket/in-sync-sites.ts"
 import type { Scene, Trouble } from "./scene.ts"
@@ -67,7 +67,10 @@ function hindranceOf({ node, view }: Scene, service: ServiceConfig, { lost }: Lo
 /** A service waits for its own fencing, and for that of the prerequisites that fail over with it. */
 function delayOf({ node, now }: Scene, service: ServiceConfig, loss: Loss, earlier: Failovers): Failover {
   const { config, deadDevices } = node
-  const takeover = nodeTakeoverBound(config, service, { ...loss, deadDevices: [...deadDevices.keys()] })
+  const takeover = nodeTakeoverBound(configInForce(node), service, {
+    ...loss,
+    deadDevices: [...deadDevices.keys()],
+  })
   const oldMargin = oldMarginOf(node, service)
   const { grade } = safetyOf(node, service)
   if (grade === "operator-only" || takeover === undefined || oldMargin === undefined) {

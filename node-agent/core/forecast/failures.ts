@@ -2,9 +2,11 @@
  * Each single failure, and what it would do to the services that run at this site. Times come from the
  * bounds of the configuration, plus the waits that the current votes, leases and fence devices add.
  */
+
 import { viewBound } from "../../../protocol/proof-sheet/failover.ts"
 import { type NodeId, type SiteId, stretched } from "../../../protocol/units.ts"
 import type { FailureForecast } from "../../../protocol/verdict.ts"
+import { configInForce } from "../service/grade.ts"
 import { currentAssignment } from "../service/replicas/sets.ts"
 import { nameOf } from "../step/step.ts"
 import { isHeard } from "../ticket/in-sync-sites.ts"
@@ -101,13 +103,14 @@ function withoutNodeOf(
   { site, id }: { readonly site: SiteId; readonly id: NodeId },
   withoutSite: Fate | undefined,
 ): Fate | undefined {
-  const { config } = scene.node
   const kind = standingAt(scene.node, site, id)
   if (kind === "minority") return withoutSite
   const fate = staying(scene, each, [id])
   // The other site stores the next in-sync set only when it has a new membership.
   const paused =
-    fate.within_ms === 0 ? fate : delayed(fate, viewBound(config.timings, kind === "needs-witness"))
+    fate.within_ms === 0
+      ? fate
+      : delayed(fate, viewBound(configInForce(scene.node).timings, kind === "needs-witness"))
   if (kind === "majority-alone" || withoutSite?.outcome === "survived") return paused
   return doubted(paused, `${site} would need the witness for its quorum, and this site needs its vote`)
 }

@@ -6,6 +6,7 @@ import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { viewBound, writePause } from "../../../protocol/proof-sheet/failover.ts"
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { awaitedIn } from "../replicated/in-sync.ts"
+import { configInForce } from "../service/grade.ts"
 import { nameOf } from "../step/step.ts"
 import { isHeard, newestSet } from "../ticket/in-sync-sites.ts"
 import { type Failovers, failoversAfter } from "./failovers.ts"
@@ -31,7 +32,7 @@ export function continuing(scene: Scene, running: readonly Running[], rest: read
   const lost = view.members.filter((id) => !rest.includes(id))
   // The old leases of an earlier membership may still be running (SPEC L7).
   const settling = Math.max(0, view.activateAt - now)
-  const forming = rest.length === 0 ? 0 : viewBound(node.config.timings, needsWitness) + settling
+  const forming = rest.length === 0 ? 0 : viewBound(configInForce(node).timings, needsWitness) + settling
   const wait = needsWitness ? quorumWait(scene, rest) : 0
   const isMoving = trouble === undefined && running.some(({ owner }) => lost.includes(owner))
   const failovers: Failovers = isMoving ? failoversAfter(scene, { lost, needsWitness }) : new Map()

@@ -50,28 +50,3 @@ it("the address of a machine outside the cluster is refused for a new service, a
   expect(await preview("10.98.1.51")).not.toContain("another machine")
   expect(await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")).toBe(file)
 }, 60_000)
-
-it("the running cluster gets the metro timings and leaves them again, and its service keeps its epoch", async () => {
-  const { machines } = cluster
-  const run = (command: string) => machines.must("b1", `quorumbeat ${command}`)
-  const epoch = async () => JSON.parse(await run("status --json || true")).status.services[0].epoch
-  const checked = async () => JSON.parse(await run("config check /etc/quorumbeat/cluster.toml --json"))
-  const before = await epoch()
-  expect(before).toMatch(/^\d+\./)
-  expect(await run("config wan-profile metro")).toContain("not applied yet")
-  await run("config wan-profile metro --yes")
-  expect(await run("config wan-profile metro --yes")).toContain("nothing has changed")
-  expect(await checked()).toMatchObject({ warnings: [], between_sites: { wan_profile: "metro" } })
-  expect(await run("doctor --only site-timings")).toMatch(
-    /takes \d+ ms, and the timings allow 50 ms|took up to/,
-  )
-  await cluster.healthy("a1", "b1")
-  // Refused until the leases of the old timings have expired.
-  await machines.must(
-    "b1",
-    "for i in $(seq 30); do quorumbeat config wan-profile standard --yes && break; sleep 2; done",
-  )
-  expect(await checked()).toMatchObject({ between_sites: { wan_profile: "standard" } })
-  await cluster.healthy("a1", "b1")
-  expect(await epoch()).toBe(before)
-}, 150_000)

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest"
 import { onConfigurationPiece } from "../../../../node-agent/core/configuration/received.ts"
-import { learnLongest, takeUp } from "../../../../node-agent/core/configuration/spread.ts"
+import { learnLongest, settleTimings, takeUp } from "../../../../node-agent/core/configuration/spread.ts"
 import { longestLease } from "../../../../node-agent/core/quorum/pin.ts"
 import { adoptStored } from "../../../../node-agent/core/reconfigure.ts"
 import { reportedPrepared } from "../../../../node-agent/core/recovery/report.ts"
@@ -75,6 +75,27 @@ test("[LC5] a longer TTL that was about to be adopted applies, even though the n
   expect(node.config.version).toBe(3)
   expect(voteDuration(node)).toBe(stretched(millis(minute), node.config.timings.rho))
   expect(bindingTtl(node)).toBe(minute)
+})
+
+test("[LC5] a longer TTL ends by itself, but not before the votes of a member that reports it late", () => {
+  const node = nodeInView(versionOf(1, { mandate_ttl_ms: minute }), [1, 2])
+  const { rho } = node.config.timings
+  const long = stretched(millis(minute), rho)
+  takenUp(node, 2, 1_100)
+  learnLongest(stepAt(node, 50_000), millis(minute))
+  settleTimings(stepAt(node, 49_999 + long))
+  expect(voteDuration(node)).toBe(long)
+  settleTimings(stepAt(node, 50_000 + long))
+  const { mandateTtl } = node.config.timings
+  expect(voteDuration(node)).toBe(stretched(mandateTtl, rho))
+  expect(node.durable.state.configuration?.longest?.mandateTtl).toBe(mandateTtl)
+})
+
+test("[LC5] without a live change a longer TTL stays, because a member's file may still have it", () => {
+  const node = nodeInView(versionOf(1), [1, 2])
+  learnLongest(stepAt(node, 1_100), millis(minute))
+  settleTimings(stepAt(node, 10 * minute))
+  expect(voteDuration(node)).toBe(stretched(millis(minute), node.config.timings.rho))
 })
 
 test("[LC5] [M9] a longer TTL that others report prolongs the wait after a lost record", () => {
