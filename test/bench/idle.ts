@@ -20,8 +20,12 @@ import { type Bench, type Section, verdictLine } from "./section.ts"
 
 /** V8 keeps compiling for a while, and Pacemaker's first election takes 20 s. */
 const settleTime = 45_000
-/** A multiple of Pacemaker's monitor interval. */
-const duration = 30_000
+/** Pacemaker is still busy for a moment after it has started the address. */
+const settleAfterStart = 10_000
+/** Pacemaker's monitor interval. */
+const period = 10_000
+/** Their median is reported, so that a single burst of one system decides nothing. */
+const periods = 3
 const startLimit = 120_000
 const manyAddresses = 32
 /** In per cent of a core. */
@@ -31,7 +35,7 @@ const firstStage = 150
 
 export const idle: Section = {
   name: "idle",
-  title: `3 nodes, idle for ${duration / 1000} s: CPU in % of a core, and memory in MiB, of each node`,
+  title: `3 nodes, idle: CPU in % of a core (median of ${periods} times ${period / 1000} s), and memory in MiB, of each node`,
   measure,
 }
 
@@ -98,6 +102,7 @@ function subjectsOf({ workplace: { program }, say }: Bench): readonly Subject[] 
   return [
     own("one", "industrial", 1),
     own("many", "industrial", manyAddresses),
+    own("relaxed", "relaxed", 1),
     own("fast", "fast", 1),
     ...peers(
       whySkipped("Corosync") ?? whySkipped("Pacemaker"),
@@ -138,7 +143,7 @@ async function startAll(labs: readonly Lab[]): Promise<void> {
     const isReady = async () => (ownerOf(lab) && (await lab.system.isWhole(lab.stage))) || undefined
     await waitFor({ what, limit: startLimit, interval: 500 }, isReady)
   }
-  await settled
+  await Promise.all([settled, sleep(settleAfterStart)])
 }
 
 function ownerOf({ stage, addresses }: Lab): Machine | undefined {
@@ -152,12 +157,18 @@ async function watch(labs: readonly Lab[]): Promise<readonly Result[]> {
   const owners = labs.map(ownerOf)
   const machines = labs.flatMap(({ stage }) => stage.machines.all)
   const sample = (machine: Machine) => ({ cpu: cpuTimeOf(machine.processes()), at: now() })
-  const before = machines.map(sample)
-  await sleep(duration)
-  const after = machines.map(sample)
+  const rounds = [machines.map(sample)]
+  while (rounds.length <= periods) {
+    await sleep(period)
+    rounds.push(machines.map(sample))
+  }
   const costOf = (machine: Machine): Cost => {
-    const [from, to] = [before, after].map((samples) => samples[machines.indexOf(machine)])
-    const cpu = from && to ? (100 * (to.cpu - from.cpu)) / (to.at - from.at) : Number.NaN
+    const samples = rounds.flatMap((round) => round[machines.indexOf(machine)] ?? [])
+    const shares = samples.flatMap((from, index) => {
+      const to = samples[index + 1]
+      return to === undefined ? [] : (100 * (to.cpu - from.cpu)) / (to.at - from.at)
+    })
+    const cpu = shares.sort((a, b) => a - b)[Math.floor(periods / 2)] ?? Number.NaN
     return { cpu, ...memoryOf(machine.processes()) }
   }
   return labs.map((lab, index) => {
@@ -179,7 +190,7 @@ function report({ say, summarize }: Bench, results: readonly Result[]): void {
   for (const { system, owner, others } of results) row(system.title, [...cells(owner), ...cells(others)])
 
   const named = (name: string) => results.find(({ system }) => system.name === name)
-  const [one, many, fast, peer] = ["one", "many", "fast", "pacemaker"].map(named)
+  const [one, many, relaxed, fast, peer] = ["one", "many", "relaxed", "fast", "pacemaker"].map(named)
   const compare = (what: string, part: keyof Cost, own: Result | undefined, other?: Result): void => {
     if (own === undefined) return
     const compared = other && { name: other.system.title, value: other.owner[part] }
@@ -187,10 +198,11 @@ function report({ say, summarize }: Bench, results: readonly Result[]): void {
   }
   compare("idle owner, CPU, industrial", "cpu", one, peer)
   compare(`idle owner, CPU, industrial, ${manyAddresses} services`, "cpu", many)
+  compare("idle owner, CPU, relaxed", "cpu", relaxed, peer)
   compare("idle owner, CPU, fast", "cpu", fast, named("keepalived-0.01s"))
   compare("idle owner, resident memory", "resident", one, peer)
   compare("idle owner, private memory", "private", one, peer)
   if (one && peer)
-    say(verdictLine("1 address: less CPU than Pacemaker's owner", one.owner.cpu < peer.owner.cpu))
+    say(verdictLine("industrial, 1 address: less CPU than Pacemaker's owner", one.owner.cpu < peer.owner.cpu))
   if (many) say(verdictLine(`${manyAddresses} services: at most ${manyGoal} %`, many.owner.cpu <= manyGoal))
 }
