@@ -20,6 +20,8 @@ export interface PacemakerSettings {
 export function pacemaker(name: string, title: string, settings: PacemakerSettings): System {
   const inside = (stage: Stage, node: string, command: string): readonly string[] => [
     ...stage.machines.of(node).inside,
+    // Kills the shell's children too. A `crmadmin` that asks before the election would stay and spin.
+    ...["timeout", "--signal=KILL", "15"],
     "sh",
     "-c",
     command,
