@@ -20,7 +20,7 @@ import { type Bench, type Section, verdictLine } from "./section.ts"
 
 /** V8 keeps compiling for a while, and Pacemaker's first election takes 20 s. */
 const settleTime = 45_000
-/** Pacemaker is still busy for a moment after it has started the address. */
+/** The least rest after the last system is ready, which matters if the start was slow. */
 const settleAfterStart = 10_000
 /** Pacemaker's monitor interval. */
 const period = 10_000
