@@ -25,8 +25,8 @@ const nodes = ["a1", "a2", "a3"]
 const goals = { median: 15, p95: 30 }
 /** In ms. */
 const connectionInterval = 2
-/** Below the agents. A client or server that is not scheduled would stretch its connections beyond the drain. */
-const realtime = ["chrt", "--rr", "--reset-on-fork", "1"]
+/** Below the ring, and above the agents' compiler threads, whose work would look like a pause of the service. */
+const realtime = ["chrt", "--rr", "--reset-on-fork", "3"]
 /** Fractions of the golden ratio fall evenly into every interval. */
 const goldenRatio = 0.618_033_988_75
 
