@@ -19,13 +19,20 @@ export const controlDescriptor = 3
 /** Keeps the heap small. The process is idle most of the time, and both processes together may use 110 MB. */
 const controlFlags = ["--max-semi-space-size=1", "--disable-warning=ExperimentalWarning"]
 
+/**
+ * For the profile `fast`. V8 compiles all functions at the start and keeps them, because a takeover runs many
+ * for the first time. This costs memory.
+ */
+export const eagerFlags = ["--no-lazy", "--no-flush-bytecode"]
+
 export function spawnControl(
   program: readonly string[],
   lockDescriptor: number,
   { setUrgent }: Pick<RealtimeReport, "setUrgent"> = {},
 ): SpawnedControl {
   const [executable = process.execPath, ...parameters] = program
-  const child = spawn(executable, [...parameters, controlSubcommand], {
+  const inherited = eagerFlags.filter((flag) => process.execArgv.includes(flag))
+  const child = spawn(executable, [...inherited, ...parameters, controlSubcommand], {
     stdio: ["ignore", "ignore", "inherit", "pipe", lockDescriptor],
   })
   const socket = child.stdio[controlDescriptor]

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, it, onTestFinished } from "vitest"
+import { commandLine } from "../../support/cluster/child.ts"
 import { pace, waitFor } from "../../support/cluster/waiting.ts"
 import { createWorkplace, removeWorkplace } from "../../support/cluster/workplace.ts"
 import { prepareCluster } from "../../support/virtual-ips/agents.ts"
@@ -74,6 +75,17 @@ it("[LC10] [H11] a running cluster changes to `fast` and back, and its starts ar
   )
   cluster.connect(owner)
   await cluster.whole(limit)
+  const restarted = cluster.agent(owner)
+  const areEager = () =>
+    [restarted.pid, restarted.controlPid ?? 0].map((pid) => commandLine(pid).includes("--no-lazy"))
+  expect(areEager()).toEqual([false, false])
+  await restarted.stop(limit)
+  restarted.start()
+  await cluster.whole(limit)
+  await waitFor(
+    { what: "both processes compile in advance", limit },
+    () => areEager().every(Boolean) || undefined,
+  )
   await switchTo("industrial")
   await stage.settled(limit)
   expect(stage.answers.doubles()).toEqual([])
