@@ -68,8 +68,8 @@ export class IpResource implements Resource {
   #prepared: { readonly index: number; readonly at: AdjustedInstant } | undefined
   #timers: NodeJS.Timeout[] = []
   #poll: NodeJS.Timeout | undefined
-  /** Announces the address if the lease allows it. */
-  #announceNow: () => void = () => undefined
+  /** Announces the address if the lease allows it, and returns whether it does. */
+  #announceNow: () => boolean = () => false
   /** Incremented by each stop. A start in progress sees the change and aborts. */
   #stops = 0
   /** Repeats the last start. `undefined` while the address is stopped. */
@@ -364,7 +364,9 @@ export class IpResource implements Resource {
     this.#isAnnounced = true
     this.#announceNow = () => {
       const until = this.#rightUntil(right)
-      if (monotonicNow() < until) this.#neighbours?.announce()
+      const isAllowed = monotonicNow() < until
+      if (isAllowed) this.#neighbours?.announce()
+      return isAllowed
     }
     this.#announceRepeatedly()
   }
@@ -393,8 +395,8 @@ export class IpResource implements Resource {
     if (!this.#isAnnounced) return
     if (this.#neighbours?.refresh() === true) this.#announceRepeatedly()
     const [rival] = this.#neighbours?.claimants() ?? []
-    if (rival === undefined) return
-    this.#announceNow()
+    // Without a lease, the claim is that of the successor.
+    if (rival === undefined || !this.#announceNow()) return
     this.#context.log(`${this.config.address} was claimed by ${rival}, announced again`)
   }
 
