@@ -35,8 +35,11 @@ describe("at two sites", () => {
     ])
     expect(output.match(/(?<=^ledger: ).*(?=, gap at most)/gm)).toEqual(["n1 -> s1", "s1 -> n1"])
     expect(status).toBe(0)
-    expect((await run("n2", "status --all")).output).toMatch(/job on its successor n1: \d{4}-.* UTC/)
-    expect((await run("s1", "status --all")).output).toMatch(/job on its successor site south: \d{4}-.* UTC/)
+    // The other site's status may be a second old, and not know yet that the ticket is back.
+    const shown = (node: string) =>
+      expect.poll(async () => (await run(node, "status --all")).output, { timeout })
+    await shown("n2").toMatch(/job on its successor n1: \d{4}-.* UTC/)
+    await shown("s1").toMatch(/job on its successor site south: \d{4}-.* UTC/)
     expect(await placement("n1")).toEqual(usual)
   })
 
