@@ -131,7 +131,20 @@ export function nodeTakeoverBound(
 ): number | undefined {
   const { order } = ringTimesOf(config.timings)
   const proof = marginOf(config, service) ?? fenceOf(config, service, order, state.deadDevices)
-  return proof === undefined ? undefined : viewBound(config.timings, state.needsWitness) + proof + order
+  if (proof === undefined) return undefined
+  return viewBound(config.timings, state.needsWitness) + proof + order + otherStarts(config, service)
+}
+
+/** A few starts fit into the budgets of the ring. Each further one is assumed to take this many ms. */
+const starts = { included: 8, each: 4 }
+
+/** Gated services fail over at the same instant, and one process starts them all. */
+function otherStarts({ services }: ClusterConfig, service: ServiceConfig): number {
+  if (service.proof.kind !== "gate") return 0
+  const together = services.filter(
+    ({ proof, nodes }) => proof.kind === "gate" && nodes.some((id) => service.nodes.includes(id)),
+  )
+  return Math.max(together.length - starts.included, 0) * starts.each
 }
 
 /** How long a primary takes no writes after it lost a replica that it waits for. */
@@ -270,20 +283,21 @@ function nameGroup(site: SiteConfig, all: readonly NodeConfig[], group: readonly
     : group.map(({ name }) => name).join(" or ")
 }
 
-function ownerDies({ times }: Scene, who: string, standing: string): FaultBound {
+function ownerDies({ config, service, times }: Scene, who: string, standing: string): FaultBound {
   const fault = `${who} dies, running the service`
   const proof = times.margin ?? times.fence
   if (proof === undefined) return blocked(fault)
   const { total, figures } = newView(times, standing)
   const word = times.margin === undefined ? "fence" : "margin"
+  const queued = otherStarts(config, service)
   return {
     fault,
     outcome:
       standing === "needs-witness"
         ? "the other nodes continue with the witness's vote"
         : "the other nodes continue",
-    worst: millis(total + proof + times.order),
-    figures: `${figures} + ${word} ${figure(proof)} + order ${figure(times.order)}`,
+    worst: millis(total + proof + times.order + queued),
+    figures: `${figures} + ${word} ${figure(proof)} + order ${figure(times.order)}${queued > 0 ? ` + other starts ${figure(queued)}` : ""}`,
     successor: "node",
   }
 }

@@ -80,12 +80,19 @@ test.each([1, 32])("[R2] [R18] standby, failback and departure of %i services", 
   expect(hopsOf(world, () => world.event(node, { kind: "stop-requested" }))).toBeLessThanOrEqual(most)
 })
 
+const boundOf = (config: ClusterConfig): number =>
+  Math.max(...config.services.map((each) => takeoverBounds(config, each).node ?? 0))
+
+test("[S21] the stated time allows for the starts of many services", () => {
+  expect([1, 8, 32].map((count) => boundOf(addresses(count)) - boundOf(addresses(1)))).toEqual([0, 0, 96])
+})
+
 test.each(["web", "a-service-with-a-long-name-"])(
   "[R18] [S21] the last of 32 services %s… starts within the stated time",
   (name) => {
     const config = addresses(32, {}, name)
-    const [first] = config.services
-    const bound = (first && takeoverBounds(config, first).node) ?? 0
+    // Starts take no virtual time, so the bound of a single service applies.
+    const bound = boundOf(addresses(1))
     for (const wait of [0, 50, 100, 150]) {
       const world = formed(config)
       world.run(wait)
