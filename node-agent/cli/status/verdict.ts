@@ -89,9 +89,7 @@ export function judge(answer: StatusAnswer): Verdict {
     // The refusal is listed as a separate fault, with the right advice.
     const { reason } = status.witness
     const isRefused = ["refused:counter-not-rising", "node-runs-elsewhere", "restored"].includes(reason ?? "")
-    const fix = isRefused
-      ? undefined
-      : "Start the other nodes of the site, or repair the connection to them or to the witness."
+    const fix = isRefused ? undefined : quorumAdvice(status.rights.voice.witness_vote_free_in_ms)
     const text = "this membership has no quorum, so nothing may run here"
     return noRights({ text, fix }, ...faultsIn(answer))
   }
@@ -106,6 +104,13 @@ export function judge(answer: StatusAnswer): Verdict {
   const kind = reasonsOf(found).length === 0 ? "healthy" : "degraded"
   const state = found.not_running.length > 0 ? "service-down" : kind
   return { kind, state, ...found, next_failure: withLinkDoubts(nextFailureOf(status, found), answer) }
+}
+
+function quorumAdvice(voteFreeIn: number | undefined): string {
+  if (voteFreeIn === undefined)
+    return "Start the other nodes of the site, or repair the connection to them or to the witness."
+  const seconds = Math.ceil(voteFreeIn / 1_000)
+  return `Other nodes of the site hold the witness's vote. If they are down, it is free in ${seconds} s. Otherwise repair the connection to them.`
 }
 
 /** Time in ms after a status until the first of its rights expires, unless it is renewed. */

@@ -1,0 +1,30 @@
+/** The survivor of a pair has to wait for a vote of the witness that the lost node held (SPEC W11). */
+import { expect, test } from "vitest"
+import { judge } from "../../../node-agent/cli/status/verdict.ts"
+import { statusOf } from "../../../node-agent/core/status.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { configOf } from "../../support/layouts.ts"
+import { World } from "../world/world.ts"
+
+test("the status says how long the survivor of a pair waits for the witness's vote", () => {
+  const world = new World(configOf("1x2", { timings: { voice_ttl_ms: 20_000 } }), { seed: 1 })
+  const status = () => statusOf(world.core(2), world.core(2).steppedAt)
+  world.start()
+  world.run(30_000)
+  expect(status().rights.voice.witness_vote_free_in_ms).toBeUndefined()
+  world.kill(2)
+  world.run(5_000)
+  expect(world.active("ledger")).toEqual([1])
+  world.kill(1)
+  world.start(2)
+  world.run(8_000)
+
+  const wait = status().rights.voice.witness_vote_free_in_ms ?? 0
+  const answer = { age_ms: 0, status: status(), host: { gate: { kind: "none" } } } as unknown as StatusAnswer
+  expect(judge(answer).faults[0]?.fix).toContain(
+    `If they are down, it is free in ${Math.ceil(wait / 1_000)} s`,
+  )
+  expect(world.runUntil(() => status().rights.voice.held, wait - 500)).toBe(false)
+  expect(world.runUntil(() => status().rights.voice.held, 5_000)).toBe(true)
+  expect(status().rights.voice.witness_vote_free_in_ms).toBeUndefined()
+})
