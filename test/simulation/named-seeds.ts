@@ -20,6 +20,7 @@ export interface NamedSeed {
   /** How far time daemons change the rate of clocks. */
   readonly adjustment?: number
   readonly ledger?: Ledger
+  readonly isFast?: boolean
   /** The faults of then: the harsh ones, if not said. With replicas, the seed draws them. */
   readonly table?: FaultTable
 }
@@ -218,6 +219,12 @@ export const namedSeeds: readonly NamedSeed[] = [
     table: siteFaults,
     why: "[LC7] a node started with a newer file than its stored proposal, which then kept the service stopped",
   },
+  {
+    seed: 1798390166,
+    table: siteFaults,
+    isFast: true,
+    why: "[R2] with a heartbeat of 10 ms, a paced ring was woken four times a millisecond",
+  },
 ]
 
 export function replayNamed({
@@ -226,6 +233,7 @@ export function replayNamed({
   ledger = "plain",
   table = ledger === "plain" ? harshFaults : undefined,
   adjustment = 0,
+  isFast = false,
 }: NamedSeed): RunResult {
-  return runSeed({ seed, duration: 60_000 * minutes, ledger, adjustment, ...(table && { table }) })
+  return runSeed({ seed, duration: 60_000 * minutes, ledger, adjustment, isFast, ...(table && { table }) })
 }
