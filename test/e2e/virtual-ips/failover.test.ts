@@ -257,6 +257,11 @@ describe("two nodes, one of them the tie-breaker", () => {
   async function ownedByOther(): Promise<void> {
     if ((await scene.stage.settled(timeout)) === "a2") return
     const at = ["--runtime-dir", scene.cluster.agent("a2").node.runtimeDirectory]
+    // After its cable was pulled, a2 is unable until its next check (SPEC S23), and the move is refused.
+    await waitFor({ what: "a2 is able", limit: timeout, interval: 100 }, async () => {
+      const all = await Promise.all(scene.cluster.agents.map((each) => each.status()))
+      return all.every((each) => each?.status.services[0]?.unable.length === 0) || undefined
+    })
     await scene.cluster.quorumbeat("service", "move", "address", "a2", "--once", ...at)
     await scene.stage.settled(timeout, ["a2"])
   }

@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from "node:fs"
 import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
 import { describe, expect, it } from "vitest"
 import type { DurableState } from "../../../../node-agent/core/step/durable.ts"
 import {
@@ -105,10 +106,10 @@ describe("a disk under the durable record", () => {
     writer.write(1, record(1))
     await eventually(() => persisted.length === 1)
     rmSync(directory, { recursive: true })
-    await eventually(() => {
-      writer.check()
-      return failures.length > 0
-    })
+    // One check only: a second one would find the trial write hanging if the machine is slow.
+    await sleep(40)
+    writer.check()
+    await eventually(() => failures.length > 0)
     expect(failures[0]).toMatch(/^1: ENOENT/)
     mkdirSync(directory)
     await eventually(() => persisted.length === 2)
