@@ -5,10 +5,11 @@ import { overview } from "./cli/command-line/overview.ts"
 import { report, runForUser } from "./cli/command-line/run.ts"
 import { loadCommand } from "./cli/commands.ts"
 
-/** The agent's processes. `quorumbeat agent` starts them; they are not meant to be called by hand. */
+/** The agent's processes. The agent or its supervisor starts them, so the help does not list them. */
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {
   realtime: async (parameters) => (await import("./processes/realtime.ts")).realtime(parameters),
   control: async () => (await import("./processes/control.ts")).control(),
+  "after-stop": async () => (await import("./processes/after-stop.ts")).afterStop(),
   "spare-link": async (parameters) => (await import("./processes/spare-link.ts")).spareLink(parameters),
 }
 

@@ -105,6 +105,8 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   label(config: Config): string
   /** No check can tell whether it runs, so an operator must confirm a failed stop (SPEC H7.1). */
   isUnmonitored?(config: Config): boolean
+  /** Omitted if the kind starts no software that the operator chooses. */
+  software?(config: Config): Software
   /** The storage that it writes, for warnings about services without fencing. */
   storage(config: Config): Storage
   /** Directories whose free space `quorumbeat doctor` checks. */
@@ -131,6 +133,13 @@ type Ending<Config, Draft> =
   | { readonly endsWith: "node" }
   /** It is always a pointer (SPEC PT): nothing stops it, and the next owner sets it. */
   | { readonly endsWith: "next-owner" }
+
+/** The software that a resource starts, as far as the configuration shows it (SPEC GB). */
+export interface Software {
+  /** Names of programs or OCF agents, without a directory. */
+  readonly programs: readonly string[]
+  readonly units: readonly string[]
+}
 
 /** The addresses and ports that the gate closes. */
 type Gated =

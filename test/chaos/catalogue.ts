@@ -5,6 +5,7 @@ import { noLeftovers } from "./checks/no-leftovers.ts"
 import { oneOwner } from "./checks/one-owner.ts"
 import { recovery } from "./checks/recovery.ts"
 import { survival } from "./checks/survival.ts"
+import { firewallFaults } from "./faults/firewall.ts"
 import { machineFaults } from "./faults/machines.ts"
 import { networkFaults } from "./faults/network.ts"
 import { takeoverFaults } from "./faults/takeover.ts"
@@ -34,6 +35,7 @@ export const services: readonly Service[] = [
 export const steps: readonly Step[] = [
   ...machineFaults,
   ...networkFaults,
+  ...firewallFaults,
   ...takeoverFaults,
   ...witnessFaults,
   ...commands,

@@ -79,6 +79,7 @@ const withNamespaces = [
   "witness-deploy",
   "machines",
   "prechecks",
+  "ungated-sockets",
   ...["rehearse-addresses", "rehearse-database"],
   ...[
     "ip-resource",
@@ -330,6 +331,7 @@ export const needs: readonly Need[] = [
     "driver-contract",
     "prechecks",
     "watchdog",
+    "ungated-sockets",
     "debian-package",
     ...corosyncPages,
   ]),

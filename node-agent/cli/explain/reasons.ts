@@ -116,6 +116,17 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     means: "The node has no gate, the kernel rule that fences virtual IPs and ports.",
     advice: "Install nftables and run the agent as root; `quorumbeat status` shows the reason.",
   },
+  "ungated-socket": {
+    means: "A program of the service opened a socket that would keep working behind a closed gate.",
+    advice:
+      'Set proof = "watchdog", or "operator" with a fence device. If you reconfigure the program instead, run ' +
+      "`quorumbeat service cleanup SERVICE` on each node.",
+  },
+  flowtable: {
+    means: "The node's firewall has a flowtable, whose connections would keep flowing through a closed gate.",
+    advice:
+      'Remove what `nft list flowtables` shows, or set proof = "watchdog", or "operator" with a fence device.',
+  },
   "no-watchdog": {
     means: "The watchdog that fences the service is not armed on the node.",
     advice: "Check that the device exists and no other process has it open; `status --all` shows the reason.",

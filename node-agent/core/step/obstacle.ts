@@ -5,6 +5,10 @@ export const inabilities = [
   "no-control",
   /** The service relies on the gate for fencing, and the node has no gate. */
   "no-gate",
+  /** The service relies on the gate, and one of its programs had a socket that the gate cannot close. */
+  "ungated-socket",
+  /** The service relies on the gate, and the node's firewall has a flowtable. */
+  "flowtable",
   /** The service relies on watchdog fencing, and the node's watchdog is not armed. */
   "no-watchdog",
   /** The interface for a virtual IP is missing. */

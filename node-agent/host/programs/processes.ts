@@ -9,6 +9,7 @@ export interface ProcessStat {
   readonly pid: number
   /** The command name, without its directory. */
   readonly name: string
+  readonly parent: number
   readonly group: number
   /** In clock ticks since boot. */
   readonly startTime: string
@@ -30,12 +31,13 @@ export function parseStat(line: string): ProcessStat | undefined {
   const closing = line.lastIndexOf(") ")
   if (opening < 0 || closing < 0) return undefined
   const fields = line.slice(closing + 2).split(" ")
-  const [state, , group] = fields
+  const [state, parent, group] = fields
   const startTime = fields[19]
   if (state === undefined || group === undefined || startTime === undefined) return undefined
   return {
     pid: Number(line.slice(0, opening)),
     name: line.slice(opening + 2, closing),
+    parent: Number(parent),
     group: Number(group),
     startTime,
     alive: state !== "Z" && state !== "X",

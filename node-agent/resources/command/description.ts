@@ -4,6 +4,7 @@ import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { has, optional, refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
 import { storageByName } from "../../../protocol/configuration/storage.ts"
 import { argument, commandLine, variables } from "../../../protocol/configuration/values.ts"
+import { softwareOf } from "./software.ts"
 
 export type CommandResource = ConfigOf<typeof command>
 
@@ -59,6 +60,7 @@ export const command = describeKind({
   identities: () => [],
   label: ({ name, monitor }) => (monitor === undefined ? `${name} (not monitored)` : name),
   isUnmonitored: ({ monitor }) => monitor === undefined,
+  software: ({ start, stop }) => softwareOf(start, stop),
   storage: ({ start: [program = ""] }) => storageByName(program.split("/").findLast(Boolean) ?? ""),
   dataDirectories: () => [],
   check({ table, pointer }) {

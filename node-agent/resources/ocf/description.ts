@@ -69,6 +69,7 @@ export const ocf = describeKind({
   },
   identities: () => [],
   label: ({ name, agent }) => `${name} (${agent.split(":").at(-1)})`,
+  software: ({ agent }) => ({ programs: agent.split(":").slice(-1), units: [] }),
   storage({ agent, parameters: { fstype = "" } }) {
     const storage = storageByName(agent.split(":").at(-1) ?? "")
     return storage === "exclusive-disk" && sharedFileSystems.test(fstype) ? "data" : storage

@@ -27,6 +27,10 @@ export const systemd = describeKind({
   replicas: undefined,
   identities: () => [],
   label: ({ unit }) => unit,
+  software: ({ unit }) => ({
+    programs: [],
+    units: [unit, unit.replace(/\.(socket|timer|path)$/, ".service")],
+  }),
   storage: ({ unit }) => storageByName(unit),
   dataDirectories: () => [],
   check: () => undefined,

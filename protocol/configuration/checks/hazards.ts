@@ -9,6 +9,7 @@
 
 import type { ClusterConfig, FenceDevice } from "../cluster.ts"
 import type { Kinds } from "../kind.ts"
+import { dhcpServerHazards } from "./dhcp-servers.ts"
 import { reservedAddressHazards } from "./reserved-addresses.ts"
 import { gateTimingHazards } from "./timings.ts"
 import { unfencingHazards } from "./unfencing.ts"
@@ -38,6 +39,7 @@ const rules: readonly ((config: ClusterConfig, kinds: Kinds) => readonly Hazard[
   reservedAddressHazards,
   ...fenceRules,
   gateTimingHazards,
+  dhcpServerHazards,
 ]
 
 const known = new WeakMap<ClusterConfig, readonly Hazard[]>()

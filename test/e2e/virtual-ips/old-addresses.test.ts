@@ -83,6 +83,17 @@ it.each(["0.2.0", "this version"] as const)(
   },
 )
 
+it("[GB4] after the supervisor's cleanup, a flush opens no address; a running agent keeps its own", async () => {
+  const { stage, agent } = await withKilledAgent("this version")
+  expect(agent.afterStop()).toContain(stage.floating.ipv4)
+  stage.network.run("a1", "nft", ["flush", "ruleset"])
+  for (const address of Object.values(stage.floating)) expect(answers(stage, address, 0.3)).toBe(false)
+  expect(answers(stage, stage.addressOf("a1"), 10)).toBe(true)
+  agent.start()
+  await expect.poll(() => answers(stage, stage.floating.ipv4, 0.3), { timeout: limit }).toBe(true)
+  expect(() => agent.afterStop()).toThrow("an agent is running")
+})
+
 function answers({ network }: Stage, address: string, seconds: number): boolean {
   return network.succeeds("client", "ping", ["-c", "1", seconds < 1 ? "-W" : "-w", `${seconds}`, address])
 }

@@ -17,6 +17,7 @@ import {
 import type { Obstacle } from "../../../core/step/obstacle.ts"
 import { type Finding, failedCheck, type Resource } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
+import type { GateBypass } from "../fence/gate-bypass.ts"
 import type { ControlEvent } from "../messages.ts"
 import { atNextTick } from "./ticks.ts"
 
@@ -37,6 +38,8 @@ export interface MonitorOptions {
   readonly expected: () => "running" | "stopped"
   readonly epoch: () => string
   readonly obstacleOf: (resource: Resource) => Promise<Obstacle | undefined>
+  /** Set if the gate is the fencing of the service. It is checked while the service runs. */
+  readonly bypass?: GateBypass | undefined
   readonly emit: (event: ControlEvent) => void
   readonly printed: (resource: string, text: string) => void
   /** Shortest time between two checks of a stopped resource. `undefined` for 10 s. */
@@ -73,6 +76,7 @@ export class Monitors {
     this.#inconclusive.clear()
     this.#failedProbes.clear()
     for (const resource of this.#options.resources) this.#checkLater(resource)
+    if (this.#options.expected() === "running") this.#options.bypass?.begin()
   }
 
   /** Checks a resource once. */
@@ -103,6 +107,7 @@ export class Monitors {
     this.#scheduled.clear()
     for (const check of this.#checks) check.abort()
     this.#checks.clear()
+    this.#options.bypass?.end()
   }
 
   #checkLater(resource: Resource): void {

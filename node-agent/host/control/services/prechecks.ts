@@ -2,7 +2,7 @@
  * Checks whether this node could start a service that is stopped here, and reports changes (SPEC S31). The
  * checks spawn no process, so they cost next to nothing.
  */
-import type { ExpectedObstacle } from "../../../core/step/obstacle.ts"
+import type { ExpectedObstacle, Obstacle } from "../../../core/step/obstacle.ts"
 import { kindOf } from "../../../resources/kinds.ts"
 import type { Resource } from "../../../resources/resource.ts"
 import { atNextTick } from "./ticks.ts"
@@ -18,6 +18,8 @@ export interface PrecheckOptions {
   readonly hasCompanions: boolean
   /** Why the resource's monitor keeps failing while the service is stopped. */
   readonly probeFailure: (resource: Resource) => string | undefined
+  /** An obstacle of the service as a whole. */
+  readonly ofService: () => Promise<Obstacle | undefined> | undefined
   readonly changed: (expected: ExpectedObstacle | undefined) => void
 }
 
@@ -57,6 +59,8 @@ export class Prechecks {
   /** The first obstacle that is certain, or else the first one. */
   async #find(): Promise<ExpectedObstacle | undefined> {
     const { resources, isVisible, hasCompanions, probeFailure } = this.#options
+    const ofService = await this.#options.ofService()
+    if (ofService !== undefined) return ofService
     let uncertain: ExpectedObstacle | undefined
     for (const resource of resources) {
       // A check that fails shows no obstacle. The resource's monitor reports what is wrong.

@@ -32,6 +32,7 @@ import { monotonicNow } from "../../kernel/clock.ts"
 import { endLeftoversOf, type Leftover } from "../../programs/leftovers.ts"
 import { operationsDirectory } from "../../programs/operation.ts"
 import { NotBegun } from "../../programs/outcome.ts"
+import { GateBypass } from "../fence/gate-bypass.ts"
 import type { ControlEvent } from "../messages.ts"
 import { type ActivationPhase, readActivation, removeActivation, writeActivation } from "./activation-file.ts"
 import { isDrained } from "./drain.ts"
@@ -81,6 +82,7 @@ export class ServiceRunner {
   #starts = new AbortController()
   readonly #monitors: Monitors
   readonly #prechecks: Prechecks
+  readonly #bypass: GateBypass | undefined
   /** The local instance, if the service has replicas. */
   readonly #replica: ReplicaKeeper | undefined
 
@@ -113,7 +115,10 @@ export class ServiceRunner {
         this.#resources.push(this.#replica.primary)
       } else this.#resources.push(driverOf(config).create(config, context))
     }
+    if ("proof" in service && service.proof.kind === "gate")
+      this.#bypass = new GateBypass(service, options.runtimeDirectory, options.emit)
     this.#prechecks = new Prechecks({
+      ofService: () => this.#bypass?.obstacle(),
       resources: this.#resources,
       isVisible: (resource) => this.#isVisible(resource),
       hasCompanions: "onlyWith" in service && service.onlyWith !== undefined,
@@ -127,6 +132,7 @@ export class ServiceRunner {
       resources: this.#resources,
       expected: () => (this.#activity === "stopped" ? "stopped" : "running"),
       epoch: () => this.#epoch,
+      bypass: this.#bypass,
       obstacleOf: (resource) => this.#obstacleOf(resource),
       emit: options.emit,
       printed: (from, text) => options.printed(service.name, from, text),
@@ -151,7 +157,8 @@ export class ServiceRunner {
 
   /** Problems of the running service that are no reason to stop it. */
   get impairments(): readonly Obstacle[] {
-    return this.#activity === "running" ? this.#resources.flatMap((each) => each.impairment?.() ?? []) : []
+    if (this.#activity !== "running") return []
+    return this.#resources.flatMap((each) => each.impairment?.() ?? []).concat(this.#bypass?.found ?? [])
   }
 
   /** With `from`, the service is running, and only that resource and those after it are restarted. */
@@ -192,6 +199,7 @@ export class ServiceRunner {
   /** An operator ran `service cleanup` on this node. The core's next stop may then succeed (SPEC H7.1). */
   confirmStopped(): void {
     for (const resource of this.#resources) resource.confirmStopped?.()
+    this.#bypass?.forget()
   }
 
   /** The result of the latest precheck. */
@@ -313,7 +321,9 @@ export class ServiceRunner {
     from: string | undefined,
     signal: AbortSignal,
   ): Promise<StartFailure | undefined> {
+    const bypass = await this.#bypass?.obstacle()
     if (signal.aborted) return { reason: cancelledByStop }
+    if (bypass !== undefined && from === undefined) return { reason: bypass.detail, obstacle: bypass }
     this.#monitors.end()
     this.#epoch = right.epoch
     const unwritten = this.#recordPhase("starting")
@@ -372,7 +382,7 @@ export class ServiceRunner {
     const unwritten = this.#recordPhase("stopping")
     removeActivation(this.#options.runtimeDirectory, this.name)
     if (unwritten !== undefined) return { cause: "cannot-write", detail: unwritten }
-    let obstacle = await this.#standingObstacle()
+    let obstacle = (await this.#bypass?.obstacle()) ?? (await this.#standingObstacle())
     for (const resource of this.#resources) obstacle ??= await this.#obstacleOf(resource)
     return obstacle
   }

@@ -1,0 +1,97 @@
+// Real agents with programs whose sockets the gate cannot close (SPEC GB2).
+
+import { afterAll, expect, it } from "vitest"
+import type { Keys, ServicePlan } from "../../support/cluster/cluster-toml.ts"
+import { controlGroup, startSystemd } from "../../support/drivers/entries.ts"
+import { timeout, useLab } from "../lab.ts"
+import { operatorOf } from "../rehearse/operator.ts"
+
+const nodes = ["n1", "n2", "n3"]
+const sites = [{ name: "main", nodes }]
+
+/** Opens its socket as soon as /run/NAME.open exists. */
+const server = `my $name = $ARGV[0];
+select(undef, undef, undef, 0.2) until -e "/run/$name.open";
+if ($name eq "dhcp") { socket(S, 2, 2, 0) and bind(S, pack("S n x12", 2, 67)) or die $! }
+else { socket(S, $name eq "xdp" ? 44 : 17, 3, 0) or die $! }
+sleep;`
+
+const daemon = (name: string): Keys => ({
+  kind: "command",
+  start: ["/bin/sh", "-c", `setsid perl /run/server ${name} >/dev/null 2>&1 & echo $! >/run/${name}.pid`],
+  stop: ["/bin/sh", "-c", `kill $(cat /run/${name}.pid); rm -f /run/${name}.pid`],
+})
+
+const cases = [
+  { name: "packet", resource: daemon("packet"), socket: "a packet socket" },
+  { name: "xdp", resource: daemon("xdp"), socket: "an XDP socket" },
+  { name: "dhcp", resource: daemon("dhcp"), socket: "a DHCP server socket" },
+  { name: "unit", resource: { kind: "systemd", unit: "raw.service" }, socket: "a packet socket" },
+]
+
+const lab = useLab({
+  name: "ungated",
+  sites,
+  hasWitness: false,
+  machines: {
+    sites,
+    overlays: { "/run": ["*"] },
+    setup: `printf '%s\\n' '${server}' >/run/server; mount -t cgroup2 none /sys/fs/cgroup`,
+  },
+  services: [...cases, { name: "plain", resource: daemon("plain") }].map(
+    ({ name, resource }, index): ServicePlan => ({
+      name,
+      keys: { proof: "gate", nodes: ["n1", "n2"] },
+      resources: [
+        { kind: "ip", name: "address", address: `10.97.0.${50 + index}/32`, device: "eth0" },
+        { name: "server", ...resource },
+      ],
+    }),
+  ),
+  companions: async ({ machines }) => {
+    const unit = "[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=/usr/bin/perl /run/server unit"
+    for (const machine of ["n1", "n2"].map((name) => machines.of(name))) {
+      await machine.turnOn()
+      await startSystemd(machine)
+      machine.run(
+        "sh",
+        "-ec",
+        `echo '${unit}' >/run/units/raw.service; systemctl daemon-reload; touch /run/unrelated.open`,
+      )
+      machine.start("unrelated", ["perl", "/run/server", "unrelated"])
+    }
+  },
+})
+const { run } = operatorOf(lab)
+
+afterAll(async () => {
+  await lab.cluster.turnOff(...nodes)
+  lab.machines.of("n1").run("find", controlGroup, "-type", "d", "-delete")
+})
+
+const serviceNamed = async (name: string) =>
+  (await lab.statusOf(lab.agent("n3"))).services.find((each) => each.name === name)
+const stateOf = (name: string) => async () => (await serviceNamed(name))?.state
+
+it.each(cases)("[GB2] no node keeps running $name once it opens $socket", async ({ name, socket }) => {
+  await expect.poll(stateOf(name), { timeout }).toBe("running")
+  // The owner's program opens it late, and the successor's at its start.
+  for (const node of ["n2", "n1"]) lab.machines.of(node).run("touch", `/run/${name}.open`)
+  const unable = { cause: "ungated-socket", detail: `perl uses ${socket}, which the gate cannot fence` }
+  await expect
+    .poll(async () => (await serviceNamed(name))?.unable, { timeout })
+    .toMatchObject([unable, unable])
+  const servers = () =>
+    nodes.filter((node) => lab.machines.of(node).succeeds("pgrep", "-f", `perl /run/server ${name}$`))
+  await expect.poll(servers, { timeout }).toEqual([])
+})
+
+it("[GB2] other programs' sockets have no effect, and a cleanup allows another start", async () => {
+  expect(lab.machines.of("n1").child("unrelated").isRunning).toBe(true)
+  await expect.poll(stateOf("plain"), { timeout }).toBe("running")
+  expect(JSON.stringify(await serviceNamed("plain"))).not.toContain("ungated-socket")
+  expect((await run("n3", "status")).output).toContain('Set proof = "watchdog"')
+  lab.machines.of("n1").run("rm", "/run/packet.open")
+  expect((await run("n1", "service cleanup packet")).status).toBe(0)
+  await expect.poll(stateOf("packet"), { timeout }).toBe("running")
+})
