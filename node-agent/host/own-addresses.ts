@@ -1,63 +1,145 @@
 /**
- * Stops the gate from blocking a virtual IP that is also one of the machine's own addresses (SPEC G8.4). Such
- * addresses come and go while the agent runs, for example when a DHCP client starts after the agent.
+ * Decides which virtual IPs the gate leaves open as the machine's own addresses (SPEC G8.4): those that the
+ * machine has had ever since they were configured. Any other is the cluster's for as long as the
+ * configuration has it, whichever program adds or changes it.
  */
 
 import { zoned } from "../../protocol/configuration/address.ts"
-import { virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
+import { isAddressOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { viewOf } from "../../protocol/configuration/scope.ts"
-import { kinds } from "../resources/kinds.ts"
+import { reasonOf } from "../../protocol/result.ts"
+import { serviceName } from "../../protocol/units.ts"
+import type { ServiceState } from "../core/service/state.ts"
 import { writeLogLine } from "./control/log-writer.ts"
-import { gatedServices } from "./gated-services.ts"
+import { type RecordedAddress, readAddressRecord, writeAddressRecord } from "./files/address-record.ts"
+import { addressesOfServices, gatedServices, virtualIpsAnywhere } from "./gated-services.ts"
 import { wallNow } from "./kernel/clock.ts"
 import type { Gate, GatedServices } from "./kernel/gate/gate.ts"
 import { InterfaceWatch } from "./kernel/interface-watch.ts"
 import { attempt, type Native } from "./kernel/native.ts"
-import { removeUnmarkedAddresses, type UnmarkedOptions } from "./unmarked-addresses.ts"
+import { recoverAddresses, type UnmarkedOptions } from "./unmarked-addresses.ts"
+
+interface Options extends UnmarkedOptions {
+  readonly native: Native | undefined
+  readonly stateDirectory: string
+}
 
 export class OwnAddresses {
-  readonly #self: UnmarkedOptions["self"]
+  readonly #options: Options
   /** `undefined` if the kernel cannot be queried. The gate then blocks all virtual IPs. */
   #watch: InterfaceWatch | undefined
   #config: ClusterConfig
-  #own: readonly string[] = []
+  #record: readonly RecordedAddress[]
+  /** The record as the disk has it. */
+  #stored: readonly RecordedAddress[] | undefined
+  #isWriting = false
+  #hasWriteFailed = false
+  /** The machine's own addresses that pass the gate. */
+  #open: readonly RecordedAddress[] = []
+  /** Own addresses that are closed, because another node has been running them. */
+  #yielded: readonly string[] = []
 
-  /** Must be created before the gate, because it reads the gate rules that an older release left behind. */
-  constructor(options: UnmarkedOptions & { readonly native: Native | undefined }) {
-    const { native, self, config } = options
-    this.#self = self
+  /** Must be created before the gate, because it reads the gate rules that the last agent left behind. */
+  constructor(options: Options) {
+    const { native, config, stateDirectory } = options
+    this.#options = options
     this.#config = config
+    this.#stored = readAddressRecord(stateDirectory)
+    this.#record = this.#stored ?? []
     if (native === undefined) return
     const reason = attempt(() => {
-      removeUnmarkedAddresses(native, options)
+      const gated = recoverAddresses(native, options, this.#record)
+      const recorded = new Set(this.#record.map(zoned))
+      // A damaged record may have listed any address.
+      const inherited = addressesOfServices(viewOf(config, options.self))
+        .filter((ip) => !recorded.has(zoned(ip)) && (this.#stored === undefined || gated.includes(zoned(ip))))
+        .map((ip) => ({ ...ip, of: "cluster" as const }))
+      this.#record = [...this.#record, ...inherited]
+      this.#yielded = gated
       this.#watch = new InterfaceWatch(native)
     })
-    if (reason !== undefined)
-      writeLogLine(self, { at: wallNow(), level: "error", event: "addresses-unknown", fields: { reason } })
+    if (reason !== undefined) this.#logError("addresses-unknown", reason)
   }
 
   /** Returns the gated services of this configuration, and remembers the configuration for `check`. */
   gated(config: ClusterConfig): GatedServices {
     this.#config = config
-    attempt(() => this.#watch?.update())
-    const ips = viewOf(config, this.#self).services.flatMap((service) => virtualIpsOf(service, kinds))
-    this.#own = ips.filter((ip) => this.#watch?.isOwn(ip) === true).map(zoned)
-    return gatedServices(config, this.#self, this.#own)
+    const watch = this.#watch
+    if (watch === undefined) return gatedServices(config, this.#options.self)
+    attempt(() => watch.update())
+    this.#record = this.#nextRecord(watch)
+    void this.#store()
+    const own = this.#record.filter(({ of }) => of === "machine")
+    this.#yielded = own.map(zoned).filter((address) => this.#yielded.includes(address))
+    this.#open = own.filter((ip) => !this.#yielded.includes(zoned(ip)))
+    const strays = this.#record.filter((ip) => ip.of === "cluster" && watch.isUnmarked(ip))
+    return gatedServices(config, this.#options.self, this.#open.map(zoned), strays.map(zoned))
+  }
+
+  #nextRecord(watch: InterfaceWatch): readonly RecordedAddress[] {
+    const [config, { self }] = [this.#config, this.#options]
+    const configured = new Set(virtualIpsAnywhere(config))
+    const kept = this.#record.filter((ip) => ip.of === "cluster" && configured.has(zoned(ip)))
+    const next = new Map(kept.map((ip) => [zoned(ip), ip]))
+    for (const ip of addressesOfServices(viewOf(config, self))) {
+      const isOwn = next.get(zoned(ip))?.of !== "cluster" && watch.isUnmarked(ip)
+      next.set(zoned(ip), { ...ip, of: isOwn ? "machine" : "cluster" })
+    }
+    const node = config.nodes.filter(({ id }) => id === self)
+    return [...next.values()].filter(({ address }) => !isAddressOf(node, address))
+  }
+
+  /** Until a write succeeds, only the gate's tables tell the next agent. */
+  async #store(): Promise<void> {
+    const record = this.#record
+    if (this.#isWriting || record === this.#stored) return
+    this.#isWriting = true
+    try {
+      if (JSON.stringify(record) !== JSON.stringify(this.#stored))
+        await writeAddressRecord(this.#options.stateDirectory, record)
+      this.#stored = record
+      this.#hasWriteFailed = false
+    } catch (cause) {
+      if (!this.#hasWriteFailed) this.#logError("addresses-not-recorded", reasonOf(cause))
+      this.#hasWriteFailed = true
+    }
+    this.#isWriting = false
+  }
+
+  #logError(event: string, reason: string): void {
+    writeLogLine(this.#options.self, { at: wallNow(), level: "error", event, fields: { reason } })
   }
 
   /** Call about once a second. Reads the kernel's notifications without blocking. */
   check(gate: Gate): void {
+    if (this.#hasChanged()) gate.configure(this.gated(this.#config))
+    else if (this.#watch !== undefined) void this.#store()
+  }
+
+  /** An address that the machine releases, or that another node runs, needs the gate immediately. */
+  afterStep(gate: Gate, node: ServiceState): void {
+    if (this.#open.length === 0) return
+    const taken = this.#open.filter((ip) => this.#runsElsewhere(ip, node))
+    this.#yielded = [...this.#yielded, ...taken.map(zoned)]
+    if (this.#hasChanged() || taken.length > 0) gate.configure(this.gated(this.#config))
+  }
+
+  #runsElsewhere(ip: RecordedAddress, { view }: ServiceState): boolean {
+    return [...(view?.phases ?? [])].some(
+      ([member, phases]) =>
+        member !== this.#options.self &&
+        phases.get(serviceName(ip.service))?.phase === "running" &&
+        addressesOfServices(viewOf(this.#config, member)).some((each) => zoned(each) === zoned(ip)),
+    )
+  }
+
+  #hasChanged(): boolean {
     let hasChanged = false
     attempt(() => {
       hasChanged = this.#watch?.update() === true
     })
-    if (hasChanged) gate.configure(this.gated(this.#config))
-  }
-
-  /** An address that the machine releases may immediately become a virtual IP, which needs the gate. */
-  afterStep(gate: Gate): void {
-    if (this.#own.length > 0) this.check(gate)
+    return hasChanged
   }
 
   close(): void {

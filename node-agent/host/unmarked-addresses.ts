@@ -1,19 +1,20 @@
 /**
- * Handles virtual IPs that an agent older than 0.3.0 left on the machine (SPEC G8.5). They have no mark, so
- * they would be treated as the machine's own and pass the gate while another node runs the service.
+ * Handles virtual IPs that the last agent left on the machine, and that have no mark. Another program may
+ * have overwritten it (SPEC G8.4), and agents older than 0.3.0 set none (SPEC G8.5).
  *
- * The agent removes them at startup, before it replaces the two places that list them: the old agent's gate
- * and its activation files. Neither is valid after a reboot.
+ * This happens at startup, before the agent replaces the last one's gate and activation files. Neither is
+ * valid after a reboot.
  */
 
 import { isLinkLocal } from "../../protocol/configuration/address.ts"
 import { isAddressOf, virtualIpsOf } from "../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import type { NodeId } from "../../protocol/units.ts"
+import { type NodeId, serviceName } from "../../protocol/units.ts"
 import { kinds } from "../resources/kinds.ts"
-import { isUnmarkedActivation } from "./control/services/activation-file.ts"
+import { isUnmarkedActivation, readActivation } from "./control/services/activation-file.ts"
+import type { RecordedAddress } from "./files/address-record.ts"
 import { findTables } from "./kernel/gate/tables.ts"
-import { dropWaiting, holdersOf, removeAddress } from "./kernel/interface.ts"
+import { dropWaiting, holdersOf, removeAddress, restoreMark, unmarkedHoldersOf } from "./kernel/interface.ts"
 import type { Native } from "./kernel/native.ts"
 
 export interface UnmarkedOptions {
@@ -22,12 +23,32 @@ export interface UnmarkedOptions {
   readonly runtimeDirectory: string
 }
 
-/** Throws `NativeFailure`. */
-export function removeUnmarkedAddresses(native: Native, options: UnmarkedOptions): void {
-  const { config, self, runtimeDirectory } = options
+/** Returns the addresses that the last agent's gate has closed as the cluster's. Throws `NativeFailure`. */
+export function recoverAddresses(
+  native: Native,
+  options: UnmarkedOptions,
+  record: readonly RecordedAddress[],
+): readonly string[] {
   const tables = findTables(native)
-  if (typeof tables !== "string" && tables.isOwned) return
-  const gate = typeof tables === "string" ? [] : tables.unmarked
+  if (typeof tables !== "string" && tables.isOwned) return []
+  const { addresses = [], unmarked = [] } = typeof tables === "string" ? {} : tables
+  removeThoseOfOldReleases(native, options, unmarked)
+  restoreMarks(native, options, record)
+  return addresses.filter((address) => !unmarked.includes(address))
+}
+
+/** The address is then stopped like any other, even if its service is no longer configured (SPEC G10). */
+function restoreMarks(native: Native, options: UnmarkedOptions, record: readonly RecordedAddress[]): void {
+  const node = options.config.nodes.filter(({ id }) => id === options.self)
+  for (const ip of record) {
+    if (ip.of === "machine" || isAddressOf(node, ip.address)) continue
+    if (readActivation(options.runtimeDirectory, serviceName(ip.service)) === undefined) continue
+    for (const holder of unmarkedHoldersOf(native, ip)) restoreMark(native, holder, ip.address)
+  }
+}
+
+function removeThoseOfOldReleases(native: Native, options: UnmarkedOptions, gate: readonly string[]): void {
+  const { config, self, runtimeDirectory } = options
   const started = config.services.filter(({ name }) => isUnmarkedActivation(runtimeDirectory, name))
   const named = new Set([
     ...gate,

@@ -40,6 +40,8 @@ export interface ServiceContext {
   readonly clone?: CloneInstance
   /** Whether the service must leave this interface (SPEC G8.6). Left out where there are no virtual IPs. */
   readonly isolation?: (on: NetworkInterface) => Obstacle | undefined
+  /** Whether a virtual IP is the cluster's even without its mark (SPEC G8.4). Reads a file. */
+  readonly isClusterAddress?: (address: string) => boolean
   /** The other nodes and the witness. Left out where there are no virtual IPs. */
   readonly clusterHosts?: () => readonly ClusterHost[]
 }

@@ -5,6 +5,7 @@ import { noLeftovers } from "./checks/no-leftovers.ts"
 import { oneOwner } from "./checks/one-owner.ts"
 import { recovery } from "./checks/recovery.ts"
 import { survival } from "./checks/survival.ts"
+import { addressFaults } from "./faults/addresses.ts"
 import { firewallFaults } from "./faults/firewall.ts"
 import { machineFaults } from "./faults/machines.ts"
 import { networkFaults } from "./faults/network.ts"
@@ -36,6 +37,7 @@ export const steps: readonly Step[] = [
   ...machineFaults,
   ...networkFaults,
   ...firewallFaults,
+  ...addressFaults,
   ...takeoverFaults,
   ...witnessFaults,
   ...commands,

@@ -132,9 +132,9 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     advice: "Check that the device exists and no other process has it open; `status --all` shows the reason.",
   },
   "no-interface": {
-    means: "The interface for the virtual IP does not exist on the node.",
+    means: "The interface for the virtual IP does not exist on the node, or cannot take the address.",
     advice:
-      "Correct the address or its prefix, or create the interface. If that node is in another subnet, give the service " +
+      "Correct the address, its prefix or the setting that is named, or create the interface. If that node is in another subnet, give the service " +
       "an address for each subnet, with `sites` or `nodes` on each. Write a routed address as /32 or /128, with `device`.",
   },
   "no-carrier": {
@@ -146,8 +146,7 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     advice: "Find that machine with `arping` and remove the address there.",
   },
   "own-address": {
-    means:
-      "The node already has the virtual IP as one of its own addresses; the agent did not add it and will not touch it.",
+    means: "The node has the virtual IP, but the agent did not add it.",
     advice: "Correct the address in cluster.toml, or remove it from the node's network configuration.",
   },
   isolated: {

@@ -16,7 +16,7 @@ import type { Problem } from "./verdict.ts"
 type Status = StatusAnswer["status"]
 
 export function faultsIn(answer: StatusAnswer): readonly Problem[] {
-  const { status, host, unaccepted_key: keyFile, failed_stops = [], impairments = [] } = answer
+  const { status, host, unaccepted_key: keyFile, failed_stops = [] } = answer
   const { services, configuration, clock_problems = [], file_problems = [] } = status
   return [
     ...(configuration.agreed ? [] : [problem("the nodes' configurations differ", sameFile)]),
@@ -37,9 +37,7 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
     ...profileFaults(answer),
     ...linkFaults(answer),
     ...maintenanceIn(status),
-    ...impairments.map(({ service, cause, detail }) =>
-      problem(`service ${service} runs on ${status.node.name}, but ${detail}`, unableAdvice(cause)),
-    ),
+    ...impairmentsIn(answer),
     ...services.flatMap(pointerProblems),
     ...(answer.unbound_health_ports ?? []).map(({ service, port, reason }) =>
       problem(
@@ -60,6 +58,19 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
       ? [problem(`the gate is missing: ${host.gate.reason}`, "quorumbeat explain gate-missing")]
       : []),
   ]
+}
+
+/** The owner knows all of them in full. The other members know the first of each service. */
+function impairmentsIn({ status, impairments = [] }: StatusAnswer): readonly Problem[] {
+  const here = impairments.map((each) => ({ ...each, owner: status.node.name }))
+  const reported = status.services.flatMap(({ name, owner, impairment }) =>
+    impairment === undefined || here.some(({ service }) => service === name)
+      ? []
+      : [{ ...impairment, service: name, owner }],
+  )
+  return [...here, ...reported].map(({ service, owner, cause, detail }) =>
+    problem(`service ${service} runs on ${owner}, but ${detail}`, unableAdvice(cause)),
+  )
 }
 
 const sameFile =

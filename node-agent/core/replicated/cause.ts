@@ -51,3 +51,12 @@ export function expectedObstacleIn(
 ): Obstacle | undefined {
   return obstacleIn(reported) ?? (reported.expected?.isUncertain === true ? undefined : reported.expected)
 }
+
+/** The problem with which a member runs a service (SPEC G8.9). */
+export function impairmentIn({
+  expected,
+}: {
+  readonly expected?: ExpectedObstacle | undefined
+}): Obstacle | undefined {
+  return expected?.isImpairment === true ? { cause: expected.cause, detail: expected.detail } : undefined
+}

@@ -11,13 +11,13 @@ export const inabilities = [
   "flowtable",
   /** The service relies on watchdog fencing, and the node's watchdog is not armed. */
   "no-watchdog",
-  /** The interface for a virtual IP is missing. */
+  /** The interface for a virtual IP is missing, or cannot take it. */
   "no-interface",
   /** The interface for a virtual IP has no carrier. */
   "no-carrier",
   /** Another machine has the virtual IP. */
   "address-in-use",
-  /** The virtual IP is one of the machine's own addresses. */
+  /** The machine has the virtual IP, and the agent did not add it. */
   "own-address",
   /** The node reaches no host through a virtual IP's interface, while another node does. */
   "isolated",
@@ -54,4 +54,6 @@ export interface Obstacle {
 export interface ExpectedObstacle extends Obstacle {
   /** A start may still succeed: a disk may be mounted first, or only a monitor fails. */
   readonly isUncertain?: true | undefined
+  /** The service runs despite it (SPEC G8.9). It is also uncertain, so that no release acts on it. */
+  readonly isImpairment?: true | undefined
 }

@@ -68,8 +68,14 @@ export class InterfaceWatch {
     return undefined
   }
 
-  /** Like `interfaceOwning`, but false while an agent has added the address as well. */
-  isOwn({ address, device }: { readonly address: string; readonly device: string | undefined }): boolean {
+  /** Whether the address has `unmarkedHoldersOf`, and no interface has it with the mark. */
+  isUnmarked({
+    address,
+    device,
+  }: {
+    readonly address: string
+    readonly device?: string | undefined
+  }): boolean {
     const wanted = addressBytes(address)
     const entries = this.#entries
       .filter(({ bytes }) => Buffer.compare(bytes, wanted) === 0)

@@ -1,9 +1,9 @@
 /**
  * Network interfaces and their addresses, via rtnetlink. Runs no commands and never blocks.
  *
- * Each address that the agent adds carries a mark, and only such an address is a virtual IP (SPEC G8.4). The
- * mark is a metric. The kernel has stored it with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs
- * 5.18 and labels exist only for IPv4. Unlike a file, it appears and disappears together with the address.
+ * Each address that the agent adds carries a mark (SPEC G8.4). The mark is a metric. The kernel has stored it
+ * with IPv4 and IPv6 addresses since 4.18, while IFA_PROTO needs 5.18 and labels exist only for IPv4. Any
+ * program can overwrite it, so a missing mark does not prove that an address is the machine's own.
  */
 import { sameBytes } from "../../../protocol/bytes.ts"
 import { addressBytes, addressText, unzoned, zoned } from "../../../protocol/configuration/address.ts"
@@ -41,6 +41,9 @@ export interface NetworkInterface {
   readonly isDummy: boolean
   /** Number of carrier changes. */
   readonly carrierChanges: number
+  readonly mtu: number
+  /** Index of the bridge, bond or team that takes all packets which arrive on this interface. */
+  readonly portOf: number | undefined
 }
 
 export interface PrefixedAddress {
@@ -50,7 +53,7 @@ export interface PrefixedAddress {
 }
 
 /** An interface that has an address, and the prefix length that it uses for it. */
-export interface Holder extends Pick<AddressEntry, "prefix" | "origin"> {
+export interface Holder extends Pick<AddressEntry, "prefix" | "origin" | "hasRoute"> {
   readonly on: NetworkInterface
 }
 
@@ -67,8 +70,11 @@ const linkIndexOffset = 4
 const linkFlagsOffset = 8
 const hardwareAddressAttribute = 1
 const linkNameAttribute = 3
+const mtuAttribute = 4
+const masterAttribute = 10
 const linkInfoAttribute = 18
 const kindAttribute = 1
+const masterKindAttribute = 4
 const familiesAttribute = 26
 const carrierChangesAttribute = 35
 const upFlag = 0x1
@@ -83,6 +89,12 @@ export function findInterface(native: Native, name: string): NetworkInterface | 
 /** Returns `undefined` if the interface no longer exists. */
 export function interfaceAt(native: Native, index: number): NetworkInterface | undefined {
   return readLink(native, index)
+}
+
+/** Throws `NativeFailure`. */
+export function allInterfaces(native: Native): readonly NetworkInterface[] {
+  const question = netlinkMessage(getLink, requestFlag | dumpFlags, [linkHeaderOf(0)])
+  return readOnce("links", () => askRoute(native, question).map(interfaceIn))
 }
 
 function linkQuestion(index: number, attributes: readonly Uint8Array[]): Uint8Array {
@@ -114,20 +126,25 @@ function interfaceIn(link: Uint8Array): NetworkInterface {
   const attributes = attributesOf(link, linkHeader)
   const flags = view.readUInt32LE(linkFlagsOffset)
   const hardwareAddress = attributes.get(hardwareAddressAttribute) ?? []
-  const kind = attributesIn(attributes.get(linkInfoAttribute) ?? new Uint8Array()).get(kindAttribute) ?? []
+  const info = attributesIn(attributes.get(linkInfoAttribute) ?? new Uint8Array())
+  // A VRF is a master too, but its interfaces keep their addresses.
+  const isPort = ["bridge", "bond", "team", "openvswitch"].includes(textIn(info.get(masterKindAttribute)))
   return {
-    name:
-      Buffer.from(attributes.get(linkNameAttribute) ?? [])
-        .toString("latin1")
-        .split("\0")[0] ?? "",
+    name: textIn(attributes.get(linkNameAttribute)),
     index: view.readInt32LE(linkIndexOffset),
     // Tunnels have none, and InfiniBand has a longer one.
     hardwareAddress: Uint8Array.from({ length: 6 }, (_, index) => hardwareAddress[index] ?? 0),
     isRunning: (flags & upFlag) !== 0 && (flags & runningFlag) !== 0,
     isLoopback: (flags & loopbackFlag) !== 0,
-    isDummy: Buffer.from(kind).toString("latin1") === "dummy\0",
+    isDummy: textIn(info.get(kindAttribute)) === "dummy",
     carrierChanges: numberIn(attributes.get(carrierChangesAttribute)),
+    mtu: numberIn(attributes.get(mtuAttribute)),
+    portOf: isPort ? numberIn(attributes.get(masterAttribute)) : undefined,
   }
+}
+
+function textIn(value: Uint8Array = new Uint8Array()): string {
+  return Buffer.from(value).toString("latin1").split("\0")[0] ?? ""
 }
 
 /**
@@ -152,7 +169,7 @@ export function interfaceOfNetwork(
     })
   const containing = found.filter(({ isInside }) => isInside)
   const candidates = (containing.length > 0 ? containing : found).map(({ on }) => on)
-  return candidates.find(({ isRunning }) => isRunning) ?? candidates[0]
+  return candidates.find(({ isRunning, portOf }) => isRunning && portOf === undefined) ?? candidates[0]
 }
 
 function hostPrefix(address: string): number {
@@ -166,30 +183,32 @@ function hostPrefix(address: string): number {
 export function holdersOf(native: Native, text: string): readonly Holder[] {
   const { address, device } = unzoned(text)
   const wanted = addressBytes(address)
-  return addressEntries(native).flatMap(({ bytes, index, prefix, origin }) => {
+  return addressEntries(native).flatMap(({ bytes, index, prefix, origin, hasRoute }) => {
     if (!sameBytes(bytes, wanted)) return []
     const on = interfaceAt(native, index)
-    return on === undefined || (device !== undefined && on.name !== device) ? [] : [{ on, prefix, origin }]
+    return on === undefined || (device !== undefined && on.name !== device)
+      ? []
+      : [{ on, prefix, origin, hasRoute }]
   })
 }
 
-/** The interfaces where an agent added the address. Only these may lose it. Throws `NativeFailure`. */
+/** The interfaces where an agent added the address. Throws `NativeFailure`. */
 export function markedHoldersOf(native: Native, address: string): readonly Holder[] {
   return holdersOf(native, address).filter(({ origin }) => origin === "agent")
 }
 
 /**
- * The interface on which a virtual IP is one of the machine's own addresses, or `undefined`. A loopback
- * interface qualifies only if `device` is `lo`, because administrators add a virtual IP there so that
- * programs can bind to it on every node. Throws `NativeFailure`.
+ * The interfaces that have a virtual IP without the mark. A loopback interface qualifies only if `device` is
+ * `lo`, because administrators add a virtual IP there so that programs can bind to it on every node. Throws
+ * `NativeFailure`.
  */
-export function interfaceOwning(
+export function unmarkedHoldersOf(
   native: Native,
   { address, device }: { readonly address: string; readonly device?: string | undefined },
-): NetworkInterface | undefined {
-  return holdersOf(native, zoned({ address, device })).find(
+): readonly Holder[] {
+  return holdersOf(native, zoned({ address, device })).filter(
     ({ on, origin }) => origin !== "agent" && (!on.isLoopback || device === "lo"),
-  )?.on
+  )
 }
 
 /** An interface address as the kernel reports it in a reply or a notification. */
@@ -205,6 +224,8 @@ export interface AddressEntry {
    * may have added it. `other`: has a lifetime, a broadcast address, a metric or similar.
    */
   readonly origin: "agent" | "plain" | "other"
+  /** Whether a route to its network comes with the address. */
+  readonly hasRoute: boolean
 }
 
 /** All addresses of all interfaces. Throws `NativeFailure`. */
@@ -224,6 +245,7 @@ export function addressEntryIn(message: Uint8Array): AddressEntry {
     index: view.readUInt32LE(headerLength + indexOffset),
     isAdded: view.readUInt16LE(messageTypeOffset) === newAddress,
     origin: originIn(view, attributes),
+    hasRoute: (numberIn(attributes.get(flagsAttribute)) & noPrefixRoute) === 0,
   }
 }
 
@@ -297,13 +319,32 @@ const notPreferred = Buffer.from("00000000ffffffff0000000000000000", "hex")
 export function addAddress(native: Native, on: NetworkInterface, { address, prefix }: PrefixedAddress): void {
   // On a loopback interface, a shorter prefix would make all addresses of the network local.
   const added = { address, prefix: on.isLoopback ? hostPrefix(address) : prefix }
-  const isIpv6 = address.includes(":")
-  const flags = noDuplicateCheck | (isIpv6 && hasOwnRoute(native, on, added) ? noPrefixRoute : 0)
-  ask(native, newAddress, requestFlag | acknowledgeFlag | createFlag, on, added, [
-    numberAttribute(flagsAttribute, flags),
+  const hasRoute = !address.includes(":") || !hasOwnRoute(native, on, added)
+  ask(
+    native,
+    newAddress,
+    requestFlag | acknowledgeFlag | createFlag,
+    on,
+    added,
+    marked(address, { hasRoute }),
+  )
+}
+
+/** linux/netlink.h */
+const replaceFlag = 0x100
+
+/** Gives an address its mark and its lifetimes back, without interrupting it. Throws `NativeFailure`. */
+export function restoreMark(native: Native, holder: Holder, address: string): void {
+  const flags = requestFlag | acknowledgeFlag | replaceFlag
+  ask(native, newAddress, flags, holder.on, { address, prefix: holder.prefix }, marked(address, holder))
+}
+
+function marked(address: string, { hasRoute }: Pick<Holder, "hasRoute">): readonly Uint8Array[] {
+  return [
+    numberAttribute(flagsAttribute, noDuplicateCheck | (hasRoute ? 0 : noPrefixRoute)),
     numberAttribute(metricAttribute, markMetric),
-    ...(isIpv6 ? [attribute(lifetimesAttribute, notPreferred)] : []),
-  ])
+    ...(address.includes(":") ? [attribute(lifetimesAttribute, notPreferred)] : []),
+  ]
 }
 
 /**

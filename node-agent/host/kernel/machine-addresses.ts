@@ -2,7 +2,7 @@
 import { networkInterfaces } from "node:os"
 import { useInNetwork } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
-import { interfaceOwning } from "./interface.ts"
+import { unmarkedHoldersOf } from "./interface.ts"
 import { loadNative } from "./native.ts"
 
 export interface VirtualIp {
@@ -19,7 +19,7 @@ export async function conflictsHere(ips: readonly VirtualIp[]): Promise<Result<r
     const networks = ownAddresses()
     return ok(
       ips.flatMap((ip) => {
-        const on = interfaceOwning(native.value, ip)
+        const on = unmarkedHoldersOf(native.value, ip)[0]?.on
         if (on !== undefined) return [`${ip.address} is an address of ${on.name}`]
         const uses = networks.flatMap((network) => {
           const use = useInNetwork(ip.address, network)

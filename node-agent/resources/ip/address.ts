@@ -1,10 +1,9 @@
 /**
  * A virtual IP (SPEC S14): the agent checks for a duplicate, adds the address and announces it repeatedly. It
  * uses system calls instead of commands, so a start takes a few milliseconds. The gate decides whether
- * traffic passes. An address that no agent added is the machine's own, and is left alone (SPEC G8.4).
+ * traffic passes. An address that the machine had before the cluster is left alone (SPEC G8.4).
  */
 
-import { isLinkLocal } from "../../../protocol/configuration/address.ts"
 import type { ResourceConfig, VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { type AdjustedInstant, adjustedInstant, after, elapsed, millis } from "../../../protocol/units.ts"
@@ -12,39 +11,23 @@ import type { NodeStatus } from "../../core/status.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
 import { isRenewed } from "../../host/files/lease.ts"
 import { monotonicNow } from "../../host/kernel/clock.ts"
-import {
-  addAddress,
-  dropWaiting,
-  findInterface,
-  type Holder,
-  interfaceOfNetwork,
-  interfaceOwning,
-  markedHoldersOf,
-  type NetworkInterface,
-  removeAddress,
-} from "../../host/kernel/interface.ts"
+import { findInterface, interfaceOfNetwork, type NetworkInterface } from "../../host/kernel/interface.ts"
 import { attempt, loadNative, type Native } from "../../host/kernel/native.ts"
 import { readingOnce, readOnceInThisTurn } from "../../host/kernel/readings.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
 import type { DriverContext, Right } from "../context.ts"
 import { type Finding, failureOf, type Resource } from "../resource.ts"
-import { misnamedDevice } from "./check.ts"
+import { Announcer } from "./announcer.ts"
 import { Duplicates, preparationLife } from "./duplicates.ts"
+import { disabledIpv6, misnamedDevice, missingCapability, portProblem, whyUnfit } from "./fitness.ts"
+import { Holdings } from "./holdings.ts"
 import { isUnchanged, Neighbours } from "./neighbours.ts"
+import { limitRate } from "./pacing.ts"
 import { rehearse } from "./rehearsal.ts"
 import { capturedRoute, filteredClients } from "./routing.ts"
 
 type IpConfig = ResourceConfig & VirtualIp
 
-/**
- * Delays in ms after the start. The first announcement is immediate, the next ones cover packet loss, and the
- * late ones reach machines that were unreachable.
- */
-const announcements = [0, 50, 200, 600, 1_500, 4_000, 10_000]
-/** Interval in ms after those, for routers that missed them and keep their entries for hours. */
-const refreshInterval = 30_000
-/** Interval in ms for detecting other claims while announcements are sent. */
-const rivalPoll = 50
 /** An address that is removed again within this time was removed on purpose, and is treated as stopped. */
 const restoringInterval = millis(60_000)
 /** Interval between checks of the routes while the address runs: slightly less than three monitor checks. */
@@ -56,26 +39,22 @@ export class IpResource implements Resource {
   readonly config: IpConfig
   readonly #context: DriverContext
   readonly #duplicates: Duplicates
+  readonly #holdings: Holdings
+  #rate: number | undefined
   /** The members and their links that the last status showed as reachable. */
   #reachable: readonly string[] = []
   /** Stays open while the address is stopped, so that a start opens no socket. */
   #neighbours: Neighbours | undefined
-  /** Whether the address has been announced since its start. */
-  #isAnnounced = false
+  /** `undefined` while the address is stopped, and on a loopback interface. */
+  #announcer: Announcer | undefined
   #isStarting = false
   #isClosed = false
   /** The interface whose routes a preparation found in order, and when. */
   #prepared: { readonly index: number; readonly at: AdjustedInstant } | undefined
-  #timers: NodeJS.Timeout[] = []
-  #poll: NodeJS.Timeout | undefined
-  /** Announces the address if the lease allows it, and returns whether it does. */
-  #announceNow: () => boolean = () => false
   /** Incremented by each stop. A start in progress sees the change and aborts. */
   #stops = 0
   /** Repeats the last start. `undefined` while the address is stopped. */
   #startAgain: ((isCancelled: () => boolean) => Promise<void>) | undefined
-  /** Index of the interface on which a link-local address was last seen. */
-  #link: number | undefined
   #restoredAt: AdjustedInstant | undefined
   /** The last check of the routes while the address runs. */
   #routing: { readonly at: AdjustedInstant; readonly problem: Obstacle | undefined } | undefined
@@ -84,6 +63,13 @@ export class IpResource implements Resource {
     this.config = config
     this.#context = context
     this.#duplicates = new Duplicates(config.address)
+    this.#holdings = new Holdings(config, context)
+    this.#rate = config.announceRate
+  }
+
+  setRate(rate: number | undefined): void {
+    this.#rate = rate
+    limitRate(this, this.#neighbours?.on.index, rate)
   }
 
   async start(right: Right, signal: AbortSignal): Promise<void> {
@@ -115,7 +101,7 @@ export class IpResource implements Resource {
   }
 
   #isIdle(): boolean {
-    return !this.#isStarting && !this.#isAnnounced && !this.#isClosed
+    return !this.#isStarting && this.#announcer === undefined && !this.#isClosed
   }
 
   #neighboursOn(library: Native, on: NetworkInterface): Neighbours {
@@ -124,6 +110,7 @@ export class IpResource implements Resource {
       const before = this.#neighbours
       this.#neighbours = new Neighbours(library, on, this.config.address)
       before?.close()
+      limitRate(this, on.index, this.#rate)
     }
     return this.#neighbours
   }
@@ -133,23 +120,17 @@ export class IpResource implements Resource {
     this.#startAgain = undefined
     this.#routing = undefined
     this.#stopAnnouncing()
-    const library = await native()
-    const { address } = this.config
-    for (const { on, prefix } of this.#holders(library)) {
-      removeAddress(library, on, { address, prefix })
-      // Packets that wait for a carrier would be sent when the cable is back, when another node may have the
-      // address.
-      dropWaiting(library, on, address)
-    }
-    const [left] = this.#holders(library)
-    if (left !== undefined) throw new Error(`${address} is still on ${left.on.name}`)
+    this.#holdings.remove(await native())
   }
 
   async monitor(epoch: string, signal?: AbortSignal): Promise<Finding> {
     const isCancelled = this.#cancellation(signal)
     const library = await native()
-    if (!isCancelled()) this.#resume(library, epoch)
-    this.#defend()
+    if (!isCancelled()) {
+      this.#holdings.restoreMarks(library)
+      this.#resume(library, epoch)
+    }
+    this.#announcer?.check()
     const reason = this.#missing(library)
     if (reason === undefined) attempt(() => this.#checkRouting(library))
     if (reason === undefined || (reason === absent && (await this.#isRestored(isCancelled))))
@@ -158,23 +139,16 @@ export class IpResource implements Resource {
   }
 
   impairment(): Obstacle | undefined {
-    return this.#routing?.problem
-  }
-
-  /** On another interface, a link-local address is another address, unless the interface was renamed. */
-  #holders(library: Native): readonly Holder[] {
-    const { address, device } = this.config
-    const all = markedHoldersOf(library, address)
-    if (!isLinkLocal(address)) return all
-    const own = all.filter(({ on }) => on.name === device || on.index === this.#link)
-    this.#link = own[0]?.on.index
-    return own
+    const duplicate = this.#announcer?.duplicate
+    return duplicate === undefined
+      ? this.#routing?.problem
+      : { cause: "address-in-use", detail: `${duplicate} answers for ${this.config.address} too` }
   }
 
   #checkRouting(library: Native): void {
     const at = monotonicNow()
     if (this.#routing !== undefined && elapsed(this.#routing.at, at) < routingInterval) return
-    const [holder] = this.#holders(library)
+    const [holder] = this.#holdings.holders(library)
     this.#routing = { at, problem: holder && this.#routingProblem(library, holder.on) }
   }
 
@@ -194,11 +168,12 @@ export class IpResource implements Resource {
 
   /** Continues the announcements of an address that a previous control process has started. */
   #resume(library: Native, epoch: string): void {
-    const [holder] = this.#isAnnounced ? [] : this.#holders(library)
+    const [holder] = this.#announcer !== undefined ? [] : this.#holdings.holders(library)
     if (holder === undefined || holder.on.isLoopback) return
+    const neighbours = this.#neighboursOn(library, holder.on)
     // Claims from before are stale.
-    this.#neighboursOn(library, holder.on).claimants()
-    this.#announce({ epoch, deadline: adjustedInstant(0) })
+    neighbours.claimants()
+    this.#announce(neighbours, { epoch, deadline: adjustedInstant(0) })
   }
 
   /**
@@ -208,8 +183,7 @@ export class IpResource implements Resource {
   see(status: NodeStatus): void {
     const before = this.#reachable
     this.#reachable = reachableIn(status)
-    if (this.#timers.length > 0 && this.#reachable.some((each) => !before.includes(each)))
-      this.#announceRepeatedly()
+    if (this.#reachable.some((each) => !before.includes(each))) this.#announcer?.announceRepeatedly()
     const {
       state,
       owner: node,
@@ -265,9 +239,11 @@ export class IpResource implements Resource {
     return readingOnce(() => {
       const place = this.#place(library)
       if ("cause" in place) return place
+      const missing = missingCapability(place)
+      if (missing !== undefined) return { cause: "no-interface", detail: missing }
       // If the kernel refuses a socket, the start reports that.
       if (!place.isLoopback && this.#isIdle()) attempt(() => this.#standBy(library, place))
-      return filteredClients(library, place, this.config)
+      return this.#holdings.stray(library) ?? filteredClients(library, place, this.config)
     })
   }
 
@@ -290,6 +266,7 @@ export class IpResource implements Resource {
     this.#isClosed = true
     this.#stopAnnouncing()
     this.#duplicates.forgetProbe()
+    limitRate(this)
     this.#neighbours?.close()
     this.#neighbours = undefined
   }
@@ -298,7 +275,7 @@ export class IpResource implements Resource {
     // Addresses that start together share the kernel's answers.
     readOnceInThisTurn()
     const library = await native()
-    const [on, holders] = [this.#place(library), this.#holders(library)] as const
+    const [on, holders] = [this.#place(library), this.#holdings.holders(library)] as const
     if ("cause" in on) throw new Error(on.detail)
     this.#stopAnnouncing()
     // A loopback interface has no neighbours. A routing daemon announces its addresses.
@@ -309,12 +286,9 @@ export class IpResource implements Resource {
     // The duplicate check may have outlasted the original right, but the lease may be renewed.
     if (!(await isRenewed(() => this.#rightUntil(right), isCancelled)))
       throw new NotBegun("the right to start has expired")
-    const isHere = (holder: Holder): boolean => holder.on.index === on.index
-    // An address that was there may have been removed during the probe.
-    if (!holders.some(isHere) || !this.#holders(library).some(isHere)) addAddress(library, on, this.config)
-    this.#link = on.index
+    this.#holdings.add(library, on, holders)
     this.#startAgain = (isOver) => this.#start(right, isOver)
-    if (neighbours !== undefined) this.#announce(right)
+    if (neighbours !== undefined) this.#announce(neighbours, right)
   }
 
   /** Reads the lease file only if the right as it was granted is about to expire. */
@@ -330,24 +304,24 @@ export class IpResource implements Resource {
     if (standing !== undefined) return standing
     const on = this.#interface(library)
     if (on === undefined) return { cause: "no-interface", detail: this.#noDevice() }
-    const misnamed = misnamedDevice(this.config, on)
-    if (misnamed !== undefined) return { cause: "no-interface", detail: misnamed }
+    const unfit = whyUnfit(library, this.config, on)
+    if (unfit !== undefined) return { cause: "no-interface", detail: unfit }
     if (!on.isRunning) return { cause: "no-carrier", detail: `${on.name} has no carrier` }
     return this.#isPreparedOn(on) ? on : (this.#captured(library, on) ?? on)
   }
 
   #interface(library: Native): NetworkInterface | undefined {
     const { device } = this.config
-    return device === undefined ? interfaceOfNetwork(library, this.config) : findInterface(library, device)
+    const on =
+      device === undefined ? interfaceOfNetwork(library, this.config) : findInterface(library, device)
+    // A standby's probes count too.
+    if (this.#isIdle()) limitRate(this, on?.index, this.#rate)
+    return on
   }
 
   #standing(library: Native): Obstacle | undefined {
-    const owning = interfaceOwning(library, this.config)
-    if (owning !== undefined)
-      return {
-        cause: "own-address",
-        detail: `${this.config.address} is the machine's own address on ${owning.name}`,
-      }
+    const own = this.#holdings.ownAddress(library)
+    if (own !== undefined) return own
     const on = this.#interface(library)
     return on?.isRunning === true ? this.#context.isolation?.(on) : undefined
   }
@@ -360,68 +334,31 @@ export class IpResource implements Resource {
   }
 
   /** Announces now and several times later, as long as this activation's lease is valid. */
-  #announce(right: Right): void {
-    this.#isAnnounced = true
-    this.#announceNow = () => {
-      const until = this.#rightUntil(right)
-      const isAllowed = monotonicNow() < until
-      if (isAllowed) this.#neighbours?.announce()
-      return isAllowed
-    }
-    this.#announceRepeatedly()
-  }
-
-  #announceRepeatedly(): void {
-    this.#endAnnouncements()
-    for (const delay of announcements) {
-      if (delay === 0) this.#announceNow()
-      else this.#timers.push(setTimeout(() => this.#announceNow(), delay))
-    }
-    this.#timers.push(setInterval(() => this.#announceNow(), refreshInterval))
-    const end = after(monotonicNow(), millis(announcements.at(-1) ?? 0))
-    const poll = setInterval(() => {
-      this.#defend()
-      if (monotonicNow() > end) clearInterval(poll)
-    }, rivalPoll)
-    this.#poll = poll
-  }
-
-  /**
-   * Announces the address again if the interface's hardware address has changed, if it has lost its carrier
-   * meanwhile, or if another machine claims the address. Such a claim is stale, because this node is the only
-   * valid holder.
-   */
-  #defend(): void {
-    if (!this.#isAnnounced) return
-    if (this.#neighbours?.refresh() === true) this.#announceRepeatedly()
-    const [rival] = this.#neighbours?.claimants() ?? []
-    // Without a lease, the claim is that of the successor.
-    if (rival === undefined || !this.#announceNow()) return
-    this.#context.log(`${this.config.address} was claimed by ${rival}, announced again`)
-  }
-
-  #endAnnouncements(): void {
-    for (const timer of this.#timers) clearTimeout(timer)
-    this.#timers = []
-    clearInterval(this.#poll)
+  #announce(neighbours: Neighbours, right: Right): void {
+    const hasLease = (): boolean => this.#rightUntil(right) > monotonicNow()
+    const log = (text: string): void => this.#context.log(text)
+    this.#announcer?.end()
+    this.#announcer = new Announcer({ address: this.config.address, neighbours, hasLease, log })
+    this.#announcer.announceRepeatedly()
   }
 
   #stopAnnouncing(): void {
-    this.#endAnnouncements()
-    this.#isAnnounced = false
+    this.#announcer?.end()
+    this.#announcer = undefined
   }
 
   /** Returns the reason if the address is not in use here, otherwise `undefined`. */
   #missing(library: Native): string | undefined {
     const { device } = this.config
-    const holders = this.#holders(library).map(({ on }) => on)
+    const holders = this.#holdings.holders(library).map(({ on }) => on)
     const [first] = holders
     if (first === undefined) return absent
     const wanted = device === undefined ? first : findInterface(library, device)
     const on = holders.find(({ index }) => index === wanted?.index)
     if (on === undefined || misnamedDevice(this.config, on) !== undefined)
       return `the address is on ${first.name} instead of ${device}`
-    return on.isRunning ? this.#context.isolation?.(on)?.detail : `${on.name} has no carrier`
+    if (!on.isRunning) return `${on.name} has no carrier`
+    return portProblem(library, on) ?? this.#context.isolation?.(on)?.detail
   }
 
   #noDevice(): string {
@@ -429,7 +366,8 @@ export class IpResource implements Resource {
     const hasSites = new Set(this.#context.nodes().map(({ site }) => site)).size > 1
     // The advice is part of the detail, because other sites learn nothing else about the obstacle.
     return device === undefined
-      ? `no interface is in the network of ${address}/${prefix}${hasSites ? " (is the key sites missing?)" : ""}`
+      ? (disabledIpv6(this.config, "all") ??
+          `no interface is in the network of ${address}/${prefix}${hasSites ? " (is the key sites missing?)" : ""}`)
       : `there is no interface ${device}`
   }
 }

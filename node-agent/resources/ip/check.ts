@@ -1,44 +1,26 @@
-/** Checks that this machine has what a virtual IP needs: nftables for the gate, and the interface. */
+/** Checks that this machine has an interface on which a virtual IP can work. */
 
-import { isLinkLocal } from "../../../protocol/configuration/address.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
-import {
-  findInterface,
-  interfaceOfNetwork,
-  type NetworkInterface,
-  type PrefixedAddress,
-} from "../../host/kernel/interface.ts"
+import { findInterface, interfaceOfNetwork, type PrefixedAddress } from "../../host/kernel/interface.ts"
 import { loadNative } from "../../host/kernel/native.ts"
-import { canRun } from "../interpreter.ts"
 import { claimantsOf } from "./duplicates.ts"
+import { disabledIpv6, whyUnfit } from "./fitness.ts"
+import { limitRate } from "./pacing.ts"
 import { type ReversePath, reversePathOf } from "./routing.ts"
 
-const nft = "/usr/sbin/nft"
-
-export function gateProblems(): readonly string[] {
-  return canRun(nft) ? [] : [`${nft} cannot be run, so there is no gate on this machine; install nftables`]
-}
-
-export async function ipProblems({ device, address, prefix }: VirtualIp): Promise<readonly string[]> {
-  const gate = gateProblems()
+export async function ipProblems(ip: VirtualIp): Promise<readonly string[]> {
+  const { device, address, prefix } = ip
   const library = await loadNative()
-  if (library.kind === "error") return gate
-  const isUnnamed = device === undefined
-  const on = isUnnamed
-    ? interfaceOfNetwork(library.value, { address, prefix })
-    : findInterface(library.value, device)
-  if (on !== undefined) return gate.concat(misnamedDevice({ address, prefix, device }, on) ?? [])
-  const problem = isUnnamed
-    ? `no interface has an address in the network of ${address}/${prefix}; if it is meant for other nodes, limit it with \`sites\` or \`nodes\``
-    : `this machine has no interface ${device}`
-  return [...gate, problem]
-}
-
-/** The gate knows a link-local address by the kernel's name of its interface (SPEC G12). */
-export function misnamedDevice({ address, device }: VirtualIp, on: NetworkInterface): string | undefined {
-  if (!isLinkLocal(address) || on.name === device) return undefined
-  return `${device} is an alternative name; the link-local address ${address} needs device = "${on.name}"`
+  if (library.kind === "error") return [`the C library cannot be called: ${library.error}`]
+  const on =
+    device === undefined ? interfaceOfNetwork(library.value, ip) : findInterface(library.value, device)
+  if (on !== undefined) return [whyUnfit(library.value, ip, on) ?? []].flat()
+  if (device !== undefined) return [`this machine has no interface ${device}`]
+  return [
+    disabledIpv6(ip, "all") ??
+      `no interface has an address in the network of ${address}/${prefix}; if it is meant for other nodes, limit it with \`sites\` or \`nodes\``,
+  ]
 }
 
 /** The hardware addresses of other machines that have the address. Empty if no interface leads to them. */
@@ -48,6 +30,7 @@ export async function holdersOf(ip: VirtualIp): Promise<Result<readonly string[]
   const native = library.value
   try {
     const on = ip.device === undefined ? interfaceOfNetwork(native, ip) : findInterface(native, ip.device)
+    limitRate(ip, on?.index, ip.announceRate)
     return ok(on === undefined || on.isLoopback ? [] : await claimantsOf(native, on, ip.address))
   } catch (cause) {
     return err(reasonOf(cause))

@@ -4,7 +4,7 @@ import { bounds } from "../../../protocol/configuration/bounds.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import { has, list, optional, refuse, spread } from "../../../protocol/configuration/schema.ts"
-import { deviceName, virtualIp } from "../../../protocol/configuration/values.ts"
+import { deviceName, integer, virtualIp } from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
 
 export type IpResource = ConfigOf<typeof ip>
@@ -29,6 +29,12 @@ export const ip = describeKind({
       "Interface that gets the address. Required for a link-local address.",
       "the one whose network contains the address",
     ),
+    announceRate: optional(
+      "announce_rate",
+      integer(1, 1_000),
+      "Most announcements and probes per second on the interface, in frames. The lowest value among an interface's resources applies to all of them.",
+      "no limit",
+    ).with({ since: 5, liveSince: 5 }),
   },
   since: 2,
   endsWith: "gate",
@@ -61,16 +67,24 @@ export const ip = describeKind({
     if (local !== undefined && !has(table, "device"))
       refuse(table, "device", `missing, expected the interface of the link-local address ${local.address}`)
   },
-  warnings: () => [],
+  warnings(config) {
+    const { announceRate } = config
+    // Each address needs a probe and an announcement.
+    const seconds = announceRate === undefined ? 0 : (2 * addressesIn(config).length) / announceRate
+    if (seconds <= 1) return []
+    return [
+      `announce_rate = ${announceRate} adds about ${Math.ceil(seconds)} s to each failover and switchover`,
+    ]
+  },
 })
 
-type Prefixed = Omit<VirtualIp, "device">
+type Prefixed = Pick<VirtualIp, "address" | "prefix">
 
 /** The virtual IPs of a resource, whichever key has them. */
 export function addressesIn(
-  config: Partial<Prefixed> & { addresses?: readonly Prefixed[] | undefined; device?: string | undefined },
+  config: Partial<VirtualIp> & { addresses?: readonly Prefixed[] | undefined },
 ): readonly VirtualIp[] {
-  const { address, prefix, addresses = [], device } = config
+  const { address, prefix, addresses = [], device, announceRate } = config
   const all = address === undefined || prefix === undefined ? addresses : [{ address, prefix }]
-  return all.map((each) => ({ ...each, device }))
+  return all.map((each) => ({ ...each, device, announceRate }))
 }

@@ -67,6 +67,10 @@ class Addresses implements Resource {
     return this.#all.map((address) => address.impairment()).find(Boolean)
   }
 
+  configure({ announceRate }: IpConfig): void {
+    for (const address of this.#all) address.setRate(announceRate)
+  }
+
   see(status: NodeStatus): void {
     for (const address of this.#all) address.see(status)
   }

@@ -12,6 +12,7 @@ import { monotonicNow } from "../../host/kernel/clock.ts"
 import type { NetworkInterface } from "../../host/kernel/interface.ts"
 import type { Native } from "../../host/kernel/native.ts"
 import { isUnchanged, Neighbours } from "./neighbours.ts"
+import { type Frame, isPaced, sendInTurn } from "./pacing.ts"
 import { waitUntil } from "./waiting.ts"
 
 /**
@@ -50,6 +51,7 @@ export class Duplicates {
   /** The hardware address with which each node last ran the service. */
   readonly #owners = new Map<string, string>()
   #latest = { epoch: "", statuses: 0, isKnown: false }
+  #isProbingOwner = false
   #early: EarlyProbe | undefined
   #repeat: NodeJS.Timeout | undefined
 
@@ -59,6 +61,8 @@ export class Duplicates {
 
   /** Sends the probe of a start that will probably follow (SPEC G7.5). */
   probeEarly(neighbours: Neighbours): void {
+    // Early probes are repeated within milliseconds.
+    if (isPaced(neighbours.on.index)) return
     // The wait that has begun is not begun again.
     if (this.#unanswered(neighbours, preparationLife / 2) !== undefined) return
     this.forgetProbe()
@@ -112,7 +116,7 @@ export class Duplicates {
   /** The hardware address of a machine that has the address, or `undefined`. Throws `NativeFailure`. */
   async find(neighbours: Neighbours, isCancelled = () => false): Promise<string | undefined> {
     const known = [...this.#owners.values()]
-    const claimants = await answersTo(neighbours, probeTimeout)
+    const claimants = await answersTo(neighbours, probeTimeout, { purpose: "start", isCancelled })
     if (isCancelled()) return undefined
     const foreign = claimants.find((each) => !known.includes(each))
     if (foreign !== undefined) return foreign
@@ -126,12 +130,18 @@ export class Duplicates {
     if (epoch !== this.#latest.epoch) this.#latest = { epoch, statuses: 0, isKnown: false }
     this.#latest.statuses += 1
     const { statuses, isKnown } = this.#latest
-    return !isKnown && (statuses <= ownerProbesMax || statuses % ownerProbesMax === 0)
+    return (
+      !isKnown && !this.#isProbingOwner && (statuses <= ownerProbesMax || statuses % ownerProbesMax === 0)
+    )
   }
 
   /** Throws `NativeFailure`. */
   async noteOwner(native: Native, on: NetworkInterface, { node, epoch }: Owner): Promise<void> {
-    const [first, ...more] = await claimantsOf(native, on, this.#address)
+    const answers = claimantsOf(native, on, this.#address)
+    this.#isProbingOwner = true
+    const [first, ...more] = await answers.finally(() => {
+      this.#isProbingOwner = false
+    })
     // If two machines answer, either may be a foreign host.
     if (first === undefined || more.length > 0 || epoch !== this.#latest.epoch) return
     this.#latest.isKnown = true
@@ -146,11 +156,23 @@ export function claimantsOf(
   address: string,
 ): Promise<readonly string[]> {
   const neighbours = new Neighbours(native, on, address)
-  return answersTo(neighbours, ownerTimeout).finally(() => neighbours.close())
+  return answersTo(neighbours, ownerTimeout, { purpose: "routine", isCancelled: () => false }).finally(() =>
+    neighbours.close(),
+  )
 }
 
-async function answersTo(neighbours: Neighbours, timeout: Millis): Promise<readonly string[]> {
-  await waitUntil(after(probe(neighbours), timeout))
+async function answersTo(
+  neighbours: Neighbours,
+  timeout: Millis,
+  turn: Omit<Frame, "send">,
+): Promise<readonly string[]> {
+  let sent = monotonicNow()
+  const send = (): boolean => {
+    sent = probe(neighbours)
+    return true
+  }
+  await sendInTurn(neighbours.on.index, { ...turn, send })
+  await waitUntil(after(sent, timeout))
   return neighbours.claimants()
 }
 

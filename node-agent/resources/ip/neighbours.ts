@@ -11,7 +11,12 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { addressBytes, addressText } from "../../../protocol/configuration/address.ts"
 import { filterSocket } from "../../host/datagrams/native-socket.ts"
 import { decide, passAll, passNone, sentFrom } from "../../host/datagrams/socket-filter.ts"
-import { addressEntries, interfaceAt, type NetworkInterface } from "../../host/kernel/interface.ts"
+import {
+  addressEntries,
+  allInterfaces,
+  interfaceAt,
+  type NetworkInterface,
+} from "../../host/kernel/interface.ts"
 import { attempt, type Native, NativeFailure } from "../../host/kernel/native.ts"
 import {
   arpProtocol,
@@ -130,13 +135,27 @@ export class Neighbours {
     }
   }
 
-  /** Tells all neighbours that the address is on this machine. */
-  announce(): void {
-    if (this.#address.length === 4) {
-      // Some systems only accept a request, others only a reply.
-      this.#sendArp(arpRequest, this.#address, nothing)
-      this.#sendArp(arpReply, this.#address, broadcast)
-    } else this.#sendDiscovery(neighbourAdvertisement, this.#address, allNodes, this.#linkLayer(targetOption))
+  /** Each sends one frame, which tells all neighbours that the address is on this machine. */
+  announcements(): readonly (() => void)[] {
+    const address = this.#address
+    if (address.length === 16)
+      return [
+        () => this.#sendDiscovery(neighbourAdvertisement, address, allNodes, this.#linkLayer(targetOption)),
+      ]
+    // Some systems only accept a request, others only a reply.
+    return [
+      () => this.#sendArp(arpRequest, address, nothing),
+      () => this.#sendArp(arpReply, address, broadcast),
+    ]
+  }
+
+  /** Linux answers ARP for an address on each of its interfaces in the network. */
+  isOfThisMachine(hardware: string): boolean {
+    let isFound = false
+    attempt(() => {
+      isFound = allInterfaces(this.#native).some((each) => hardwareText(each.hardwareAddress) === hardware)
+    })
+    return isFound
   }
 
   /** The hardware addresses of other machines that have claimed the address since the last call. */

@@ -8,6 +8,7 @@ import { type AdjustedInstant, elapsed, millis } from "../../../protocol/units.t
 import { monotonicNow } from "../../host/kernel/clock.ts"
 import { addAddress, type NetworkInterface, type PrefixedAddress } from "../../host/kernel/interface.ts"
 import { attempt, type Native } from "../../host/kernel/native.ts"
+import { Announcer } from "./announcer.ts"
 import { Duplicates } from "./duplicates.ts"
 import { Neighbours } from "./neighbours.ts"
 
@@ -25,7 +26,14 @@ export function rehearse(native: Native, like: NetworkInterface, ip: PrefixedAdd
   const neighbours = new Neighbours(native, nowhere, ip.address)
   const duplicates = new Duplicates(ip.address)
   attempt(() => addAddress(native, nowhere, ip))
-  neighbours.announce()
+  const announcer = new Announcer({
+    address: ip.address,
+    neighbours,
+    hasLease: () => true,
+    log: () => undefined,
+  })
+  announcer.announceRepeatedly()
+  announcer.end()
   duplicates.probeEarly(neighbours)
   // No machine can answer, so nothing is left that could fail.
   void duplicates.findBeforeStart(neighbours, () => false).finally(() => neighbours.close())

@@ -7,7 +7,6 @@ import { join } from "node:path"
 import { isRenewed } from "../../host/files/lease.ts"
 import { removeQuietly } from "../../host/files/replace.ts"
 import { NotBegun } from "../../host/programs/outcome.ts"
-import { gateProblems } from "../ip/check.ts"
 import type { Driver } from "../resource.ts"
 import type { PortResource } from "./description.ts"
 
@@ -37,5 +36,5 @@ export const portDriver: Driver<PortResource> = {
       precheck: async () => undefined,
     }
   },
-  checkMachine: async () => ({ problems: gateProblems(), warnings: [] }),
+  checkMachine: async () => ({ problems: [], warnings: [] }),
 }

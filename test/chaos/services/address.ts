@@ -12,7 +12,7 @@ export const answeringAt = (addresses: readonly string[]): string => `sysctl -qw
 ${process.execPath} ${responder} "$(hostname)" ${addresses.join(" ")} &`
 
 /** It belongs to one subnet, so it stays at the first site. */
-const addressIn = (plan: Plan): string => (hasSites(plan) ? "10.98.1.100" : "10.98.0.100")
+export const addressIn = (plan: Plan): string => (hasSites(plan) ? "10.98.1.100" : "10.98.0.100")
 
 /** It is slow, and its first attempt in each activation fails. Neither may affect the service. */
 const pointer = {

@@ -82,14 +82,30 @@ const cases: readonly Case[] = [
     title: "[G8] another program adds the address too, with another prefix length",
     floating: ipv4,
     meanwhile: ["addr add 10.77.3.50/32 dev eth0"],
-    left: ["eth0 10.77.3.50/32", ...own],
+    left: own,
   },
   {
     title: "[G8] another program replaces the IPv6 address by one with another prefix length",
     floating: ipv6,
     meanwhile: ["addr del fd77:3::50/64 dev eth0", "addr add fd77:3::50/128 dev eth0 nodad"],
-    found: "stopped",
-    left: ["eth0 fd77:3::50/128", ...own],
+    shownLater: ["-o addr", "fd77:3::50/128 metric 20834"],
+    left: own,
+  },
+  ...[ipv4, ipv6].map((floating) => ({
+    title: `[G8] another program overwrites the mark of ${floating.address}`,
+    floating,
+    meanwhile: [`addr replace ${floating.address}/${floating.prefix} dev eth0 metric 100`],
+    shownLater: ["-o addr", `${floating.address}/${floating.prefix} metric 20834`] as const,
+    // The kernel keeps the second IPv6 route that the replacement adds, while the node has an address there.
+    routes: floating === ipv4 ? "route" : "-6 route show metric 256",
+    left: own,
+  })),
+  {
+    title: "[G8] the interface becomes the port of a bridge",
+    floating: ipv4,
+    meanwhile: ["link add br0 type bridge", "link set eth0 master br0"],
+    found: "failed eth0 is a port of br0; the address belongs on the bridge or bond",
+    left: own,
   },
   {
     title: "[G8] the route to the IPv6 network stays, although no address of the node is in that network",

@@ -122,3 +122,31 @@ it("[G7] a start does not rely on a check of the routes that failed, or that is 
   await sleep(300)
   for (const start of ["start", "prepared start"]) expect(await says(start)).toMatch(/^failed .* cuts off b1/)
 })
+
+it.each([
+  ["sysctl -w net.ipv6.conf.all.disable_ipv6=1", "net.ipv6.conf.eth0.disable_ipv6 = 1"],
+  ["ip link set eth0 mtu 1279", "eth0 has an MTU of 1279, and IPv6 needs 1280"],
+  ["ip link add br0 type bridge; ip link set eth0 master br0", "eth0 is a port of br0"],
+])("[G8] a standby knows that it cannot take the address after `%s`", async (command, reason) => {
+  const network = machines([])
+  const { says } = await driveAddress(network, "near", { address: "fd77:4::50", prefix: 64, device: "eth0" })
+  expect(await says("precheck")).toBe("none")
+  network.run("near", "sh", ["-ec", command])
+  expect(await says("precheck")).toBe("no-interface")
+  expect(await says("start")).toContain(reason)
+})
+
+it("[G7] the rate of one address limits the frames of all on its interface", async () => {
+  const network = machines([])
+  const counting = "table arp t { chain c { type filter hook input priority 0; counter; }; }"
+  network.run("far", "nft", ["-f", "-"], counting)
+  const { says } = await driveAddress(network, "near", { address: "10.77.4.50", prefix: 24 })
+  await says("rate 10")
+  const began = performance.now()
+  for (const command of ["prepared start", "also 10.77.4.51", "also 10.77.4.52"])
+    expect(await says(command)).toMatch(/^started/)
+  await sleep(700)
+  const frames = Number(/packets (\d+)/.exec(network.run("far", "nft", ["list", "ruleset"]))?.[1])
+  expect(frames).toBeGreaterThanOrEqual(5)
+  expect(frames).toBeLessThanOrEqual(1 + (performance.now() - began) / 100)
+})

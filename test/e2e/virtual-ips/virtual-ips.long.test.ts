@@ -93,8 +93,7 @@ describe("a pair, in which each node hears no peer", { timeout }, () => {
     await until("an answer", () => lab.answers(lab.stage.floating.ipv4))
 
     // The isolated node is better than none.
-    lab.ip(successor, `addr del ${lab.stage.floating.ipv6}/64 dev eth0`)
-    lab.ip(successor, `addr add ${lab.stage.floating.ipv6}/64 dev eth0 nodad`)
-    expect(await lab.ownerAmong(nodes, [`${successor} own-address`])).toBe(owner)
+    lab.stage.network.run(successor, "sysctl", ["-qw", "net.ipv6.conf.eth0.disable_ipv6=1"])
+    expect(await lab.ownerAmong(nodes, [`${successor} no-interface`])).toBe(owner)
   })
 })

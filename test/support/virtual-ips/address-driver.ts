@@ -1,6 +1,6 @@
 /**
  * A virtual IP with no cluster behind it, for tests: `prepare`, `start`, `prepared start`, `stop`, `monitor`,
- * `precheck`, `elsewhere`, `peer ADDRESS`, `also ADDRESS` (starts another one),
+ * `precheck`, `elsewhere`, `peer ADDRESS`, `rate FRAMES`, `also ADDRESS` (starts another one),
  * `obstacle`, `duplicate` and `impairment` as lines on standard input, one line of output each.
  * Started with the address, the prefix and, if one is configured, the device.
  */
@@ -59,6 +59,9 @@ async function obey(line: string): Promise<void> {
   } else if (line.startsWith("also ")) {
     const another = resourceFor(line.slice("also ".length))
     say((await failureOf(another.start(rightOf("0.0.1.1"), signal))) ?? "started")
+  } else if (line.startsWith("rate ")) {
+    resource.setRate(Number(line.slice("rate ".length)))
+    say("paced")
   } else if (line.startsWith("peer ")) {
     const [, host = "", from] = line.split(" ")
     peers.push({ name: "b1", host, from })

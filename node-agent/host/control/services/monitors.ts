@@ -40,6 +40,8 @@ export interface MonitorOptions {
   readonly obstacleOf: (resource: Resource) => Promise<Obstacle | undefined>
   /** Set if the gate is the fencing of the service. It is checked while the service runs. */
   readonly bypass?: GateBypass | undefined
+  /** Called after each periodic check. */
+  readonly checked?: () => void
   readonly emit: (event: ControlEvent) => void
   readonly printed: (resource: string, text: string) => void
   /** Shortest time between two checks of a stopped resource. `undefined` for 10 s. */
@@ -138,6 +140,7 @@ export class Monitors {
         : await this.#failureOf(resource, finding)
     const standing = expected() === "stopped" ? await resource.standingObstacle?.() : undefined
     if (!this.#checks.delete(check)) return
+    this.#options.checked?.()
     if (standing !== undefined) emit({ kind: "service-looked-at", service, obstacle: standing })
     if (isExpected) this.#inconclusive.delete(resource)
     if (expected() === "stopped" && finding.kind === "failed") {

@@ -44,11 +44,21 @@ export class Prechecks {
     const round = this.#round
     const found = await this.#find()
     if (round !== this.#round) return
-    const isChanged = JSON.stringify(found) !== JSON.stringify(this.#expected)
-    this.#expected = found
     const isFailed = found !== undefined && found.isUncertain !== true
     this.#cancelNext = atNextTick(isFailed ? intervals.failed : intervals.passed, () => void this.begin())
-    if (isChanged) this.#options.changed(found)
+    this.#report(found)
+  }
+
+  /** While the service runs, its impairment takes the place of the expected obstacle (SPEC G8.9). */
+  noteImpairment(impairment: Obstacle | undefined): void {
+    if (impairment !== undefined) this.#report({ ...impairment, isUncertain: true, isImpairment: true })
+    else if (this.#expected?.isImpairment === true) this.#report(undefined)
+  }
+
+  #report(found: ExpectedObstacle | undefined): void {
+    if (JSON.stringify(found) === JSON.stringify(this.#expected)) return
+    this.#expected = found
+    this.#options.changed(found)
   }
 
   end(): void {

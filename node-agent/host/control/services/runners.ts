@@ -7,6 +7,7 @@ import type { NodeStatus } from "../../../core/status.ts"
 import type { FoundService } from "../../../core/step/events.ts"
 import type { Obstacle } from "../../../core/step/obstacle.ts"
 import { kinds } from "../../../resources/kinds.ts"
+import { isClusterAddress } from "../../files/address-record.ts"
 import { leaseFilePath } from "../../files/lease.ts"
 import type { Leftover } from "../../programs/leftovers.ts"
 import type { InstanceAnswer, InstanceRequest } from "../api/instance-requests.ts"
@@ -22,6 +23,7 @@ export interface RunnersOptions {
   readonly config: ClusterConfig
   readonly node: Pick<NodeConfig, "id" | "name" | "site">
   readonly runtimeDirectory: string
+  readonly stateDirectory?: string
   /** The current passwords. They change with the ring keys. */
   readonly replicationPasswords: () => readonly string[]
   /** The address of the last connection to the witness. */
@@ -153,12 +155,14 @@ export class ServiceRunners {
   }
 
   #create(service: ServiceConfig): void {
-    const { node, runtimeDirectory, replicationPasswords, log, emit } = this.#options
+    const { node, runtimeDirectory, replicationPasswords, log, emit, stateDirectory } = this.#options
     const runner = new ServiceRunner({
       service,
       site: node.site,
       nodes: () => this.#config.nodes,
       isolation: (on) => this.isolation.obstacle(service.name, on),
+      isClusterAddress: (address) =>
+        stateDirectory !== undefined && isClusterAddress(stateDirectory, address),
       clusterHosts: () => clusterHostsOf(this.#config, node.id, this.#options.witnessAddress?.()),
       runtimeDirectory,
       replicationPasswords,

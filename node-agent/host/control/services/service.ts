@@ -133,6 +133,7 @@ export class ServiceRunner {
       expected: () => (this.#activity === "stopped" ? "stopped" : "running"),
       epoch: () => this.#epoch,
       bypass: this.#bypass,
+      checked: () => this.#prechecks.noteImpairment(this.impairments[0]),
       obstacleOf: (resource) => this.#obstacleOf(resource),
       emit: options.emit,
       printed: (from, text) => options.printed(service.name, from, text),
