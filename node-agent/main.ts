@@ -5,11 +5,12 @@ import { overview } from "./cli/command-line/overview.ts"
 import { report, runForUser } from "./cli/command-line/run.ts"
 import { loadCommand } from "./cli/commands.ts"
 
-/** The agent's processes. The agent or its supervisor starts them, so the help does not list them. */
+/** The agent's processes. The agent, its supervisor or `doctor` starts them, so the help omits them. */
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {
   realtime: async (parameters) => (await import("./processes/realtime.ts")).realtime(parameters),
   control: async () => (await import("./processes/control.ts")).control(),
   "after-stop": async () => (await import("./processes/after-stop.ts")).afterStop(),
+  "gate-test": async () => (await import("./processes/gate-test.ts")).gateTest(),
   "spare-link": async (parameters) => (await import("./processes/spare-link.ts")).spareLink(parameters),
 }
 

@@ -65,6 +65,7 @@ const table: readonly Row[] = [
   serviceDue.clones,
   serviceDue.pointers,
   serviceDue.checks,
+  serviceDue.savedGate,
   { run: coordinate, next: nextCoordination },
   { run: postAsMember, next: nextMemberPost },
   recoveryDue.recordComplete,

@@ -5,7 +5,7 @@ import { overviewOf } from "../cli/dashboard/overview.ts"
 import { reportedOverview } from "../cli/dashboard/reported.ts"
 import { judge } from "../cli/status/verdict.ts"
 import { whereaboutsIn } from "../cli/status/whereabouts.ts"
-import { runControl } from "../host/control/control.ts"
+import { runControl } from "../host/control/run.ts"
 import { controlDescriptor } from "../host/control/start.ts"
 
 export async function control(): Promise<number> {

@@ -224,10 +224,28 @@ export const catalogue = catalogueOf({
     "has an armed watchdog",
   ),
   "gate-missing": opens("critical", "node", "has lost its gate: a virtual IP may outlive its lease", {
-    advice: "Install nftables and run the agent as root. `quorumbeat status` gives the reason.",
+    advice:
+      "`quorumbeat status` gives the reason. The gate needs Linux 5.4 with nf_tables, CAP_NET_ADMIN, CAP_NET_RAW, and `lo` up. The agent retries automatically.",
     despiteSilentSite: true,
   }),
   "gate-restored": ends(["gate-missing"], "node", "has its gate again"),
+  "saved-firewall-has-gate": opens(
+    "critical",
+    "node",
+    "has the gate's tables in its saved firewall, which may fail to load",
+    {
+      advice: "`quorumbeat status` on that node prints the command that saves the file without them.",
+      manual: "services.md#save-the-firewall",
+    },
+  ),
+  "saved-firewall-clean": ends(
+    ["saved-firewall-has-gate"],
+    "node",
+    "has no gate tables in its saved firewall",
+    {
+      history: "omit-after-start",
+    },
+  ),
 
   // Files and health of a node.
   "lease-file-failed": opens("critical", "node", "cannot write lease files and cannot start services", {

@@ -80,6 +80,7 @@ const withNamespaces = [
   "machines",
   "prechecks",
   "ungated-sockets",
+  "saved-firewall",
   ...["rehearse-addresses", "rehearse-database"],
   ...[
     "ip-resource",

@@ -2,6 +2,7 @@
 import type { Check } from "./check.ts"
 import { clusterChecks } from "./checks/cluster.ts"
 import { corosyncChecks } from "./checks/corosync.ts"
+import { gateChecks } from "./checks/gate.ts"
 import { hardwareChecks } from "./checks/hardware.ts"
 import { healthPortCheck } from "./checks/health-ports.ts"
 import { interfaceChecks } from "./checks/interfaces.ts"
@@ -17,7 +18,7 @@ export const groups: Readonly<Record<string, readonly Check[]>> = {
   network: [...interfaceChecks, ...spareChecks, ...peerChecks, ...trafficChecks],
   time: timeChecks,
   machine: [...hardwareChecks, ...loadChecks],
-  services: [...serviceChecks, healthPortCheck],
+  services: [...serviceChecks, ...gateChecks, healthPortCheck],
   cluster: [...clusterChecks, siteTimingsCheck],
   corosync: corosyncChecks,
 }

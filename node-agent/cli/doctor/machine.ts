@@ -23,6 +23,8 @@ import { promisify } from "node:util"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
+import { type FirewallSearch, SavedFirewall } from "../../host/control/firewall/saved-firewall.ts"
+import { ownProgram } from "../../host/control/start.ts"
 import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.ts"
 import { http } from "../../host/http/node-http.ts"
 import { countReceivers } from "../../host/witness/receivers.ts"
@@ -39,6 +41,10 @@ export interface RingInterface {
   readonly address: string
   readonly port: number
 }
+
+export type GateTest =
+  | { readonly kind: "passed"; readonly hasIpv6: boolean }
+  | { readonly kind: "failed" | "unknown"; readonly reason: string }
 
 export interface Machine {
   /** The contents without the last line break. Undefined if there is no such file, or it cannot be read. */
@@ -62,6 +68,9 @@ export interface Machine {
   readonly reversePath: typeof reversePathHere
   /** `GET /primary` at a health port, or why there is no answer. */
   readonly askPrimary: typeof askPrimary
+  /** Runs the gate's packet test in a new network namespace. */
+  readonly testGate: () => Promise<GateTest>
+  readonly savedFirewall: () => Promise<FirewallSearch>
   readonly isRoot: boolean
   readonly interfaces: readonly RingInterface[]
   readonly stateDirectory: string
@@ -151,6 +160,8 @@ export function machineAt(
     },
     reversePath: reversePathHere,
     askPrimary,
+    testGate,
+    savedFirewall: () => new SavedFirewall(root).search(),
     isRoot: process.getuid?.() === 0,
     interfaces: interfacesOf(known.node?.self),
   }
@@ -191,6 +202,21 @@ function writeTimesIn(directory: string): readonly number[] | undefined {
     }
   } catch {
     return undefined
+  }
+}
+
+/** In ms. The kernel may have to load modules first. */
+const gateTestTimeout = 30_000
+
+async function testGate(): Promise<GateTest> {
+  const [program = process.execPath, ...first] = ownProgram()
+  try {
+    const { stdout } = await promisify(execFile)(program, [...first, "gate-test"], {
+      timeout: gateTestTimeout,
+    })
+    return JSON.parse(stdout)
+  } catch (cause) {
+    return { kind: "unknown", reason: `the packet test did not finish: ${reasonOf(cause).split("\n")[0]}` }
   }
 }
 

@@ -113,8 +113,8 @@ export const unable: Readonly<Record<Cause, Explanation>> = {
     advice: "It is restarted automatically; if it stays down, read the agent's log.",
   },
   "no-gate": {
-    means: "The node has no gate, the kernel rule that fences virtual IPs and ports.",
-    advice: "Install nftables and run the agent as root; `quorumbeat status` shows the reason.",
+    means: "The node has no working gate, the kernel rule that fences virtual IPs and ports.",
+    advice: "Run `quorumbeat doctor --only gate` on that node. The agent retries automatically.",
   },
   "ungated-socket": {
     means: "A program of the service opened a socket that would keep working behind a closed gate.",

@@ -64,6 +64,7 @@ const chapters: Readonly<Record<string, string>> = {
   RD: "Redis",
   DR: "DRBD",
   G: "the gate and virtual IPs",
+  GN: "a saved copy of the gate",
   DN: "DNS names",
   WD: "the watchdog",
   H: "the agent's processes",

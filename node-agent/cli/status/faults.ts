@@ -2,9 +2,11 @@
 
 import { isConfigurationRefused, partsOf, restored } from "../../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
+import { gateFaultText } from "../../core/step/obstacle.ts"
 import { primaryDown } from "../../core/step/replica.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice, witnessAdvice } from "../explain/advice.ts"
+import { savedGateRemedy } from "../explain/saved-gate.ts"
 import { defaultPaths } from "../paths.ts"
 import { linkFaults } from "./links.ts"
 import { profileFaults } from "./profile.ts"
@@ -54,8 +56,14 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
     ...services.flatMap(({ name, safety }) =>
       (safety?.problems ?? []).map((text) => problem(`service ${name}: ${text}`)),
     ),
+    ...(status.saved_gates ?? []).map(({ node, file, is_listing: isListing }) =>
+      problem(
+        `the saved firewall of ${node} contains the gate's tables and may fail to load: ${file}`,
+        `On ${node}: ${savedGateRemedy({ file, isListing })}`,
+      ),
+    ),
     ...(host.gate.kind === "missing"
-      ? [problem(`the gate is missing: ${host.gate.reason}`, "quorumbeat explain gate-missing")]
+      ? [problem(`the gate is missing, ${gateFaultText(host.gate)}`, "quorumbeat explain gate-missing")]
       : []),
   ]
 }
@@ -133,14 +141,15 @@ function brokenClones({ name, instances }: CloneStatus): readonly Problem[] {
     )
 }
 
-/** A missing gate or watchdog is reported as a fencing problem instead, and a check with its output. */
-const namedElsewhere = ["no-gate", "no-watchdog", "check-fails"]
+/** A missing watchdog is reported as a fencing problem instead, and a check with its output. */
+const namedElsewhere = ["no-watchdog", "check-fails"]
 
 /** A service that no node can run is reported as down. Agents of 0.1.0 do not list the nodes. */
-function unableNodes({ name, down, unable = [] }: Status["services"][number]): readonly Problem[] {
+function unableNodes({ name, down, safety, unable = [] }: Status["services"][number]): readonly Problem[] {
   if (down) return []
   return unable
     .filter(({ cause }) => !namedElsewhere.includes(cause))
+    .filter(({ cause }) => cause !== "no-gate" || safety?.grade !== "gate")
     .map(({ node, cause, detail }) =>
       problem(`service ${name} cannot run on ${node}: ${detail}`, unableAdvice(cause)),
     )

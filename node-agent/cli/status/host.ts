@@ -1,4 +1,5 @@
 /** The kernel facilities that the agent uses, for `quorumbeat status --all`. */
+import { gateFaultText } from "../../core/step/obstacle.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 
 export function hostLines({ status, host, age_ms }: StatusAnswer): readonly string[] {
@@ -63,7 +64,9 @@ function gateLines(gate: StatusAnswer["host"]["gate"]): readonly string[] {
     case "ready":
       return [`${lead}ready${gate.owned ? "" : ", other processes can change its tables"}`]
     case "missing":
-      return [`${lead}MISSING (${gate.reason}): services with proof "gate" cannot run here`]
+      return [
+        `${lead}MISSING (${gateFaultText(gate)}): services with ${gate.blocks ? "a virtual IP or a gated port" : 'proof "gate"'} cannot run here`,
+      ]
   }
 }
 

@@ -12,11 +12,12 @@ import { driveClones, onCloneReport } from "./clones.ts"
 import { nextCommandWork, onOperatorCommand, tickCommands } from "./commands.ts"
 import { onDeviceChecked, onFenceConfirmed, onFenceFailed } from "./coordinator/fencing.ts"
 import { leave, leaveOn, nextLeaveWork } from "./departure.ts"
+import { onGateChanged } from "./gate/failure.ts"
+import { onFirewallChecked, reportSavedGate } from "./gate/saved-firewall.ts"
 import {
   nextActivationWork,
   onControlConnected,
   onControlLost,
-  onGateChanged,
   onLeaseFilesChanged,
   onServiceDied,
   onServiceFailed,
@@ -70,7 +71,9 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
     case "control-lost":
       return onControlLost(step.node)
     case "gate-changed":
-      return onGateChanged(step, event.missing)
+      return onGateChanged(step, event)
+    case "firewall-checked":
+      return onFirewallChecked(step, event.saved)
     case "lease-files-changed":
       return onLeaseFilesChanged(step, event.unwritten)
     case "file-unusable":
@@ -150,6 +153,7 @@ export const serviceDue = {
   commands: { run: tickCommands, next: nextCommandWork },
   /** Orders reports of what changed on this node, so that all members know it. */
   phases: { run: sendPhases, next: noWakeUp },
+  savedGate: { run: reportSavedGate, next: noWakeUp },
   pointers: { run: sendPointerFaults, next: noWakeUp },
   checks: { run: sendChecks, next: noWakeUp },
   leaving: { run: leaveOn, next: nextLeaveWork },

@@ -3,7 +3,7 @@
 export const inabilities = [
   /** The control process is not connected, so the node cannot start anything. */
   "no-control",
-  /** The service relies on the gate for fencing, and the node has no gate. */
+  /** The node has no gate to fence the service, or a failed one that blocks its addresses and ports. */
   "no-gate",
   /** The service relies on the gate, and one of its programs had a socket that the gate cannot close. */
   "ungated-socket",
@@ -56,4 +56,19 @@ export interface ExpectedObstacle extends Obstacle {
   readonly isUncertain?: true | undefined
   /** The service runs despite it (SPEC G8.9). It is also uncertain, so that no release acts on it. */
   readonly isImpairment?: true | undefined
+}
+
+/** Why a node has no gate (SPEC G6). */
+export interface GateFault {
+  readonly reason: string
+  /** Closed tables remain, so that no gated address or port passes any traffic. */
+  readonly blocks: boolean
+}
+
+/** The only reason after which the gate is not tried again, because that could lock the other agent out. */
+const otherAgent = "another agent owns the gate of this machine"
+
+/** Whether the gate is retried, and its reason, for operators. */
+export function gateFaultText({ reason }: Pick<GateFault, "reason">): string {
+  return `${reason === otherAgent ? "needs a restart" : "retrying"}: ${reason}`
 }

@@ -108,3 +108,21 @@ it("finds a path that drops only large frames", () => {
     rows: [{ verdict: "fail", found: expect.stringMatching(/^link 2 to a2 answered/) }],
   })
 })
+
+describe("the gate check before the first start", () => {
+  it("runs the packet test, and leaves the machine's ruleset alone", () => {
+    const before = shell("nft list ruleset")
+    expect(doctor("gate", "--before-join").rows).toMatchObject([{ verdict: "pass" }])
+    expect(shell("nft list ruleset")).toBe(before)
+  })
+
+  it.each([
+    ["sys_admin", /UNKNOWN +gate .*unshare: EPERM/],
+    ["net_raw", /WARN +gate +the packet test failed: .*EPERM/],
+  ])("does not pass without the capability %s", (capability, finding) => {
+    const command = `${process.execPath} ${lab.program} doctor --before-join --only gate --runtime-dir /nonexistent`
+    expect(shell(`setpriv --bounding-set -${capability} --inh-caps -${capability} ${command}`)).toMatch(
+      finding,
+    )
+  })
+})

@@ -1,10 +1,9 @@
 // A virtual IP of real agents in network namespaces, with real nftables, and a client that asks every 10 ms: by IPv4
 // and IPv6, as any client and by a frame to every node's hardware address. Whatever fails, at most one node answers.
 
-import { existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs"
-import { delimiter, join } from "node:path"
+import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest"
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import type { Cluster } from "../../support/cluster/cluster.ts"
 import { lastWords } from "../../support/cluster/last-words.ts"
 import { now, waitFor } from "../../support/cluster/waiting.ts"
@@ -214,7 +213,7 @@ describe("three nodes", () => {
     await sleep(1_000)
   })
 
-  it("[G6] [S14] a node without nft reports it, and is not chosen while another can be", async () => {
+  it("[G6] [S14] a node whose gate fails at the start says why, and is chosen only after a retry has succeeded", async () => {
     if ((await scene.stage.settled(timeout)) === "a1") {
       scene.cluster.agent("a1").signal("SIGTERM")
       await scene.stage.settled(timeout, ["a2", "a3"])
@@ -222,13 +221,20 @@ describe("three nodes", () => {
       scene.cluster.agent("a1").signal("SIGTERM")
     }
     await scene.cluster.agent("a1").child?.ended
-    scene.cluster.agent("a1").start({ environment: () => ({ PATH: pathWithout("nft") }) })
+    scene.stage.network.run("a1", "ip", ["link", "set", "lo", "down"])
+    onTestFinished(() => void scene.stage.network.run("a1", "ip", ["link", "set", "lo", "up"]))
+    scene.cluster.agent("a1").start()
     await scene.cluster.whole(timeout)
-    const status = await scene.cluster.agent("a1").status()
-    expect(status?.host.gate).toMatchObject({
-      kind: "missing",
-      reason: expect.stringContaining("nft cannot be run"),
-    })
+    const gate = (await scene.cluster.agent("a1").status())?.host.gate
+    expect(gate).toMatchObject({ kind: "missing", blocks: true })
+    const reason = gate?.kind === "missing" ? gate.reason : ""
+    const unable = async () =>
+      (await scene.cluster.agent("a2").status())?.status.services[0]?.unable?.find(
+        ({ node }) => node === "a1",
+      )
+    expect(
+      (await waitFor({ what: "a2 knows the reason", limit: timeout, interval: 100 }, unable)).detail,
+    ).toContain(`retrying: ${reason.slice(0, 60)}`)
     // It comes first in the configuration: with a gate it would be the one.
     const owner = await scene.stage.settled(timeout, ["a2", "a3"])
     const successors = ["a2", "a3"].filter((node) => node !== owner)
@@ -236,19 +242,17 @@ describe("three nodes", () => {
     await scene.stage.settled(timeout, successors)
     await sleep(1_000)
     expect(addressesOf(scene, "a1")).not.toContain(`${scene.stage.floating.ipv4}/`)
+
+    scene.stage.network.run("a1", "ip", ["link", "set", "lo", "up"])
+    const at = ["--runtime-dir", scene.cluster.agent("a1").node.runtimeDirectory]
+    await waitFor({ what: "a1 is able", limit: timeout, interval: 100 }, async () => {
+      const answer = await scene.cluster.agent("a1").status()
+      return answer?.status.services[0]?.unable.length === 0 || undefined
+    })
+    await scene.cluster.quorumbeat("service", "move", "address", "a1", "--once", ...at)
+    await scene.stage.settled(timeout, ["a1"])
   })
 })
-
-/** A `PATH` with every program of this one but `left`. */
-function pathWithout(left: string): string {
-  const folder = join(workplace.directory, `without-${left}`)
-  mkdirSync(folder, { recursive: true })
-  for (const from of (process.env.PATH ?? "").split(delimiter)) {
-    for (const name of existsSync(from) ? readdirSync(from) : [])
-      if (name !== left && !existsSync(join(folder, name))) symlinkSync(join(from, name), join(folder, name))
-  }
-  return folder
-}
 
 describe("two nodes, one of them the tie-breaker", () => {
   const scene = useScene(["a1", "a2"])

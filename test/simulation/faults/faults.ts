@@ -178,7 +178,9 @@ export class Faults {
         else world.connectControl(anyone)
         break
       case "gate":
-        world.setGate(anyone, world.host(anyone).gate === "ready" ? "missing" : "ready")
+        if (world.host(anyone).gate !== "ready") world.setGate(anyone, "ready")
+        // The time decides, because another draw would change what the named seeds do.
+        else world.setGate(anyone, Math.floor(world.now) % 3 === 0 ? "missing" : "blocking")
         break
       case "configure":
         this.#changes?.offer(world)

@@ -208,7 +208,11 @@ export class World extends Simulator {
     const host = this.host(id)
     if (host.gate === gate) return
     host.gate = gate
-    this.event(host.id, { kind: "gate-changed", missing: gate === "ready" ? undefined : "told to be lost" })
+    this.event(host.id, {
+      kind: "gate-changed",
+      missing: gate === "ready" ? undefined : "told to be lost",
+      blocks: gate === "blocking",
+    })
   }
 
   /** The service exits on its own. Its monitor detects it. */

@@ -65,6 +65,8 @@ function machineOf({ files = {}, programs = {}, status, host, more }: Case): Mac
     probe: async () => [],
     reversePath: async () => ok(undefined),
     askPrimary: async () => err("no answer"),
+    testGate: async () => ({ kind: "passed", hasIpv6: true }),
+    savedFirewall: async () => ({ files: 1, found: [], doubts: [] }),
     isRoot: true,
     interfaces: [{ name: "eth0", address: self?.links[0]?.host ?? "", port: 5405 }],
     stateDirectory: "/var/lib/quorumbeat",
@@ -163,6 +165,36 @@ function fenceAgent(): string {
 }
 
 const cases: readonly Case[] = [
+  { id: "gate", finds: "pass", says: /packet test passed/ },
+  { id: "gate", finds: "warn", says: /lo is down/, files: { "/sys/class/net/lo/flags": "0x8" } },
+  {
+    id: "gate",
+    finds: "fail",
+    says: /failed: ENOENT/,
+    more: {
+      ...serviceWith({ kind: "port", protocol: "tcp", port: 80 }),
+      testGate: async () => ({ kind: "failed", reason: "ENOENT" }),
+    },
+  },
+  {
+    id: "gate",
+    finds: "unknown",
+    says: /EPERM/,
+    more: { testGate: async () => ({ kind: "unknown", reason: "EPERM" }) },
+  },
+  {
+    id: "gate",
+    finds: "fail",
+    says: /blocks .*, retrying: why/,
+    host: { gate: { kind: "missing", reason: "why", blocks: true } },
+  },
+  { id: "saved-firewall", finds: "pass", says: /do not contain/ },
+  {
+    id: "saved-firewall",
+    finds: "unknown",
+    says: /EACCES/,
+    more: { savedFirewall: async () => ({ files: 0, found: [], doubts: ["EACCES"] }) },
+  },
   { id: "ring-address", finds: "fail", says: /no interface has 10\./, more: { interfaces: [] } },
   { id: "ring-address", finds: "pass", says: /on eth0/ },
   {

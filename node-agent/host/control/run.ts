@@ -1,0 +1,34 @@
+/** The life of the control process: its socket to the real-time process, its signals and its exit. */
+import { Socket } from "node:net"
+import { ActiveConfiguration } from "./active-configuration.ts"
+import { Control, type Judgement } from "./control.ts"
+import { watchFirewall } from "./firewall/watch.ts"
+import { LineReader } from "./line-reader.ts"
+import type { FromControl, ToControl } from "./messages.ts"
+import { takeNormalPriority } from "./normal-limits.ts"
+import { UrgentFirst } from "./services/urgent-first.ts"
+
+/** Runs until the socket on `descriptor` closes, then stops the services and exits. */
+export function runControl(descriptor: number, judgement: Judgement): void {
+  takeNormalPriority()
+  // The real-time process decides when to exit. Signals to the whole process group (Ctrl-C, a service
+  // manager) are meant for that process.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined)
+  const socket = new Socket({ fd: descriptor, readable: true, writable: true, allowHalfOpen: true })
+  const send = (message: FromControl): void => {
+    if (socket.writable) socket.write(`${JSON.stringify(message)}\n`)
+  }
+  let control: Control | undefined
+  const inbox = new UrgentFirst((message) => {
+    if (message.kind === "setup") {
+      control = new Control(message.setup, new ActiveConfiguration(message.setup), send, judgement)
+      void control.connect().then(() => watchFirewall((event) => send({ kind: "event", event })))
+    } else control?.received(message)
+  })
+  const reader = new LineReader<ToControl>((message) => inbox.push(message))
+  socket.on("data", (chunk: Buffer) => reader.push(chunk))
+  const closed = new Promise<void>((resolve) => {
+    for (const event of ["end", "close", "error"]) socket.on(event, () => resolve())
+  }).then(() => inbox.flush())
+  void closed.then(() => control?.shutDown()).then(() => process.exit(0))
+}
