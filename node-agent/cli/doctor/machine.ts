@@ -28,6 +28,7 @@ import { ownProgram } from "../../host/control/start.ts"
 import { type ClockHealth, readClockHealth } from "../../host/control/time-sync.ts"
 import { http } from "../../host/http/node-http.ts"
 import { countReceivers } from "../../host/witness/receivers.ts"
+import { packagedWorkerd, tryWorkerd, type WorkerdTrial } from "../../host/witness/workerd.ts"
 import { reversePathHere } from "../../resources/ip/check.ts"
 import type { CommandFailure } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
@@ -84,6 +85,8 @@ export interface Machine {
   readonly corosync?: readonly VoteReport[] | CommandFailure | undefined
   /** On a Corosync node: warnings about the way to this witness. Undefined if the route cannot be found. */
   readonly witnessRoute?: (url: string) => Promise<readonly string[] | undefined>
+  /** Tries the runtime of the package quorumbeat-witness. */
+  readonly workerd?: () => WorkerdTrial
   /** The number of alert receivers at the cluster's witness, or why it is not known. */
   readonly receivers?: (config: ClusterConfig) => Promise<Result<number, string>>
 }
@@ -142,6 +145,7 @@ export function machineAt(
         return err(reasonOf(cause))
       }
     },
+    workerd: () => tryWorkerd(packagedWorkerd()),
     addressesOf: async (host) =>
       lookup(host, { all: true }).then(
         (found) => found.map(({ address }) => address),

@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs"
 import type { WitnessAccess, WitnessApi } from "../../host/witness/api.ts"
 import { fetchReach } from "../../host/witness/invitation.ts"
+import { packagedWorkerd } from "../../host/witness/workerd.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import type { Options, Values } from "../command-line/description.ts"
 import { readConfiguration } from "../config/this-node.ts"
@@ -12,6 +13,7 @@ import { readSecretInput } from "../input.ts"
 import { configOption, defaultPaths } from "../paths.ts"
 import { corosyncClusterHere } from "../qnetd/corosync-file.ts"
 import { authorityOption, trustAuthority } from "./authority.ts"
+import { requireSupportedMachine } from "./own.ts"
 import { isOperator, isSameUrl, readAllSaved, type SavedWitness } from "./saved.ts"
 
 export const operatorCredentialOption = {
@@ -79,6 +81,8 @@ export function findWitnessHere(values: Wanted): Promise<WitnessApi> {
 export function findOperator(values: Wanted): WitnessAccess {
   const here = values.url === undefined ? clusterHere(values.config) : undefined
   const [first, ...others] = accessesFor(here, values, isOperator)
+  const isLocalMeant = first === undefined ? values.url === undefined : first.localUrl !== undefined
+  if (isLocalMeant) requireSupportedMachine(packagedWorkerd())
   if (first === undefined)
     throw usageFailure(
       "this needs the operator credential of the witness; run the command where the witness was set up, or " +

@@ -7,6 +7,7 @@ import { replaceFileNow } from "../../host/files/replace.ts"
 import type { WitnessAccess } from "../../host/witness/api.ts"
 import { parsePublicUrl } from "../../host/witness/own/address.ts"
 import { filesIn } from "../../host/witness/own/directory.ts"
+import { tryWorkerd } from "../../host/witness/workerd.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
 import { defaultPaths } from "../paths.ts"
 import type { SavedWitness } from "./saved.ts"
@@ -30,6 +31,13 @@ export function readOwnWitness(): readonly SavedWitness[] {
     // Each start writes the file again.
     return []
   }
+}
+
+/** Throws with the exit status after which systemd does not start the witness again. */
+export function requireSupportedMachine(workerd: string | undefined): void {
+  const trial = tryWorkerd(workerd)
+  if (trial.kind === "unsupported")
+    throw usageFailure(`the witness cannot run on this machine: ${trial.reason}; ${trial.remedy}`)
 }
 
 /** Applies `--public-url`, which changes only the URL that an invitation carries. */

@@ -26,10 +26,11 @@ import {
   readCertificate,
 } from "../../host/witness/own/certificate.ts"
 import { createSecrets, filesIn } from "../../host/witness/own/directory.ts"
+import { findWorkerd } from "../../host/witness/workerd.ts"
 import { CommandFailure, exitStatus, print, usageFailure, warn } from "../command.ts"
 import { action, type Options, type Values } from "../command-line/description.ts"
 import { defaultPaths } from "../paths.ts"
-import { storeAddress } from "./own.ts"
+import { requireSupportedMachine, storeAddress } from "./own.ts"
 import { readCredentialDigest, readReceiverKeys } from "./secrets.ts"
 
 const settingOptions = {
@@ -97,7 +98,8 @@ export const serveAction = action({
 keys, the operator credential and a certificate that nodes trust without a CA. The package quorumbeat-witness runs this
 command as a service, with the options in /etc/default/quorumbeat-witness.`,
   options: serveOptions,
-  exitStatus: "0 it was stopped; 1 it failed, and may be started again; 2 an option or a key is wrong.",
+  exitStatus:
+    "0 it was stopped; 1 it failed, and may be started again; 2 an option or a key is wrong, or this machine cannot run it.",
   run: ({ values }) => serve(values),
 })
 
@@ -107,6 +109,7 @@ export async function servePlain(values: Values<typeof plainOptions>): Promise<n
     ...secretBindings(keys, values["credential-file"], values["receiver-key"]),
     ...settingBindings(values),
   }
+  requireSupportedMachine(findWorkerd())
   const stateDirectory = values["state-dir"]
   const lock = orFail(lockStateDirectory(stateDirectory))
   return orFail(await runEmbeddedWitness({ listen: values.listen, stateDirectory, bindings }, { lock, warn }))
@@ -118,6 +121,7 @@ async function serve(values: Values<typeof serveOptions>): Promise<number> {
   const url = givenUrl || likelyUrl(listener)
   const operatorCertificate = readOperatorCertificate(values, url)
   const settings = { ...settingBindings(values), PUBLIC_URL: url, WORKERS_PLAN: "none" }
+  requireSupportedMachine(findWorkerd())
 
   const stateDirectory = values["state-dir"]
   const lock = orFail(lockStateDirectory(stateDirectory))

@@ -14,11 +14,11 @@
 import { spawn, spawnSync } from "node:child_process"
 import { randomUUID } from "node:crypto"
 import { copyFileSync, existsSync, mkdirSync, writeFileSync } from "node:fs"
-import { createRequire } from "node:module"
 import { dirname, join } from "node:path"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { lockFileName, takeLock } from "../files/lock.ts"
 import { renewRestoreMark } from "./own/restore-mark.ts"
+import { findWorkerd } from "./workerd.ts"
 
 /** Both are PEM. */
 export interface KeyPair {
@@ -225,19 +225,6 @@ ${settings.join("\n")}
 /** Text strings of Cap'n Proto use the same escapes as JSON. */
 function quote(text: string): string {
   return JSON.stringify(text)
-}
-
-/** The package quorumbeat-witness puts it next to the program. Otherwise npm has installed it. */
-function findWorkerd(): string | undefined {
-  const packaged = join(import.meta.dirname, "workerd")
-  if (existsSync(packaged)) return packaged
-  try {
-    const workerd: { readonly default?: string } = createRequire(import.meta.url)("workerd")
-    return workerd.default
-  } catch {
-    // The package, or its binary for this platform, is not installed.
-    return undefined
-  }
 }
 
 /**

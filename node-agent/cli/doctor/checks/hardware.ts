@@ -55,6 +55,18 @@ export const hardwareChecks: readonly Check[] = [
     },
   },
   {
+    id: "witness-runtime",
+    why: "The package quorumbeat-witness runs the witness in workerd, which needs more of a machine than the agent.",
+    find: ({ workerd }) => {
+      const trial = workerd?.()
+      if (trial === undefined || trial.kind === "absent") return []
+      if (trial.kind === "runs") return [pass(trial.version)]
+      return [
+        fail(trial.reason, trial.kind === "unsupported" ? trial.remedy : "journalctl -u quorumbeat-witness"),
+      ]
+    },
+  },
+  {
     id: "cpu-governor",
     why: "A CPU that is slow to raise its frequency after waking up handles heartbeats late.",
     find: (machine) => {

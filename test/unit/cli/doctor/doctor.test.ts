@@ -570,6 +570,18 @@ const cases: readonly Case[] = [
     files: { "/sys/devices/system/edac/mc/mc0/ce_count": "3" },
   },
   {
+    id: "witness-runtime",
+    finds: "fail",
+    says: /39 bits/,
+    more: { workerd: () => ({ kind: "unsupported", reason: "39 bits", remedy: "another kernel" }) },
+  },
+  {
+    id: "witness-runtime",
+    finds: "pass",
+    says: /2026/,
+    more: { workerd: () => ({ kind: "runs", version: "2026" }) },
+  },
+  {
     id: "memory-errors",
     finds: "pass",
     says: /0 corrected/,
