@@ -20,6 +20,7 @@ import {
   millis,
   serviceName,
 } from "../../protocol/units.ts"
+import { stepWallClock } from "./wall-clock.ts"
 
 export interface Measurement {
   readonly adjustment: string
@@ -80,20 +81,13 @@ function adjust({ tick_us, frequency_ppm, offset_ms }: Adjustment): void {
   native.declare("adjtimex", "int", ["bytes"])(bytes)
 }
 
-function setBack(milliseconds: number): void {
-  const wall = BigInt(Date.now() - milliseconds)
-  const bytes = Buffer.alloc(16)
-  bytes.writeBigInt64LE(wall / 1_000n, 0)
-  bytes.writeBigInt64LE((wall % 1_000n) * 1_000_000n, 8)
-  native.declare("clock_settime", "int", ["int", "bytes"])(0, bytes)
-}
-
 const gate = new Gate({
   addresses: new Map([[service, [address]]]),
   ports: new Map(),
   nodes: [],
   servicePorts: new Map(),
   own: [],
+  lease: right / 0.9,
   native,
   changed: () => undefined,
   log: () => undefined,
@@ -132,7 +126,7 @@ async function timeoutEarly(): Promise<number> {
   gate.write()
   const written = elapsed(end, after(clock.now(), right))
   await sleep(right / 2)
-  setBack(right / 4)
+  stepWallClock(native, -right / 4)
   await sleep(0.75 * right)
   return elapsed(passed, end) + written
 }

@@ -18,7 +18,7 @@ import { buildDebianPackage } from "../../node-agent/packaging/debian.ts"
 import { agentPackage } from "../../node-agent/packaging/packages.ts"
 import { type Enrolment, writeToken } from "../../node-agent/qnetd/host/enrolment.ts"
 import type { Workplace } from "../support/cluster/workplace.ts"
-import { fetchKernel, fetchPackages, type Image, kernelFile } from "./image.ts"
+import { fetchKernel, fetchPackages, type Image, kernelFile, packFolder } from "./image.ts"
 
 const wanted = ["systemd", "dpkg", "init-system-helpers", "coreutils", "dash", "sed", "grep", "util-linux"]
 /** Essential packages, which no package declares as a dependency. */
@@ -78,7 +78,7 @@ export async function makeDebianImage(workplace: Workplace): Promise<Image> {
   // The machine has all of it in its memory.
   const { root } = await makeDebian(workplace, "gzip")
   const archive = join(workplace.directory, "debian.cpio")
-  execFileSync("sh", ["-c", `find . | cpio -o -H newc --quiet > ${archive}`], { cwd: root })
+  packFolder(root, archive)
   return { kernel: kernelFile(), archive }
 }
 

@@ -30,8 +30,8 @@ export interface Image {
 }
 
 const root = resolve(import.meta.dirname, "../..")
-/** The kernel is fetched once. */
-const cache = join(homedir(), ".cache/quorumbeat-vm")
+/** Kernels are fetched once. */
+export const cache = join(homedir(), ".cache/quorumbeat-vm")
 /** Debian's and Ubuntu's newest kernel. The flavour for clouds does not have the driver of the emulated hardware. */
 const kernelPackages = ["linux-image-amd64", "linux-image-generic"]
 /** Some kernels have the first one built in. */
@@ -47,7 +47,6 @@ export function makeImage(program: string, workplace: string): Image {
   installProgram(folder, "bin/busybox", which("busybox"))
   installProgram(folder, "usr/bin/node", process.execPath)
   installProgram(folder, "usr/bin/flock", which("flock"))
-  installProgram(folder, "usr/bin/nft", which("nft"))
   for (const driver of drivers) installModule(driver, join(folder, "modules"))
   const gate = gateModules.flatMap((name) => installWithDependencies(name, join(folder, "modules")))
   writeFileSync(join(folder, "modules/gate"), `${gate.join("\n")}\n`)
@@ -58,28 +57,40 @@ export function makeImage(program: string, workplace: string): Image {
   for (const name of koffiPackages("amd64"))
     copyRuntimeFiles(join(root, "node_modules", name), join(folder, "app/node_modules", name))
   writeFileSync(join(folder, "app/block.cjs"), blocker)
-  for (const probe of ["clock-probe", "serial-probe"])
-    buildSync({
-      entryPoints: [join(import.meta.dirname, `${probe}.ts`)],
-      outfile: join(folder, `app/${probe}.mjs`),
-      ...{ bundle: true, format: "esm", platform: "node", external: ["koffi"], logLevel: "error" },
-    })
+  for (const probe of ["clock-probe", "serial-probe"]) bundle(`${probe}.ts`, join(folder, `app/${probe}.mjs`))
   for (const [to, from] of Object.entries(systemdPrograms)) installProgram(folder, to, from)
   installProgram(folder, "app/guest-systemd.sh", join(import.meta.dirname, "guest-systemd.sh"))
   installSystemd(folder)
   configure(join(folder, "app"), program)
   const archive = join(workplace, "initrd.cpio")
-  execFileSync("sh", ["-c", `find . | cpio -o -H newc --quiet > ${archive}`], { cwd: folder })
+  packFolder(folder, archive)
   return { kernel: kernelFile(), archive }
+}
+
+/** Writes an initramfs. */
+export function packFolder(folder: string, archive: string): void {
+  execFileSync("sh", ["-c", 'find . | cpio -o -H newc --quiet > "$0"', archive], { cwd: folder })
+}
+
+/** Bundles a program of the tests for a guest. */
+export function bundle(source: string, outfile: string): void {
+  buildSync({
+    entryPoints: [join(import.meta.dirname, source)],
+    ...{ outfile, bundle: true, format: "esm", platform: "node", external: ["koffi"], logLevel: "error" },
+  })
 }
 
 /** Unpacked, because an emulated CPU would need some seconds for that. */
 export function kernelFile(): string {
   const file = join(unpacked, "boot/vmlinux")
   if (existsSync(file)) return file
-  writeFileSync(`${file}.new`, decompressed(payloadOf(readFileSync(packedKernelFile()))))
+  writeFileSync(`${file}.new`, unpackedKernel(packedKernelFile()))
   renameSync(`${file}.new`, file)
   return file
+}
+
+export function unpackedKernel(vmlinuz: string): Buffer {
+  return decompressed(payloadOf(readFileSync(vmlinuz)))
 }
 
 /** As a boot loader starts it. */

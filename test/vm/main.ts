@@ -1,14 +1,18 @@
 /**
  * `npm run test:vm [-- NAME ...] [--verbose]`: a virtual machine with a watchdog and the real agent in it, broken in
- * every way; half a minute per scenario. Exit status 0 only if each came out as expected.
+ * every way; half a minute per scenario. Then the gate on each system of `gate/systems.ts`; the name `gate` selects
+ * all of those. Exit status 0 only if each came out as expected.
  */
 import { mkdirSync } from "node:fs"
 import { join } from "node:path"
 import { createWorkplace, endEverythingAtExit, removeWorkplace } from "../support/cluster/workplace.ts"
-import { missingFor } from "../support/needs.ts"
+import { missingFor, needs } from "../support/needs.ts"
+import { installMissing } from "../support/runner/prepare-e2e.ts"
 import { clockFigures } from "./clock-figures.ts"
 import { makeDebianImage } from "./debian-image.ts"
 import { replicateDisk } from "./disk.ts"
+import { checkSystem } from "./gate/guest.ts"
+import { systems } from "./gate/systems.ts"
 import { makeImage } from "./image.ts"
 import { runMachine } from "./machine.ts"
 import { serveFiles } from "./nfs.ts"
@@ -18,13 +22,14 @@ import { judge } from "./verdict.ts"
 
 async function main(parameters: readonly string[]): Promise<number> {
   const names = parameters.filter((each) => !each.startsWith("--"))
-  const known = [...scenarios.map(nameOf), ...Object.keys(pairs)]
+  const known = [...scenarios.map(nameOf), ...Object.keys(pairs), "gate", ...systems.map(({ name }) => name)]
   const unknown = names.filter((name) => !known.includes(name))
   if (unknown.length > 0) {
     say(`unknown: ${unknown.join(", ")}; there are ${known.join(", ")}`)
     return 2
   }
   const chosenPairs = Object.entries(pairs).filter(([name]) => names.length === 0 || names.includes(name))
+  installMissing(needs.filter(({ tests }) => tests.includes("watchdog")))
   const missing = [...missingFor("watchdog"), ...(chosenPairs.length > 0 ? missingFor("ocf-agents") : [])]
   if (missing.length > 0) {
     say(`a virtual machine needs ${missing.join(", ")}`)
@@ -54,9 +59,16 @@ async function main(parameters: readonly string[]): Promise<number> {
     for (const complaint of complaints) say(`     ${complaint}`)
     if (complaints.length > 0 || parameters.includes("--verbose")) say(outcome.lines.join("\n"))
   }
-  const isVerbose = parameters.includes("--verbose")
-  for (const [name, run] of chosenPairs)
-    if (!(await passes(name, run, join(workplace.directory, name), isVerbose))) wrong += 1
+  const trace = parameters.includes("--verbose") ? say : () => undefined
+  for (const [name, run] of chosenPairs) {
+    const folder = join(workplace.directory, name)
+    mkdirSync(folder)
+    if (!(await passes(name, () => run(folder, say, trace)))) wrong += 1
+  }
+  for (const system of systems) {
+    const isChosen = names.length === 0 || names.includes("gate") || names.includes(system.name)
+    if (isChosen && !(await passes(system.name, () => checkSystem(system, workplace, say, trace)))) wrong += 1
+  }
   say(wrong === 0 ? "all as expected" : `${wrong} not as expected`)
   return wrong === 0 ? 0 : 1
 }
@@ -64,15 +76,9 @@ async function main(parameters: readonly string[]): Promise<number> {
 /** Two machines each, with a page of the manual as their scenario. */
 const pairs = { drbd: replicateDisk, nfs: serveFiles }
 
-async function passes(
-  name: string,
-  run: typeof replicateDisk,
-  workplace: string,
-  isVerbose: boolean,
-): Promise<boolean> {
+async function passes(name: string, run: () => Promise<void>): Promise<boolean> {
   try {
-    mkdirSync(workplace)
-    await run(workplace, say, isVerbose ? say : () => undefined)
+    await run()
     say(`ok   ${name}`)
     return true
   } catch (cause) {

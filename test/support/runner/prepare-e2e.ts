@@ -7,15 +7,11 @@ import { spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { fetchKernel, fetchPackages, isKernelThere } from "../../vm/image.ts"
 import { builtProgram, createWorkplace } from "../cluster/workplace.ts"
-import { missingFor, needs } from "../needs.ts"
+import { missingFor, type Need, needs } from "../needs.ts"
 import { completeNpmCache } from "./npm-cache.ts"
 
 export async function setup(): Promise<void> {
-  const missing = needs.flatMap(({ package: name, isThere }) => {
-    return name === undefined || isThere() ? [] : [name]
-  })
-  const canInstall = process.getuid?.() === 0 && existsSync("/usr/bin/apt-get")
-  if (missing.length > 0 && canInstall) install([...new Set(missing)])
+  installMissing(needs)
   // The tests themselves have no network to fetch it by.
   if (missingFor("watchdog").length === 0 && !isKernelThere()) fetchKernel()
   // Installed, it would start libvirt at this machine's next boot.
@@ -24,7 +20,14 @@ export async function setup(): Promise<void> {
   process.env[builtProgram] = (await createWorkplace("program")).program
 }
 
-function install(packages: readonly string[]): void {
+export function installMissing(wanted: readonly Pick<Need, "package" | "isThere">[]): void {
+  const packages = [
+    ...new Set(
+      wanted.flatMap(({ package: name, isThere }) => (name === undefined || isThere() ? [] : [name])),
+    ),
+  ]
+  const canInstall = process.getuid?.() === 0 && existsSync("/usr/bin/apt-get")
+  if (packages.length === 0 || !canInstall) return
   say(`installing Debian packages for the end-to-end tests: ${packages.join(" ")}`)
   const isInstalled = aptGet("update") && aptGet("install", "--yes", "--no-install-recommends", ...packages)
   if (!isInstalled) say("apt-get failed, so the tests that need these packages are skipped")
