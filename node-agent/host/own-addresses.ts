@@ -12,6 +12,7 @@ import { reasonOf } from "../../protocol/result.ts"
 import { serviceName } from "../../protocol/units.ts"
 import type { ServiceState } from "../core/service/state.ts"
 import { writeLogLine } from "./control/log-writer.ts"
+import { abandonedServices } from "./control/services/activation-file.ts"
 import { type RecordedAddress, readAddressRecord, writeAddressRecord } from "./files/address-record.ts"
 import { addressesOfServices, gatedServices, virtualIpsAnywhere } from "./gated-services.ts"
 import { wallNow } from "./kernel/clock.ts"
@@ -35,6 +36,7 @@ export class OwnAddresses {
   #stored: readonly RecordedAddress[] | undefined
   #isWriting = false
   #hasWriteFailed = false
+  #hasAbandoned = false
   /** The machine's own addresses that pass the gate. */
   #open: readonly RecordedAddress[] = []
   /** Own addresses that are closed, because another node has been running them. */
@@ -73,8 +75,12 @@ export class OwnAddresses {
     const own = this.#record.filter(({ of }) => of === "machine")
     this.#yielded = own.map(zoned).filter((address) => this.#yielded.includes(address))
     this.#open = own.filter((ip) => !this.#yielded.includes(zoned(ip)))
-    const strays = this.#record.filter((ip) => ip.of === "cluster" && watch.isUnmarked(ip))
-    return gatedServices(config, this.#options.self, this.#open.map(zoned), strays.map(zoned))
+    // The gate itself keeps an address with the mark closed, and removes it (SPEC G10).
+    const strays = this.#record.filter((ip) => ip.of === "cluster" && !watch.isMarked(ip))
+    const { runtimeDirectory, self } = this.#options
+    const abandoned = abandonedServices(runtimeDirectory, config, self)
+    this.#hasAbandoned = abandoned.length > 0
+    return gatedServices(config, self, this.#open.map(zoned), strays.map(zoned), abandoned)
   }
 
   #nextRecord(watch: InterfaceWatch): readonly RecordedAddress[] {
@@ -113,7 +119,7 @@ export class OwnAddresses {
 
   /** Call about once a second. Reads the kernel's notifications without blocking. */
   check(gate: Gate): void {
-    if (this.#hasChanged()) gate.configure(this.gated(this.#config))
+    if (this.#hasChanged() || this.#hasAbandoned) gate.configure(this.gated(this.#config))
     else if (this.#watch !== undefined) void this.#store()
   }
 

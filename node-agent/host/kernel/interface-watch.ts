@@ -16,6 +16,11 @@ export interface InterfaceId {
   readonly name: string
 }
 
+interface PlacedAddress {
+  readonly address: string
+  readonly device?: string | undefined
+}
+
 /** linux/rtnetlink.h: notification groups, as bit masks. */
 const ipv4Addresses = 0x10
 const ipv6Addresses = 0x100
@@ -69,19 +74,21 @@ export class InterfaceWatch {
   }
 
   /** Whether the address has `unmarkedHoldersOf`, and no interface has it with the mark. */
-  isUnmarked({
-    address,
-    device,
-  }: {
-    readonly address: string
-    readonly device?: string | undefined
-  }): boolean {
+  isUnmarked(ip: PlacedAddress): boolean {
+    return (
+      !this.isMarked(ip) && this.#entriesOf(ip).some(({ index }) => index !== loopback || ip.device === "lo")
+    )
+  }
+
+  isMarked(ip: PlacedAddress): boolean {
+    return this.#entriesOf(ip).some(({ origin }) => origin === "agent")
+  }
+
+  #entriesOf({ address, device }: PlacedAddress): readonly AddressEntry[] {
     const wanted = addressBytes(address)
-    const entries = this.#entries
+    return this.#entries
       .filter(({ bytes }) => Buffer.compare(bytes, wanted) === 0)
       .filter(({ index }) => !isLinkLocal(address) || nameOfIndex(this.#native, index) === device)
-    if (entries.some(({ origin }) => origin === "agent")) return false
-    return entries.some(({ index }) => index !== loopback || device === "lo")
   }
 
   /** Whether any interface has the address, including loopback and interfaces without a carrier. */

@@ -94,6 +94,20 @@ it("[GB4] after the supervisor's cleanup, a flush opens no address; a running ag
   expect(() => agent.afterStop()).toThrow("an agent is running")
 })
 
+it("[GB5] a node that has left a service does not translate its address, even after a reboot", async () => {
+  const { stage, agent, writeServices } = await withKilledAgent("this version")
+  const [{ network }, address, own] = [stage, stage.floating.ipv4, stage.addressOf("a1")]
+  agent.afterStop()
+  const chain = `type nat hook prerouting priority -100; ip daddr ${address} dnat to ${own};`
+  network.run("a1", "nft", ["-f", "-"], `flush ruleset\ntable ip theirs {\nchain c { ${chain} }\n}\n`)
+  network.run("client", "ip", ["route", "add", address, "via", own])
+  expect(answers(stage, address, 10)).toBe(true)
+  writeServices(changes["the service is for another node"].tables)
+  agent.start({ options: ["--take-file"] })
+  await waitFor({ what: "the agent answers", limit, interval: pace }, () => agent.status())
+  expect(answers(stage, address, 0.3)).toBe(false)
+})
+
 function answers({ network }: Stage, address: string, seconds: number): boolean {
   return network.succeeds("client", "ping", ["-c", "1", seconds < 1 ? "-W" : "-w", `${seconds}`, address])
 }

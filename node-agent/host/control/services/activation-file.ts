@@ -6,8 +6,10 @@
 import { readFileSync, statSync } from "node:fs"
 import { uptime } from "node:os"
 import { join } from "node:path"
+import type { ClusterConfig, ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { viewOf } from "../../../../protocol/configuration/scope.ts"
 import { reasonOf } from "../../../../protocol/result.ts"
-import type { ServiceName } from "../../../../protocol/units.ts"
+import type { NodeId, ServiceName } from "../../../../protocol/units.ts"
 import { removeQuietly, replaceFileNow } from "../../files/replace.ts"
 import { wallNow } from "../../kernel/clock.ts"
 
@@ -51,6 +53,18 @@ export function readActivation(directory: string, service: ServiceName): Activat
   const [epoch = "", word] = text.split("\n")
   const phase = phases.find((each) => each === word)
   return phase === undefined ? { epoch, phase: "stopping" } : { epoch, phase }
+}
+
+/** Services that were started here and not stopped, although they are now for other nodes only (SPEC GB5). */
+export function abandonedServices(
+  directory: string,
+  config: ClusterConfig,
+  self: NodeId,
+): readonly ServiceConfig[] {
+  const services = config.services
+    .filter(({ name, nodes }) => !nodes.includes(self) && readActivation(directory, name) !== undefined)
+    .map((service) => ({ ...service, nodes: [...service.nodes, self] }))
+  return viewOf({ nodes: config.nodes, services }, self).services
 }
 
 /** Whether an agent older than 0.3.0 activated the service since the last boot and has not stopped it. */

@@ -13,6 +13,7 @@ import type { Leftover } from "../../programs/leftovers.ts"
 import type { InstanceAnswer, InstanceRequest } from "../api/instance-requests.ts"
 import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
+import { abandonedServices, readActivation } from "./activation-file.ts"
 import { clusterHostsOf } from "./cluster-hosts.ts"
 import { Isolation, type IsolationOptions } from "./isolation.ts"
 import { OldServices } from "./old-services.ts"
@@ -76,7 +77,19 @@ export class ServiceRunners {
 
   /** `leftovers` are the operations that a previous control process left behind. */
   discover(leftovers: readonly Leftover[]): Promise<readonly FoundService[]> {
+    const abandoned = this.#abandonedRunners()
+    this.#changes = this.#changes.then(async () => {
+      await Promise.all(abandoned.map((runner) => this.oldServices.stop(runner)))
+    })
     return this.#discoverAll(this.#config.services, leftovers)
+  }
+
+  /** A stop that has begun is not repeated, because a restart is the way out of one that keeps failing. */
+  #abandonedRunners(): readonly ServiceRunner[] {
+    const { runtimeDirectory, node } = this.#options
+    return abandonedServices(runtimeDirectory, this.#config, node.id)
+      .filter(({ name }) => readActivation(runtimeDirectory, name)?.phase !== "stopping")
+      .map((service) => this.#runnerOf(service))
   }
 
   /**
@@ -155,8 +168,12 @@ export class ServiceRunners {
   }
 
   #create(service: ServiceConfig): void {
+    this.#runners.set(service.name, this.#runnerOf(service))
+  }
+
+  #runnerOf(service: ServiceConfig): ServiceRunner {
     const { node, runtimeDirectory, replicationPasswords, log, emit, stateDirectory } = this.#options
-    const runner = new ServiceRunner({
+    return new ServiceRunner({
       service,
       site: node.site,
       nodes: () => this.#config.nodes,
@@ -176,6 +193,5 @@ export class ServiceRunners {
       printed: (name, resource, text) => log("info", "resource-output", { service: name, resource, text }),
       emit,
     })
-    this.#runners.set(service.name, runner)
   }
 }

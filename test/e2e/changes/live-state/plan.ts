@@ -84,7 +84,9 @@ function serviceTables(name: string, service: PlannedService, directory: string)
   const node = `${directory}/$QUORUMBEAT_NODE`
   const flag = `${node}/${name}.runs`
   const script = (text: string): string => JSON.stringify(["/bin/sh", "-c", text])
-  const address = `10.98.1.${100 + 10 * Number(name.at(-1)) + variant}/24`
+  // A node remembers an address that has moved to other nodes (SPEC GB5), so each placement has its own.
+  const base = nodes.length > 1 ? 100 : nodes[0] === "a1" ? 150 : 200
+  const address = `10.98.1.${base + 10 * Number(name.at(-1)) + variant}/24`
   return [
     `[[service]]\nname = "${name}"\nnodes = ${JSON.stringify(nodes)}\n${proofs[kind]}`,
     ...(kind === "address" ? [`[[service.resource]]\nkind = "ip"\nname = "ip"\naddress = "${address}"`] : []),
