@@ -1,7 +1,7 @@
 // The gate of a `port` resource alone, with real nftables. `near` has the gate and a server, and publishes a port of
 // `box` as a container engine does. `far` is a client, and has a server on the same port.
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
@@ -107,8 +107,7 @@ async function clientsOf(targets: readonly string[]) {
 
 it.each([
   ["stopped", "SIGSTOP", ports],
-  // SPEC G3.4.
-  ["killed, with ports that share an interval", "SIGKILL", [...ports, "tcp:7010", "udp:7011"]],
+  ["killed, with many ports", "SIGKILL", [...ports, "tcp:7010", "udp:7011"]],
 ] as const)(
   "[G11] only loopback reaches the port after the lease, in either direction: the agent is %s",
   async (_, signal, list) => {
@@ -146,18 +145,12 @@ it("[G11] the port is closed before the first lease, follows live changes, and s
 })
 
 it("[G11] without `fib` expressions addresses still have a gate, and a port is never reported as gated", async () => {
-  const nft = `#!/bin/sh
-rules=$(cat)
-case $rules in *fib*) echo "fib is not supported" >&2; exit 1 ;; esac
-echo "$rules" | /usr/sbin/nft "$@"`
-  writeFileSync(join(folder, "nft"), nft, { mode: 0o755 })
-  const environment = { PATH: `${folder}:${process.env.PATH}` }
   const gate = new DrivenGate({
     network: machines.network,
     machine: "near",
     addresses: ["10.77.1.100"],
-    environment,
+    mode: "no-fib",
   })
   expect(JSON.parse(await gate.line())).toMatchObject({ kind: "ready" })
-  expect(await gate.says(`configure 10.77.1.100 tcp:${own}`)).toBe("missing: nft: fib is not supported")
+  expect(await gate.says(`configure 10.77.1.100 tcp:${own}`)).toMatch(/^missing: .* nft_fib_inet for ports/)
 })

@@ -25,10 +25,8 @@ beforeAll(() => {
 afterAll(() => network.remove())
 
 /** A gate on `near` with both virtual IPs. */
-const gateOf = (
-  mode: NonNullable<DrivenGatePlan["mode"]> = "owned",
-  environment: Readonly<Record<string, string>> = {},
-) => new DrivenGate({ network, machine: "near", addresses: [virtualIp, floating6], mode, environment })
+const gateOf = (mode: NonNullable<DrivenGatePlan["mode"]> = "owned") =>
+  new DrivenGate({ network, machine: "near", addresses: [virtualIp, floating6], mode })
 
 /** Start afresh: ARP does not immediately retry an address that has just failed to answer. */
 function answers(address: string): boolean {
@@ -170,8 +168,8 @@ describe("the gate", () => {
     await sleep(end + 300 - now())
     driver.child.kill("SIGCONT")
     expect(await driver.line()).toBe("sent")
-    // The timeout, counted from now, has most of 3 s to go: it is the end in the key that keeps it closed.
-    const listed = () => network.run("near", "nft", ["list", "set", "inet", "quorumbeat", "open4"])
+    // The timeout, counted from now, has most of 3 s to go: it is the buckets that keep it closed.
+    const listed = () => network.run("near", "nft", ["list", "set", "inet", "quorumbeat", "leases"])
     expect(listed()).toMatch(/expires 2s/)
     expect(open()).toEqual([false, false])
   })
@@ -191,7 +189,7 @@ describe("the gate", () => {
     expect(last).toBeLessThan(end)
   })
 
-  it("[G3] many addresses share one interval, and close as a single one does", async () => {
+  it("[G3] many addresses share one lease, and close as a single one does", async () => {
     const more = Array.from({ length: 500 }, (_, index) => `10.79.${index >> 7}.${1 + (index & 127)}`)
     const driver = new DrivenGate({ network, machine: "near", addresses: [virtualIp, floating6, ...more] })
     const passing = () => [...open(), answersArp(virtualIp)]
@@ -199,13 +197,13 @@ describe("the gate", () => {
     await ready(driver)
     await driver.says("open 60000")
     expect(passing()).toEqual([true, true, true])
-    expect(listed("open4")).not.toContain("expires")
     await driver.says(`configure ${floating6} ${more.join(" ")} / ${virtualIp}`)
     expect(passing()).toEqual([false, true, false])
     await driver.says(`configure ${floating6} ${virtualIp} ${more.join(" ")}`)
-    // The timeouts last for a minute, so only the interval closes them.
+    // The timeouts last for a minute, so only the buckets close them.
+    await driver.says("close")
     await driver.says("back 60000")
-    expect(listed("shared4")).toContain(virtualIp)
+    expect(listed("leases")).toContain("expires")
     expect(passing()).toEqual([false, false, false])
     await driver.says("open 300")
     await waitFor({ what: "the lease ends", limit: 10_000 }, () => !answers(floating6) || undefined)
@@ -272,11 +270,10 @@ describe("the gate", () => {
   })
 
   it("[G4] where what guards a left address cannot be set up, its tables stay, closed", async () => {
-    const driver = gateOf()
+    const driver = gateOf("no-fib")
     await ready(driver)
     await driver.says("open 60000")
     takeAddresses()
-    await driver.says("lose")
     expect(await driver.says("leave")).toBe("left")
     expect(tables()).not.toContain("left")
     giveAddresses()
@@ -411,29 +408,37 @@ describe("the gate", () => {
       await ready(driver, false)
       await driver.says("open 60000")
       network.run("near", "nft", ["flush", "ruleset"])
+      await waitFor(
+        { what: "the repair", limit: 10_000 },
+        () => tables().includes("arp quorumbeat\n") || undefined,
+      )
       expect(await driver.says("check")).toBe("checked ready")
-      expect(tables()).toContain("table inet quorumbeat")
       expect(open()).toEqual([true, true])
       await driver.says("close")
       expect(open()).toEqual([false, false])
     },
   )
 
-  it("[G6] without nft, or without a way to call the kernel, there is no gate and the reason is reported", async () => {
-    const missing = JSON.parse(await gateOf("owned", { PATH: "/nowhere" }).line())
-    expect(missing).toMatchObject({ kind: "missing", reason: expect.stringContaining("nft cannot be run") })
-    expect(JSON.parse(await gateOf("no-native").line())).toEqual({ kind: "missing", reason: "told so" })
+  it("[G6] without a way to call the kernel, there is no gate and the reason is reported", async () => {
+    expect(JSON.parse(await gateOf("no-native").line())).toEqual({
+      kind: "missing",
+      reason: "told so",
+      blocks: false,
+    })
   })
 
-  it("[G6] a second agent cannot take the gate from a running one, nor open what is closed", async () => {
-    const driver = gateOf()
-    await ready(driver)
-    await driver.says("open 60000")
-    const second = JSON.parse(await gateOf().line())
-    expect(second).toMatchObject({ kind: "missing", reason: "another agent owns the gate of this machine" })
-    expect(tables()).not.toMatch(/starting/)
-    expect(open()).toEqual([true, true])
-  })
+  it.each(["owned", "unowned"] as const)(
+    "[G6] a second agent cannot take the gate (%s tables)",
+    async (mode) => {
+      const driver = gateOf(mode)
+      await ready(driver, mode === "owned")
+      await driver.says("open 60000")
+      const second = JSON.parse(await gateOf(mode).line())
+      expect(second).toMatchObject({ kind: "missing", reason: "another agent owns the gate of this machine" })
+      expect(tables()).not.toMatch(/starting/)
+      expect(open()).toEqual([true, true])
+    },
+  )
 })
 
 /** Of what `open` or `late` answered, in milliseconds of CLOCK_MONOTONIC. */

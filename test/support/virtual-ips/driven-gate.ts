@@ -10,9 +10,8 @@ export interface DrivenGatePlan {
   readonly machine: string
   /** The virtual IPs. */
   readonly addresses: readonly string[]
-  /** `old-kernel`: the kernel answers as Linux 5.11 does. */
-  readonly mode?: "owned" | "unowned" | "old-kernel" | "no-native"
-  readonly environment?: Readonly<Record<string, string>>
+  /** `old-kernel`: the kernel answers as Linux 5.11 does. `broken-`: it misunderstands a rule. */
+  readonly mode?: "owned" | "unowned" | "old-kernel" | "no-native" | "no-fib" | `broken-${string}`
 }
 
 export class DrivenGate {
@@ -20,11 +19,9 @@ export class DrivenGate {
   readonly #lines: string[] = []
   #waiting: (() => void) | undefined
 
-  constructor({ network, machine, addresses, mode = "owned", environment = {} }: DrivenGatePlan) {
+  constructor({ network, machine, addresses, mode = "owned" }: DrivenGatePlan) {
     const program = join(import.meta.dirname, "gate-driver.ts")
-    const set = Object.entries(environment).map(([name, value]) => `${name}=${value}`)
-    const node = [process.execPath, program, mode, ...addresses]
-    this.child = network.spawn(machine, "env", [...set, ...node])
+    this.child = network.spawn(machine, process.execPath, [program, mode, ...addresses])
     onTestFinished(() => this.end())
     if (this.child.stdout === null) throw new Error("no standard output")
     createInterface({ input: this.child.stdout }).on("line", (line) => {

@@ -7,7 +7,7 @@ export function profileLines(config: ClusterConfig): readonly string[] {
   const { profile, timings, sites, nodes } = config
   if (profile !== "fast") return []
   const { heartbeat, pass, lease, misses, retransmit } = timings
-  const gateOpen = (1 - slowdownMax) * lease - gateLoss(fastProfile.tick)
+  const gateOpen = (1 - slowdownMax) * lease - gateLoss(fastProfile.tick, lease)
   const harmless = Math.max(Math.floor(gateOpen - heartbeat - 2 * pass), 0)
   const pairs = sites.filter(({ name }) => nodes.filter(({ site }) => site === name).length === 2)
   return [

@@ -1,32 +1,30 @@
-// When the sets for a switchover are written. Each write blocks the ring for about a millisecond.
+// What the kernel is told in the course of a switchover.
 
 import { expect, it } from "vitest"
 import { Switchover, type Transition } from "../../../../node-agent/host/kernel/gate/switchover.ts"
 import { adjustedInstant, serviceName } from "../../../../protocol/units.ts"
 
-it("[G13] the end of a stop is written with the next check, so that it does not delay the report", () => {
-  const web = serviceName("web")
-  const deadlines = new Map([[web, adjustedInstant(400)]])
-  let writes = 0
+it("[G13] an address drains until its gate has closed, and stays quiet beyond the end of its stop", () => {
+  let isOpen = true
+  const sent: string[] = []
   const switchover = new Switchover({
-    addresses: () => new Map([[web, ["192.0.2.1"]]]),
-    deadlines,
+    addresses: () => new Map([[serviceName("web"), ["192.0.2.1"]]]),
+    isOpen: () => isOpen,
     now: () => adjustedInstant(0),
-    send: () => {
-      writes += 1
-    },
+    send: (order) => void sent.push(order),
   })
-  const writesAfter = (transition: Transition | undefined): number => {
+  const sentAfter = (transition: Transition | undefined) => {
     switchover.set(() => transition)
-    switchover.writeBegun()
-    switchover.writeEnded()
-    return writes
+    switchover.endDrains()
+    return sent.splice(0)
   }
-  expect(writesAfter("stopping")).toBe(1)
-  deadlines.clear()
-  expect(writesAfter("stopping")).toBe(2)
-  expect(writesAfter(undefined)).toBe(2)
+  expect(sentAfter("stopping")).toEqual(["quiet", "drain"])
+  expect(sentAfter("stopping")).toEqual([])
+  isOpen = false
+  expect(sentAfter("stopping")).toEqual(["admit"])
   switchover.extend()
+  expect(sentAfter(undefined)).toEqual(["quiet", "quiet"])
   switchover.extend()
-  expect(writes).toBe(3)
+  expect(sent).toEqual([])
+  expect(switchover.quietAddresses()).toEqual(["192.0.2.1"])
 })
