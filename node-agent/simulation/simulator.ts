@@ -152,6 +152,7 @@ export class Simulator {
 
   protected controlConnects(host: Host): void {
     this.event(host.id, { kind: "control-connected", found: this.services.found(host) })
+    this.services.stopRemoved(host)
     this.replicas.connected(host)
     this.services.checks.start(host)
   }

@@ -101,6 +101,11 @@ type Answers<Config, Draft> = Ending<Config, Draft> & {
   identities(
     draft: Omit<Draft, "table">,
   ): readonly { readonly path: ConfigPath; readonly value: string | undefined }[]
+  /**
+   * What passes to another service only after this resource has stopped (SPEC LC27), if not `identities`.
+   * Values are compared across kinds.
+   */
+  occupies?(config: Config): readonly string[]
   /** A few words that tell an operator in the status which resource this is. Never a secret. */
   label(config: Config): string
   /** No check can tell whether it runs, so an operator must confirm a failed stop (SPEC H7.1). */

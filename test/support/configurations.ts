@@ -40,7 +40,7 @@ export function change(world: World, at: number, plain: Plain): string {
   let answer = ""
   for (let count = 0; count < 20; count++) {
     answer = apply(world, at, plain)
-    if (!/no majority of site|has no quorum/.test(answer)) return answer
+    if (!/no majority of site|has no quorum|has not yet stopped/.test(answer)) return answer
     world.run(500)
   }
   return answer

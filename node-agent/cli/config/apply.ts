@@ -8,6 +8,7 @@ import { linkThresholdsOf } from "../../../protocol/configuration/profiles.ts"
 import { hasScopes, nodesAffected } from "../../../protocol/configuration/scope.ts"
 import { isSpareText } from "../../../protocol/configuration/spare-links.ts"
 import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
+import type { NodeStatus } from "../../core/status.ts"
 import { tooLongToApply } from "../../host/files/configuration-document.ts"
 import { formatConfigErrors, readConfigText, sha256Hex } from "../../host/files/toml-file.ts"
 import { kinds } from "../../resources/kinds.ts"
@@ -29,6 +30,7 @@ import { atVersion, type Step, stepsAt, stepsLeft, stepsTo, stoppable } from "./
 import { withVersion } from "./text/cluster-text.ts"
 import { mergedText } from "./text/wanted-text.ts"
 import { withPartialAdvice } from "./this-node.ts"
+import { mayRunElsewhere, transferLines } from "./transfers.ts"
 import { refuseUsedAddresses } from "./used-addresses.ts"
 import { warningsOf } from "./warnings.ts"
 import { refuseForeignKey } from "./witness-key.ts"
@@ -137,11 +139,12 @@ export async function applyText(change: Change, consent: Consent): Promise<numbe
   for (const line of outlook.losses) print(line)
   if (steps.length > 1) print(`the change takes ${steps.length} steps, each with its own version`)
   for (const [index, step] of steps.entries()) {
-    await showStep(step, runtimeDirectory, { destroyed, dead })
+    await showStep(step, runtimeDirectory, { destroyed, dead, status })
     if (index >= here.length && step.change.site !== undefined)
       print(`must be applied at site ${step.change.site}`)
     await refuseForeignKey(step, runtimeDirectory)
   }
+  for (const line of transferLines(steps, status, destroyed)) print(line)
   for (const { name, replicas } of change.isByHand ? active.services : [])
     if (replicas === true && !read.value.services.some((each) => each.name === name))
       print(
@@ -266,7 +269,11 @@ async function checkFast(next: ClusterConfig, runtimeDirectory: string): Promise
 async function showStep(
   step: Step,
   runtimeDirectory: string,
-  { destroyed, dead }: { readonly destroyed: readonly SiteId[]; readonly dead: readonly string[] },
+  {
+    destroyed,
+    dead,
+    status,
+  }: { readonly status: NodeStatus; readonly destroyed: readonly SiteId[]; readonly dead: readonly string[] },
 ): Promise<void> {
   const { from, to, change } = step
   print(`cluster ${from.name}: version ${from.version} -> ${to.version}`)
@@ -275,7 +282,7 @@ async function showStep(
   const known = warningsOf(from)
   for (const warning of warningsOf(to)) if (!known.includes(warning)) print(`warning: ${warning}`)
   const stopping = stoppable(step, destroyed)
-  for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, to, dead))
+  for (const name of await wantedOf(runtimeDirectory, stopping)) print(planFor(name, step, dead, status))
   for (const name of change.reloadedServices)
     print(
       `service ${name} keeps running; quorumbeat status shows if a setting is rejected or needs a restart`,
@@ -320,10 +327,18 @@ async function refuseToStart(
     )
 }
 
-function planFor(name: ServiceName, next: ClusterConfig, dead: readonly string[]): string {
-  if (dead.includes(name)) return `service ${name} stops before the change, and CANNOT START again`
+function planFor(
+  name: ServiceName,
+  { from, to: next }: Step,
+  dead: readonly string[],
+  status: NodeStatus,
+): string {
+  const when = mayRunElsewhere(from, name, status)
+    ? "when the site that runs it gets the change"
+    : "before the change"
+  if (dead.includes(name)) return `service ${name} stops ${when}, and CANNOT START again`
   const isLeft = next.services.some((each) => each.name === name)
-  return `service ${name} stops before the change${isLeft ? ", and starts again after it" : ""}`
+  return `service ${name} stops ${when}${isLeft ? ", and starts again after it" : ""}`
 }
 
 /** The services that no operator has stopped. */

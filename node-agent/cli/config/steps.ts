@@ -12,6 +12,7 @@ import {
   exchangesWitness,
   servicesOnOtherTerms,
 } from "../../../protocol/configuration/change/change.ts"
+import { unsafeTransfers } from "../../../protocol/configuration/change/holdings.ts"
 import { severedPairs } from "../../../protocol/configuration/change/paths.ts"
 import { ticketsWithOtherSites } from "../../../protocol/configuration/change/sites.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -138,8 +139,8 @@ function isPossible({ from, to, change }: Step): boolean {
 
 /**
  * The active file without the parts that cannot change in one step: tickets whose sites change, with their
- * services (SPEC LC18), services whose terms change (SPEC LC8, LC16), and a witness that is being replaced
- * (SPEC LC14).
+ * services (SPEC LC18), services whose terms change (SPEC LC8, LC16) or whose resources pass to another
+ * (SPEC LC27), and a witness that is being replaced (SPEC LC14).
  */
 function withoutReplaced(
   active: ClusterConfig,
@@ -148,13 +149,16 @@ function withoutReplaced(
   { destroyed = [], areReplicasUp }: StepContext,
 ): string | undefined {
   const tickets = ticketsWithOtherSites(active, next, destroyed)
-  const services = servicesOnOtherTerms(active, next).filter((name) =>
-    active.services.some((each) => each.name === name && !tickets.includes(each.ticket)),
+  const givers = unsafeTransfers(active, next, kinds).map(({ giver }) => giver.service)
+  const services = [...new Set([...servicesOnOtherTerms(active, next), ...givers])].filter(
+    (name) => !active.services.some((each) => each.name === name && tickets.includes(each.ticket)),
   )
   // Removing such a service would lose its in-sync set.
   const isReplicated = active.services.some(
     ({ name, ticket, replicas }) =>
-      replicas === true && (tickets.includes(ticket) || services.includes(name)),
+      replicas === true &&
+      (tickets.includes(ticket) || services.includes(name)) &&
+      (!givers.includes(name) || next.services.some((each) => each.name === name)),
   )
   const isExchanged = exchangesWitness(active, next)
   if ((isReplicated && !areReplicasUp) || (tickets.length === 0 && services.length === 0 && !isExchanged))

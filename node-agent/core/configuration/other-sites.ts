@@ -63,12 +63,15 @@ export function isActiveElsewhere({ peers }: ChangeState, { config }: Prepared):
  * apart from those that are destroyed.
  */
 export function siteWithout(node: ChangeState, destroyed: readonly SiteId[] = []): SiteId | undefined {
-  const { checksum } = markOf(node)
   const others = node.config.sites.filter(({ name }) => name !== node.self.site && !destroyed.includes(name))
-  return others.find(({ name }) => {
-    const site = node.sites.get(name)
-    return site?.silent !== false || site.agreedOn !== checksum
-  })?.name
+  return others.find(({ name }) => !hasConfiguration(node, name))?.name
+}
+
+/** Whether no membership of the site can act under an earlier configuration than this node's (SPEC S27). */
+export function hasConfiguration(node: ChangeState, name: SiteId): boolean {
+  if (name === node.self.site) return node.configuration.isAgreed
+  const site = node.sites.get(name)
+  return site?.silent === false && site.agreedOn === markOf(node).checksum
 }
 
 /**

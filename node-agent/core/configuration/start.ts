@@ -2,7 +2,7 @@
 import type { Instant } from "../../../protocol/units.ts"
 import { oldTerms } from "../step/service-terms.ts"
 import { oldVotes } from "../step/site-votes.ts"
-import { longestBefore, nodeIn, type StepOptions } from "../step/start.ts"
+import { longestBefore, nodeIn, releasedBefore, type StepOptions } from "../step/start.ts"
 import { settlingEnd } from "./spread.ts"
 import type { ConfigurationState } from "./state.ts"
 
@@ -29,6 +29,7 @@ export function startConfiguration(
     formerVotes: oldVotes(config, nodeIn(config, self).site, durable),
     formerTerms: oldTerms(config, durable),
     removedTerms: stored?.removedTerms ?? [],
+    released: releasedBefore(config, durable),
     isAgreed: false,
     fileDocument: document,
     witnessSince: stored?.witnessSince,

@@ -2,6 +2,7 @@
 
 import { never } from "../../../protocol/assert.ts"
 import { takeNothing } from "../configuration/agreed-file.ts"
+import { noteOldStops } from "../configuration/released.ts"
 import { type Due, noWakeUp } from "../step/due.ts"
 import type { NodeEvent } from "../step/events.ts"
 import { report } from "../step/notices.ts"
@@ -106,6 +107,8 @@ export function onServiceEvent(step: ServiceStep, event: ServiceEvent): void {
       return onServiceStopped(step, event.service, event.operation)
     case "service-stop-failed":
       return onStopFailed(step, event.service, event.operation, event.reason)
+    case "old-services-stopped":
+      return noteOldStops(step, step.node.self.id, event.checksum)
     case "former-service-told":
       return onOldServiceReport(step, event.service, event.failure)
     case "fence-confirmed":

@@ -58,6 +58,7 @@ export const command = describeKind({
     }),
   },
   identities: () => [],
+  occupies: ({ start }) => [start.join(" ")],
   label: ({ name, monitor }) => (monitor === undefined ? `${name} (not monitored)` : name),
   isUnmonitored: ({ monitor }) => monitor === undefined,
   software: ({ start, stop }) => softwareOf(start, stop),

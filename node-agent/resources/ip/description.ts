@@ -52,6 +52,7 @@ export const ip = describeKind({
     { path: ["address"], value: address && zoned({ ...address, device }) },
     ...addresses.map((each, at) => ({ path: ["addresses", at], value: each && zoned({ ...each, device }) })),
   ],
+  occupies: (config) => addressesIn(config).map(({ address }) => address),
   label: (config) =>
     addressesIn(config)
       .map((each) => `${zoned(each)}/${each.prefix}`)

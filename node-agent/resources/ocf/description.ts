@@ -16,6 +16,10 @@ export const replicatedDisk = "ocf:linbit:drbd"
 /** Promotable agents do not report replication progress, so Redis and DRBD are queried directly. */
 const replicatedAgents = ["ocf:heartbeat:redis", replicatedDisk]
 
+/** Parameters by which common agents name their address or data. Without one, only the agent is compared. */
+const namingParameters =
+  "ip ipv6addr device directory volgrpname vgname drbd_resource pgdata datadir config".split(" ")
+
 /** File systems that several nodes may mount at once. */
 const sharedFileSystems = /^(nfs4?|efs|cifs|smbfs|gfs2|ocfs2|glusterfs|ceph|lustre|tmpfs|overlay(fs)?|none)$/
 
@@ -68,6 +72,10 @@ export const ocf = describeKind({
     otherSites: ({ agent }) => ({ kind: "unsupported", reason: `${agent} replicates within one site only` }),
   },
   identities: () => [],
+  occupies({ agent, parameters }) {
+    const named = namingParameters.flatMap((name) => parameters[name] ?? [])
+    return named.length > 0 ? named : [agent]
+  },
   label: ({ name, agent }) => `${name} (${agent.split(":").at(-1)})`,
   software: ({ agent }) => ({ programs: agent.split(":").slice(-1), units: [] }),
   storage({ agent, parameters: { fstype = "" } }) {

@@ -34,6 +34,7 @@ export const port = describeKind({
   replicas: undefined,
   // Services on different nodes may have the same port.
   identities: () => [],
+  occupies: ({ protocol, port }) => [`${protocol}/${port}`],
   label: ({ protocol, port }) => `${protocol.toUpperCase()} port ${port}`,
   storage: () => "none",
   dataDirectories: () => [],

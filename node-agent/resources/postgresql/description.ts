@@ -78,6 +78,7 @@ export const postgresql = describeKind({
     otherSites: () => ({ kind: "supported" }),
   },
   identities: () => [],
+  occupies: ({ data, port }) => [data, `tcp/${port}`],
   label: ({ port }) => `PostgreSQL port ${port}`,
   storage: () => "data",
   dataDirectories: ({ data }) => [data],

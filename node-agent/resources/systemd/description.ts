@@ -26,6 +26,7 @@ export const systemd = describeKind({
   checkTime: ({ monitorTimeout }) => monitorTimeout,
   replicas: undefined,
   identities: () => [],
+  occupies: ({ unit }) => [unit],
   label: ({ unit }) => unit,
   software: ({ unit }) => ({
     programs: [],

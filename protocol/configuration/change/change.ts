@@ -17,6 +17,7 @@ import type { Kinds } from "../kind.ts"
 import { hasScopes, nodesAffected } from "../scope.ts"
 import { ticketVoters } from "../votes.ts"
 import { compare, type Difference } from "./compare.ts"
+import { transferRefusals } from "./holdings.ts"
 import { changesLinks, losesLinks, losesPaths, severedPairs } from "./paths.ts"
 import { needsAllSites, sitesGone, ticketRefusals } from "./sites.ts"
 import { changesVotes, layoutOf, rivalRefusals } from "./votes.ts"
@@ -82,6 +83,7 @@ export function configChange(
       ...new Set(differences.flatMap(fixedRefusals)),
       ...ticketRefusals(from, to, destroyed),
       ...cloneRefusals(from, to),
+      ...transferRefusals(from, to, kinds),
       ...witnessRefusals(from, to),
       ...(movesSites ? wanRefusals(from, to) : []),
       ...hazardRefusals(from, to, kinds),

@@ -14,6 +14,8 @@ interface Edit {
   readonly purpose: string
   /** `undefined` removes the service. */
   readonly edited: ServicePlan | undefined
+  /** Another service, which takes resources from the edited one. */
+  readonly added?: ServicePlan
 }
 
 interface Change {
@@ -58,6 +60,17 @@ const all: readonly Change[] = [
     edit: ({ name }) => ({ purpose: `${name} is removed`, edited: undefined }),
   },
   {
+    // The clients keep asking the same addresses, so they see an overlap of the two services.
+    name: "move-address",
+    weight: 2,
+    fits: (service, plan) => service.hasAddresses === true && hasNoData(service, plan),
+    edit: (service) => ({
+      purpose: `the addresses of ${service.name} pass to another service`,
+      edited: undefined,
+      added: { ...service, name: `${service.name}-next` },
+    }),
+  },
+  {
     // A mistake: the service belongs to one site because the other one lacks its subnet.
     name: "widen",
     weight: 1,
@@ -87,8 +100,8 @@ export const changes: readonly Step[] = all.map(({ name, weight, fits, edit }) =
     const service = servicePlans.find((each) => each.name === chosen)
     // Each file is the first one with one edit, so a second change would undo the first.
     if (service === undefined || scene.inEffect.some(({ text }) => text.includes(applying))) return undefined
-    const { purpose, edited } = edit(service, scene, random)
-    const services = servicePlans.flatMap((each) => (each === service ? (edited ?? []) : each))
+    const { purpose, edited, added = [] } = edit(service, scene, random)
+    const services = servicePlans.flatMap((each) => (each === service ? (edited ?? []) : each)).concat(added)
     const command = typed(scene, random, {
       agent,
       words: apply(agent),

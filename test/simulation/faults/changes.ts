@@ -8,6 +8,7 @@ import type { Host } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { diskProgram } from "../world/oracle/resources.ts"
 import type { World } from "../world/world.ts"
 import { documentOf, readTables, type Tables } from "./documents.ts"
 import { spare, withOtherSite, withOtherTicket, withOtherWitness } from "./sites.ts"
@@ -93,7 +94,7 @@ export class Changes {
     const next = {
       ...tables,
       version: Number(tables.version) + 1,
-      service: this.#withChange(services, chosen),
+      service: withDiskMoved(services, this.#withChange(services, chosen), Number(tables.version)),
     }
     // The cluster stops the service for every second version (SPEC LC24).
     const stopsServices = next.version % 2 === 0
@@ -257,6 +258,37 @@ export function register(world: World): void {
 
 interface ServiceTable extends Tables {
   readonly name: string
+}
+
+const disk = {
+  kind: "command",
+  name: "disk",
+  start: [diskProgram, "/dev/sdb"],
+  stop: ["/usr/bin/umount", "/dev/sdb"],
+  monitor: ["/usr/bin/findmnt", "/dev/sdb"],
+}
+
+/**
+ * The service that is changed or added gives the one disk up, or takes it (SPEC LC27). Every third version takes it
+ * straight from its holder.
+ */
+function withDiskMoved(
+  before: readonly ServiceTable[],
+  next: readonly ServiceTable[],
+  version: number,
+): readonly ServiceTable[] {
+  const resourcesOf = ({ resource }: ServiceTable) => resource as readonly Tables[]
+  const changed = next.find((each) => !before.includes(each))
+  if (changed === undefined) return next
+  const holder = before.find((each) => resourcesOf(each).includes(disk))
+  // Another resource would change the default of `proof`.
+  const mayHold = changed.proof !== undefined || resourcesOf(changed).some(({ kind }) => kind === "command")
+  const takes = mayHold && (holder === undefined || (holder.name !== changed.name && version % 3 === 0))
+  return next.map((each) => {
+    if (each !== changed && !takes) return each
+    const others = resourcesOf(each).filter((resource) => resource !== disk)
+    return { ...each, resource: each === changed && takes ? [...others, disk] : others }
+  })
 }
 
 interface NodeTable extends Tables {

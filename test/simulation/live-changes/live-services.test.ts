@@ -25,6 +25,8 @@ type World = InstanceType<Worlds["World"]>
 
 const ledger = service("ledger", selfLease)
 const billing = service("billing", selfLease)
+/** Not recognisable as the resource of `ledger` (SPEC LC27). */
+const otherProgram = [resource("other", { start: ["/usr/local/bin/ledger"] })]
 const withServices = (version: number, ...services: readonly Plain[]): Plain => ({
   ...calmCluster(3, version),
   service: services,
@@ -169,7 +171,9 @@ test("[LC8] a site that never had the ticket does not start the service under an
   world.run(5_000)
   world.command(south, { kind: "service-stop", service: serviceName("ledger") })
   world.run(2_000)
-  expect(apply(world, south, two(2, { ...billing, ticket: "other" }))).toContain("starts in its place")
+  const renamed = { ...billing, ticket: "other" }
+  expect(apply(world, south, two(2, renamed))).toContain("a version in which neither has it")
+  expect(apply(world, south, two(2, { ...renamed, resource: otherProgram }))).toContain("starts in its place")
   expect(apply(world, south, two(2))).toContain("version 2 is active")
 })
 
@@ -196,7 +200,8 @@ test("[LC8] a service that another site removed has an uncertain owner when it c
   world.run(10_000)
   world.heal()
   world.run(5_000)
-  expect(apply(world, 3, plain(3, operated))).toContain("active")
+  expect(apply(world, 3, plain(3, operated))).toContain("n2 is offline and may still hold")
+  expect(apply(world, 3, plain(3, { ...operated, resource: otherProgram }))).toContain("active")
   world.run(5_000)
   confirm(3, 1, 5)
   world.run(20_000)
@@ -309,7 +314,10 @@ function shortenedAway(engine?: Worlds): readonly string[] {
   world.kill(2)
   world.heal()
   world.run(1_000)
-  const answer = change(world, 1, withMargin(3, 20))
+  const answer = change(world, 1, {
+    ...withMargin(3),
+    service: [{ ...ledger, self_lease_margin_ms: 20, resource: otherProgram }],
+  })
   world.run(30_000)
   return [answer, ...world.violations]
 }

@@ -11,6 +11,8 @@ import { neverStarted } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { Leftover } from "../../programs/leftovers.ts"
 import type { ControlEvent } from "../messages.ts"
+import { readActivation } from "./activation-file.ts"
+import { readDefinitions, writeDefinitions } from "./definitions-file.ts"
 import { OldServices } from "./old-services.ts"
 import type { RunnersOptions } from "./runners.ts"
 import { ServiceRunner } from "./service.ts"
@@ -40,7 +42,22 @@ export class Clones {
 
   /** Probes the clones. `leftovers` are the operations that a previous control process left behind. */
   start(leftovers: readonly Leftover[]): void {
+    const { config, node, runtimeDirectory } = this.#options
+    const textOf = ({ name, resources }: CloneConfig) => canonicalJson({ name, resources })
+    const current = viewOf(config, node.id).clones.map(textOf)
+    const left = viewOf(readDefinitions(this.#options, "clones", config), node.id).clones.filter(
+      (each) => !current.includes(textOf(each)) && readActivation(runtimeDirectory, each.name) !== undefined,
+    )
+    this.#changes = Promise.all(
+      left.map((clone) => new CloneKeeper(clone, this.#options).removeInherited(this.oldServices)),
+    )
     this.#follow(this.#options.config, leftovers)
+  }
+
+  /** Resolves when the changes so far are applied, with whether all their stops have succeeded. */
+  async settled(): Promise<boolean> {
+    await this.#changes
+    return this.oldServices.failedStops.length === 0
   }
 
   configure(config: ClusterConfig): void {
@@ -66,7 +83,9 @@ export class Clones {
     this.#changes = Promise.all([
       this.#changes,
       ...outdated.map(([, { keeper }]) => keeper.remove(this.oldServices)),
-    ])
+    ]).then(() => {
+      if (this.oldServices.failedStops.length === 0) writeDefinitions(this.#options, "clones", config)
+    })
     for (const clone of here.filter(({ name }) => !this.#keepers.has(name))) {
       const keeper = new CloneKeeper(clone, this.#options)
       this.#keepers.set(clone.name, { keeper, text: texts.get(clone.name) ?? "" })
@@ -148,12 +167,19 @@ class CloneKeeper {
     await this.#runner?.shutDown()
   }
 
+  /** Stops a clone that an earlier control process started. */
+  removeInherited(oldServices: OldServices): Promise<void> {
+    this.#runner = this.#createRunner()
+    return this.remove(oldServices)
+  }
+
   async remove(oldServices: OldServices): Promise<void> {
     this.#end()
     if (this.#runner === undefined) return
     this.#report(false, "stopping for a change")
     await oldServices.stop(this.#runner)
-    removeServiceFiles(this.#runtimeDirectory, this.#name)
+    if (!oldServices.failedStops.some(({ service }) => service === this.#name))
+      removeServiceFiles(this.#runtimeDirectory, this.#name)
   }
 
   #end(): void {

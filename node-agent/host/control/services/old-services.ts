@@ -48,6 +48,11 @@ export class OldServices {
       this.#emit({ kind: "former-service-told", service, failure: undefined })
   }
 
+  /** An operator ran `service cleanup` on this node (SPEC H7.1). */
+  confirmStopped(service: ServiceName): void {
+    for (const runner of this.#failed.keys()) if (runner.name === service) runner.confirmStopped()
+  }
+
   /** The process is exiting, so each stop is retried at most once more. */
   end(): void {
     this.#ending.abort()

@@ -15,6 +15,7 @@ import type { Log } from "../log-writer.ts"
 import type { ControlEvent } from "../messages.ts"
 import { abandonedServices, readActivation } from "./activation-file.ts"
 import { clusterHostsOf } from "./cluster-hosts.ts"
+import { readDefinitions, writeDefinitions } from "./definitions-file.ts"
 import { Isolation, type IsolationOptions } from "./isolation.ts"
 import { OldServices } from "./old-services.ts"
 import { ServiceRunner } from "./service.ts"
@@ -44,6 +45,8 @@ export class ServiceRunners {
   readonly #options: RunnersOptions
   readonly #runners = new Map<ServiceName, ServiceRunner>()
   #config: ClusterConfig
+  /** The configuration of the previous control process, if it left services that this one does not have. */
+  readonly #inherited: ClusterConfig
   /** Changes are applied one at a time. */
   #changes: Promise<void> = Promise.resolve()
 
@@ -56,7 +59,10 @@ export class ServiceRunners {
     this.oldServices = new OldServices(options.emit)
     this.#options = options
     this.#config = options.config
-    for (const service of viewOf(options.config, options.node.id).services) this.#create(service)
+    const previous = readDefinitions(options, "services", options.config)
+    this.#inherited = this.#leftBy(previous).length > 0 ? previous : options.config
+    for (const service of viewOf(options.config, options.node.id).services)
+      if (this.#isKept(this.#inherited, service)) this.#create(service)
   }
 
   /** `undefined` if the service does not run on this node. */
@@ -77,17 +83,39 @@ export class ServiceRunners {
 
   /** `leftovers` are the operations that a previous control process left behind. */
   discover(leftovers: readonly Leftover[]): Promise<readonly FoundService[]> {
-    const abandoned = this.#abandonedRunners()
-    this.#changes = this.#changes.then(async () => {
-      await Promise.all(abandoned.map((runner) => this.oldServices.stop(runner)))
-    })
-    return this.#discoverAll(this.#config.services, leftovers)
+    const { services } = this.#config
+    const kept = services.filter((service) => this.#isKept(this.#inherited, service))
+    const left = this.#leftBy(this.#inherited)
+    this.#replace(
+      [...left.map((each) => this.#runnerOf(each, { isInherited: true })), ...this.#abandonedRunners(left)],
+      services.filter((service) => !kept.includes(service)),
+    )
+    return this.#discoverAll(kept, leftovers)
   }
 
-  /** A stop that has begun is not repeated, because a restart is the way out of one that keeps failing. */
-  #abandonedRunners(): readonly ServiceRunner[] {
+  /** Resolves when the changes so far are applied, with whether all their stops have succeeded. */
+  async settled(): Promise<boolean> {
+    await this.#changes
+    return this.oldServices.failedStops.length === 0
+  }
+
+  #isKept(previous: ClusterConfig, { name }: ServiceConfig): boolean {
+    return previous === this.#config || isSameService(previous, this.#config, name, kinds)
+  }
+
+  /** Services that were started under that configuration, and have since been removed or replaced. */
+  #leftBy(previous: ClusterConfig): readonly ServiceConfig[] {
+    const { node, runtimeDirectory } = this.#options
+    return viewOf(previous, node.id).services.filter(
+      (each) => !this.#isKept(previous, each) && readActivation(runtimeDirectory, each.name) !== undefined,
+    )
+  }
+
+  /** Services whose old definition is not `known`. A restart is the way out of their failing stops. */
+  #abandonedRunners(known: readonly ServiceConfig[]): readonly ServiceRunner[] {
     const { runtimeDirectory, node } = this.#options
     return abandonedServices(runtimeDirectory, this.#config, node.id)
+      .filter(({ name }) => !known.some((each) => each.name === name))
       .filter(({ name }) => readActivation(runtimeDirectory, name)?.phase !== "stopping")
       .map((service) => this.#runnerOf(service))
   }
@@ -107,11 +135,17 @@ export class ServiceRunners {
     )
     for (const { name } of replaced) this.#runners.delete(name)
     this.#configureRunners()
-    if (outdated.length === 0 && fresh.length === 0) return
+    if (config !== before) this.#replace(outdated, fresh)
+  }
+
+  #replace(outdated: readonly ServiceRunner[], fresh: readonly ServiceConfig[]): void {
+    const config = this.#config
     this.#changes = this.#changes.then(async () => {
       await Promise.all(outdated.map((runner) => this.oldServices.stop(runner)))
       // A report would let other nodes start a service that is still running here.
       if (this.oldServices.failedStops.length > 0) return
+      writeDefinitions(this.#options, "services", config)
+      if (outdated.length === 0 && fresh.length === 0) return
       for (const { name } of outdated) removeServiceFiles(this.#options.runtimeDirectory, name)
       // A later change may have removed or replaced a service meanwhile. That change then reports it.
       const wanted = fresh.filter(({ name }) => isSameService(config, this.#config, name, kinds))
@@ -171,9 +205,10 @@ export class ServiceRunners {
     this.#runners.set(service.name, this.#runnerOf(service))
   }
 
-  #runnerOf(service: ServiceConfig): ServiceRunner {
+  #runnerOf(service: ServiceConfig, { isInherited = false } = {}): ServiceRunner {
     const { node, runtimeDirectory, replicationPasswords, log, emit, stateDirectory } = this.#options
     return new ServiceRunner({
+      isInherited,
       service,
       site: node.site,
       nodes: () => this.#config.nodes,

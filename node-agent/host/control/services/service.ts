@@ -51,6 +51,8 @@ export interface ServiceOptions extends Omit<ServiceContext, "service" | "servic
   readonly emit: (event: ControlEvent) => void
   /** Shortest time between two checks of a stopped resource. `undefined` for 10 s. */
   readonly stoppedIntervalMin?: Millis
+  /** An earlier control process started it, under a configuration that has since been replaced. */
+  readonly isInherited?: boolean
   /** Tests shorten them. */
   readonly pointerTimes?: PointerTimes
 }
@@ -90,6 +92,8 @@ export class ServiceRunner {
     const { service } = options
     this.name = service.name
     this.#options = options
+    if (options.isInherited)
+      this.#epoch = readActivation(options.runtimeDirectory, this.name)?.epoch ?? neverStarted
     const shared = {
       ...options,
       service: service.name,
@@ -257,7 +261,7 @@ export class ServiceRunner {
       if (this.#activity !== "stopped" || this.#replica !== undefined)
         failure = await this.#takeDown(this.#resources)
       while (failure !== undefined && triesAgain !== undefined) {
-        if (await this.#isEndedClone()) failure = undefined
+        if (await this.#hasEnded()) failure = undefined
         else if (await triesAgain(failure)) failure = await this.#takeDown(this.#resources)
         else break
       }
@@ -269,9 +273,9 @@ export class ServiceRunner {
     await this.#last
   }
 
-  /** A change may be the fix for a clone's broken stop, so it is enough that its checks find it stopped. */
-  async #isEndedClone(): Promise<boolean> {
-    if (this.#options.clone === undefined) return false
+  /** A change may be the fix for a broken stop, so checks may prove a clone or an inherited service stopped. */
+  async #hasEnded(): Promise<boolean> {
+    if (this.#options.clone === undefined && this.#options.isInherited !== true) return false
     const findings = await Promise.all(this.#resources.map((each) => this.#monitors.finding(each)))
     if (findings.some(({ kind }) => kind !== "stopped")) return false
     removeActivation(this.#options.runtimeDirectory, this.name)

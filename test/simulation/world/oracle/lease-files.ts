@@ -16,10 +16,12 @@ import {
 import type { TakeoverProof } from "../../../../protocol/configuration/cluster.ts"
 import { after, type Instant, millis, ringKey, type ServiceName } from "../../../../protocol/units.ts"
 import type { Violated } from "./oracle.ts"
+import { Resources } from "./resources.ts"
 
 export class LeaseFiles {
   readonly #hosts: ReadonlyMap<number, Host>
   readonly #violated: Violated
+  readonly #resources: Resources
   /** By `ring|node`: when the node last handled the ring's token, in true time. */
   readonly #handled: ReadonlyMap<string, number>
   readonly #lastActivation = new Map<ServiceName, { epoch: string; node: number }>()
@@ -38,6 +40,7 @@ export class LeaseFiles {
     this.#hosts = hosts
     this.#handled = handled
     this.#violated = violated
+    this.#resources = new Resources(violated)
   }
 
   /** A site continues without the memo after a lost record: epochs may fall (SPEC V12). */
@@ -96,6 +99,7 @@ export class LeaseFiles {
 
   /** A service was started. If only an operator or a reset fences it, it must not run elsewhere. */
   started(host: Host, service: ServiceName, now: number): void {
+    this.#resources.started(host, service, now)
     if (host.exposedUntil > now) return
     const lease = host.leases.get(service)
     if (lease !== undefined && lease.until > now) this.#checkLease(host, service, now)

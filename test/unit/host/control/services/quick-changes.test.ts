@@ -65,7 +65,8 @@ function stuckService(more: object = {}) {
   const resource = [{ kind: "command", name: "one", start: ["/bin/true"], stop, monitor }]
   const config = clusterConfig({ service: [{ name: "db", resource, ...more }] })
   const kinds = () => events.map(({ kind }) => kind)
-  return { options: { ...options, config }, next: configWith(["db~two"], more), events, kinds, runs, stuck }
+  const next = { ...configWith(["db~two"], more), checksum: "next" }
+  return { options: { ...options, config }, next, events, kinds, runs, stuck }
 }
 
 const twoFailures = ["former-service-told", "former-service-told"]
@@ -108,4 +109,39 @@ test("[H21] a changed clone waits until the old one, whose stop fails, was kille
   rmSync(runs)
   await eventually(() => kinds().at(-1) === "clone-told")
   expect(clones.oldServices.failedStops).toEqual([])
+})
+
+test("[H21] the next control process finishes a stop that failed, under the old definition", async () => {
+  const { options, next, kinds, runs, stuck } = stuckService()
+  const noCommand = () => Promise.reject(new Error("no command is expected"))
+  const first = new ServiceRunners(options, noCommand)
+  await first.discover([])
+  first.configure(next)
+  await first.shutDown()
+  expect(await first.settled()).toBe(false)
+  const second = new ServiceRunners({ ...options, config: next }, noCommand)
+  onTestFinished(() => second.shutDown())
+  expect(await second.discover([])).toEqual([])
+  await eventually(() => second.oldServices.failedStops.length > 0)
+  expect(kinds()).not.toContain("control-connected")
+  rmSync(stuck)
+  expect(await second.settled()).toBe(true)
+  expect(existsSync(runs)).toBe(false)
+  expect(kinds()).toContain("control-connected")
+})
+
+test("[H21] and that of a clone", async () => {
+  const { options, next, events, runs, stuck } = stuckService({ clone: true })
+  const first = new Clones(options)
+  first.start([])
+  await eventually(() => events.length > 0)
+  first.configure(next)
+  await first.shutDown()
+  const second = new Clones({ ...options, config: next })
+  onTestFinished(() => second.shutDown())
+  second.start([])
+  await eventually(() => second.oldServices.failedStops.length > 0)
+  rmSync(stuck)
+  expect(await second.settled()).toBe(true)
+  expect(existsSync(runs)).toBe(false)
 })
