@@ -119,6 +119,7 @@ describe("[LC27] an address that was removed while its site is cut off", () => {
 test("[LC27] a node that missed the versions with the address does not give it away", () => {
   const world = started(file(1))
   world.kill(3)
+  world.run(5_000)
   expect(changed(world, file(2, web(address(1))))).toContain("is active")
   isolateSouth(world)
   expect(changed(world, file(3))).toContain("is active")

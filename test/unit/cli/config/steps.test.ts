@@ -1,6 +1,8 @@
 /** The steps of `quorumbeat config apply`: anything that cannot change in place is removed first and added again. */
 import { describe, expect, it } from "vitest"
 import { stepsTo } from "../../../../node-agent/cli/config/steps.ts"
+import { transferLines } from "../../../../node-agent/cli/config/transfers.ts"
+import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { changeLines } from "../../../../protocol/configuration/change/texts.ts"
 import { siteId } from "../../../../protocol/units.ts"
@@ -215,5 +217,28 @@ describe("[LC18] a change of several steps", () => {
     expect(step?.refusals).toEqual([
       expect.stringMatching(/^the name of the cluster may not change, because(?!.*stop all agents)/),
     ])
+  })
+})
+
+describe("[LC27] two services of two sites swap their addresses", () => {
+  const previous = file(1, witness(9), ...pair, address("web", 50), address("mail", 51))
+  const next = file(2, witness(9), ...pair, address("web", 51), address("mail", 50))
+  const steps = stepsTo(read(previous), read(next), next, previous)
+  const seeing = (state: string) =>
+    ({
+      node: { site: "north" },
+      sites: [{ name: "south", state }],
+      rights: { mandates: [] },
+    }) as unknown as NodeStatus
+
+  it("through a version that has neither", () => {
+    expect(steps.map(({ to }) => to.services.length)).toEqual([0, 2])
+    expect(transferLines(steps, seeing("heard"), []).join()).toContain(
+      "of web passes to mail: version 3 waits",
+    )
+  })
+
+  it("not while the site that may run them is silent", () => {
+    expect(() => transferLines(steps, seeing("silent"), [])).toThrow("site south is silent")
   })
 })
