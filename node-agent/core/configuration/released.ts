@@ -38,8 +38,8 @@ export function refusalOfTransfer(
   const leaving = removedNodes(config, next).map(({ id }) => id)
   for (const release of configuration.released) {
     const { holding } = release
-    const isWanted = gained.some((taker) => holding === undefined || mustWait(config, holding, taker))
     const holder = config.nodes.find((each) => {
+      const isWanted = gained.some((taker) => !holding || mustWait(node, holding, taker, each.site))
       const isForgotten = holding?.ticket !== undefined && leaving.includes(each.id)
       return (isWanted || isForgotten) && !destroyed.includes(each.site) && mayHold(step, release, each)
     })
@@ -50,11 +50,14 @@ export function refusalOfTransfer(
 
 /**
  * A removed service also waits for itself, unless the gate has closed it. While it was in no configuration,
- * no watchdog guarded its stop, and its ticket may have been released as if it had stopped.
+ * no watchdog guarded its stop, and its ticket may have been released as if it had stopped. A site
+ * that still has the service fences a self-lease as usual.
  */
-function mustWait({ services }: ClusterConfig, giver: Holding, taker: Holding): boolean {
-  const isRemoved = giver.ticket !== undefined && !services.some(({ name }) => name === giver.service)
-  return areRivals(giver, taker) || (isRemoved && !giver.isGated && overlap(giver, taker))
+function mustWait(node: ChangeState, giver: Holding, taker: Holding, site: SiteId): boolean {
+  if (areRivals(giver, taker)) return true
+  const { service, proof } = giver
+  if (proof === undefined || node.config.services.some(({ name }) => name === service)) return false
+  return overlap(giver, taker) && (proof === "self-lease" ? hasConfiguration(node, site) : proof !== "gate")
 }
 
 function whyHeld(node: ChangeState, { holding }: Release, holder: NodeConfig): string {
@@ -122,7 +125,7 @@ function mayHold(step: Moment, release: Release, holder: NodeConfig): boolean {
   if (!hasConfiguration(node, holder.site) && !isOutvoted(step, release, holder.site)) return true
   if (holding !== undefined && version === node.config.version && releasedUntil > now) return false
   if (isMember(node, holder)) return !isOlder(node, holder.id)
-  return holding?.isGated !== true && !node.ordered.confirmations.some((each) => each.node === holder.id)
+  return holding?.proof !== "gate" && !node.ordered.confirmations.some((each) => each.node === holder.id)
 }
 
 /** The site does not hold the ticket, and no other voter would give it a vote under its old configuration. */

@@ -16,7 +16,7 @@ export interface Holding {
   readonly nodes: readonly NodeId[]
   /** Undefined for a clone. */
   readonly ticket: Ticket | undefined
-  readonly isGated: boolean
+  readonly proof: ServiceConfig["proof"]["kind"] | undefined
 }
 
 export interface Transfer {
@@ -101,7 +101,7 @@ function holdingsIn(config: ClusterConfig, kinds: Kinds): readonly Holding[] {
         .filter((node) => service.nodes.includes(node.id) && appliesTo(resource, node))
         .map(({ id }) => id),
       ticket: service.ticket,
-      isGated: service.proof?.kind === "gate",
+      proof: service.proof?.kind,
     }))
   const holdings = known.get(config) ?? [...config.services, ...(config.clones ?? [])].flatMap(ofService)
   known.set(config, holdings)
