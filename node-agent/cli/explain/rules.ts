@@ -65,6 +65,7 @@ const chapters: Readonly<Record<string, string>> = {
   DR: "DRBD",
   G: "the gate and virtual IPs",
   GN: "a saved copy of the gate",
+  GB: "ways around the gate",
   DN: "DNS names",
   WD: "the watchdog",
   H: "the agent's processes",

@@ -1,10 +1,11 @@
 /** A resource that is started, stopped and checked by the operator's own commands. */
+
+import { softwareOf } from "../../../protocol/configuration/checks/software.ts"
 import { type ConfigOf, describeKind, pointerKey } from "../../../protocol/configuration/kind.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { has, optional, refuse, required, withDefault } from "../../../protocol/configuration/schema.ts"
 import { storageByName } from "../../../protocol/configuration/storage.ts"
 import { argument, commandLine, variables } from "../../../protocol/configuration/values.ts"
-import { softwareOf } from "./software.ts"
 
 export type CommandResource = ConfigOf<typeof command>
 

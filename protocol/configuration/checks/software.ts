@@ -1,5 +1,5 @@
 /** Reads from the command lines of a resource which programs and systemd units it starts. */
-import type { Software } from "../../../protocol/configuration/kind.ts"
+import type { Software } from "../kind.ts"
 
 /** A unit that `stop` does not stop is not the resource's own, even if `start` restarts it. */
 export function softwareOf(start: readonly string[], stop: readonly string[] = []): Software {
