@@ -8,6 +8,7 @@
 import type { Instant } from "../../protocol/units.ts"
 import { type FailureForecast, worstOf } from "../../protocol/verdict.ts"
 import { type Failure, failuresOf, runningIn } from "./forecast/failures.ts"
+import { type PathRisk, pathRisksOf } from "./forecast/path-risks.ts"
 import { quorumOf } from "./forecast/votes.ts"
 import { type Safety, safetyOf } from "./service/grade.ts"
 import type { NodeState } from "./state.ts"
@@ -44,14 +45,20 @@ export interface Threat {
   readonly loses_writes?: true | undefined
 }
 
+/** Part of the status. Older agents do not send it. */
 export interface Outlook {
+  /** The effect of the next failure on the services that run at this site. */
   readonly outlook: readonly ServiceOutlook[]
+  /** The same by failure. Empty if no service runs at this site. */
   readonly forecast: readonly FailureForecast[]
+  /** Left out while the routes have not been read. */
+  readonly path_risks?: readonly PathRisk[] | undefined
 }
 
 export function outlookOf(node: NodeState, now: Instant): Outlook {
   const { view } = node
-  if (view === undefined) return { outlook: [], forecast: [] }
+  const path_risks = pathRisksOf(node)
+  if (view === undefined) return { outlook: [], forecast: [], path_risks }
   const scene = { node, view, now }
   const running = runningIn(scene)
   const failures = failuresOf(scene, running)
@@ -85,7 +92,7 @@ export function outlookOf(node: NodeState, now: Instant): Outlook {
       ...(doubts.length > 0 ? { doubts } : {}),
     }
   })
-  return { outlook, forecast: failures.map(summed) }
+  return { outlook, forecast: failures.map(summed), path_risks }
 }
 
 function summed({ kind, name, fates }: Failure): FailureForecast {

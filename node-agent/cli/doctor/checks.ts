@@ -13,14 +13,15 @@ import { siteTimingsCheck } from "./checks/sites.ts"
 import { spareChecks } from "./checks/spares.ts"
 import { timeChecks } from "./checks/time.ts"
 import { trafficChecks } from "./checks/traffic.ts"
+import { witnessRouteCheck } from "./checks/witness-route.ts"
 
 export const groups: Readonly<Record<string, readonly Check[]>> = {
   network: [...interfaceChecks, ...spareChecks, ...peerChecks, ...trafficChecks],
   time: timeChecks,
   machine: [...hardwareChecks, ...loadChecks],
   services: [...serviceChecks, ...gateChecks, healthPortCheck],
-  cluster: [...clusterChecks, siteTimingsCheck],
+  cluster: [...clusterChecks, siteTimingsCheck, witnessRouteCheck],
   corosync: corosyncChecks,
 }
 
-export const checks: readonly Check[] = Object.values(groups).flat()
+export const checks: readonly Check[] = [...new Set(Object.values(groups).flat())]

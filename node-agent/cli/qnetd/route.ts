@@ -7,6 +7,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs"
 import { isIP } from "node:net"
 import { basename, join } from "node:path"
 import * as v from "valibot"
+import { nameServers } from "../../host/witness/name-servers.ts"
 import type { CorosyncConfiguration } from "../../qnetd/host/corosync-conf.ts"
 import { outputOf } from "./corosync-file.ts"
 
@@ -52,17 +53,6 @@ function routeTo(address: string): { readonly gateway?: string | undefined; isLo
   const route = outputOf("ip", "route", "get", address)
   if (route === "") return undefined
   return { gateway: /\bvia (?:inet6 )?(\S+)/.exec(route)?.[1], isLocal: /^local\b/.test(route) }
-}
-
-function nameServers(): readonly string[] {
-  const listed = (path: string): readonly string[] =>
-    [...textOf(path).matchAll(/^nameserver\s+([\da-f.:]+)/gim)].flatMap(([, each = ""]) =>
-      isIP(each) ? each : [],
-    )
-  // systemd-resolved forwards to the servers in its own file.
-  return listed("/etc/resolv.conf").flatMap((each) =>
-    each === "127.0.0.53" ? listed("/run/systemd/resolve/resolv.conf") : each,
-  )
 }
 
 async function isSilent(server: string, host: string): Promise<boolean> {

@@ -1,5 +1,6 @@
 /** Faults of the cluster other than services that are not running, with advice for each. */
 
+import type { Destination } from "../../../protocol/frames/paths.ts"
 import { isConfigurationRefused, partsOf, restored } from "../../core/quorum/witness-trouble.ts"
 import type { CloneStatus } from "../../core/service/clones.ts"
 import { gateFaultText } from "../../core/step/obstacle.ts"
@@ -33,6 +34,7 @@ export function faultsIn(answer: StatusAnswer): readonly Problem[] {
     ...(keyFile === undefined
       ? []
       : [problem("this node's key rotation is unfinished", `quorumbeat key rotate-node ${keyFile}`)]),
+    ...cutPaths(status),
     ...witnessFaults(status),
     ...clock_problems.map((text) => problem(text, "quorumbeat explain clock-rate-off")),
     ...file_problems.map((text) => problem(text, "Free some space, or repair the disk.")),
@@ -168,6 +170,27 @@ function waitingWrites({ name, writes_wait_for: count }: Status["services"][numb
   if (count === undefined) return []
   const replicas = `${count} more ${count === 1 ? "replica has" : "replicas have"} to be in sync`
   return [problem(`writes to service ${name} are blocked: ${replicas}`, "Bring back its other nodes.")]
+}
+
+/** The likely cause if a voter is out of reach, or would be after the next failure (SPEC W25). */
+function cutPaths({ path_risks = [], outlook = [], witness, sites }: Status): readonly Problem[] {
+  const isThreatened = outlook.some(({ threats }) => threats.some(({ by_design }) => !by_design))
+  const isCut = (to: Destination): boolean => {
+    if (to === "witness") return isThreatened || witness.uplink === "unreachable"
+    if (to === "name-servers") return witness.reason === "name-not-resolved"
+    return sites.some(({ name, state }) => to === `site ${name}` && state === "silent")
+  }
+  return path_risks
+    .filter(({ to }) => isCut(to))
+    .map(({ to, text }) => problem(`${text}, so the path is cut while that is down`, pathRemedy(to)))
+}
+
+export function pathRemedy(to: Destination): string {
+  if (to === "name-servers")
+    return "Add a name server that does not depend on the cluster. Otherwise only the witness's last known address is left."
+  return to === "witness"
+    ? "Give each node its own address and route to the witness, run a witness on another machine in the LAN, or add a third node."
+    : `Give each node a route to ${to} that needs no virtual IP and no other node.`
 }
 
 /** Faults that would make the witness's vote unavailable when it is needed. */

@@ -21,7 +21,7 @@ import {
   stops,
   type Trouble,
 } from "./scene.ts"
-import { quorumOf, quorumWait, ticketOf } from "./votes.ts"
+import { quorumOf, quorumWait, ticketAmong } from "./votes.ts"
 
 export type Fates = ReadonlyMap<ServiceName, Fate>
 
@@ -55,7 +55,8 @@ export function continuing(scene: Scene, running: readonly Running[], rest: read
 
   const fateOf = (each: Running): Fate | undefined => {
     if (trouble !== undefined) return delayed(withoutRights(scene, each, trouble), forming)
-    const ticket = ticketOf(scene, each.service, { members: rest, lostSites: [], hasWitness: true })
+    const ticket = ticketAmong(scene, each.service, rest, failovers)
+    if (ticket.isCutOff) return delayed(withoutRights(scene, each, ticket.trouble), forming)
     if (ticket.trouble !== undefined) return stops(ticket.trouble)
     const fate = fateHere(each)
     return fate && doubted(afterWait(scene, each, fate, wait), doubt ?? ticket.doubt)

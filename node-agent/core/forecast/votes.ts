@@ -5,11 +5,19 @@ import { isWitnessVoter, ticketMajority } from "../../../protocol/configuration/
 import { leaseWait } from "../../../protocol/proof-sheet/waits.ts"
 import { elapsed, type NodeId, type SiteId } from "../../../protocol/units.ts"
 import { quorumLease, restTtl, ticketLease } from "../../../protocol/witness/lease.ts"
+import {
+  dependencyOf,
+  dependencyText,
+  isAssignedHere,
+  type Outage,
+  outageOfSites,
+} from "../quorum/path-dependencies.ts"
 import { layoutsOf, siteStanding, votersAmong } from "../quorum/rights.ts"
 import { coordinatorUplink } from "../quorum/witness-state.ts"
 import { witnessDoubt, witnessTrouble } from "../quorum/witness-trouble.ts"
 import { nameOf } from "../step/step.ts"
 import { isHeard } from "../ticket/in-sync-sites.ts"
+import type { Failovers } from "./failovers.ts"
 import { otherSites } from "./other-sites.ts"
 import type { Scene, Trouble } from "./scene.ts"
 
@@ -38,17 +46,22 @@ export function quorumOf({ node, view }: Scene, rest: readonly NodeId[]): Quorum
   const voters = votersAmong(layouts, rest, view.recordLost)
   const kind = voters.length === 0 ? "minority" : siteStanding(layouts, voters).kind
   if (kind === "majority-alone") return { needsWitness: false }
-  if (kind === "needs-witness") return { needsWitness: true, ...witnessFor({ node }, rest) }
+  // No lease is extended until the vote arrives, so even a service whose owner is left may stop first.
+  const outage: Outage = (provider) =>
+    provider.kind === "service"
+      ? isAssignedHere(node, provider.service)
+      : provider.node.site === node.self.site && !rest.includes(provider.node.id)
+  if (kind === "needs-witness") return { needsWitness: true, ...witnessFor({ node }, rest, outage) }
   if (siteStanding(layouts, rest).kind === "minority")
     return none("the other nodes have no quorum", siteStanding(layouts, configured).kind === "minority")
   const forgetful = rest.filter((id) => !voters.includes(id)).map((id) => nameOf(node, id))
   return none(`the vote of ${forgetful.join(" and ")} does not count yet, after a loss of state`, false)
 }
 
-function witnessFor({ node }: Pick<Scene, "node">, members: readonly NodeId[]): Prospect {
-  const reason = witnessTrouble(node, members)
+function witnessFor({ node }: Pick<Scene, "node">, members: readonly NodeId[], outage: Outage): Prospect {
+  const reason = witnessTrouble(node, members, outage)
   return reason === undefined
-    ? { doubt: witnessDoubt(node, members) }
+    ? { doubt: witnessDoubt(node, members, outage) }
     : { trouble: { reason, by_design: false } }
 }
 
@@ -87,6 +100,47 @@ export interface Voters {
   readonly members: readonly NodeId[]
   readonly lostSites: readonly SiteId[]
   readonly hasWitness: boolean
+  /** The outage that may cut the path to the witness, if it is not the loss of `lostSites`. */
+  readonly outage?: Outage
+}
+
+/** `isCutOff`: the other sites are up but out of reach, so they may take the ticket. */
+type TicketProspect =
+  | (Prospect & { readonly isCutOff?: false })
+  | (Prospect & { readonly isCutOff: true; readonly trouble: Trouble })
+
+/** Whether `rest` would keep the ticket, if its paths to the voters need a lost member or its services. */
+export function ticketAmong(
+  scene: Scene,
+  service: ServiceConfig,
+  rest: readonly NodeId[],
+  failovers: Failovers,
+): TicketProspect {
+  const { node, view } = scene
+  const prospectIf = (cut: "certain" | "possible"): TicketProspect => {
+    const outage: Outage = (provider) => {
+      if (provider.kind === "node")
+        return view.members.includes(provider.node.id) && !rest.includes(provider.node.id)
+      const { trouble, within = 0 } = failovers.get(provider.service.name) ?? {}
+      return trouble !== undefined || (cut === "possible" && within > voteRenewal(node.config.timings))
+    }
+    const lost = otherSites(node, service).flatMap((site) => {
+      const found = rest.flatMap((id) => dependencyOf(node, id, `site ${site}`, outage) ?? [])
+      const isCut = cut === "possible" || found.filter((each) => !each.hasAlternative).length === rest.length
+      return isCut && found[0] !== undefined ? [{ site, why: dependencyText(node, found[0]) }] : []
+    })
+    const lostSites = lost.map(({ site }) => site)
+    const prospect = ticketOf(scene, service, { members: rest, lostSites, hasWitness: true, outage })
+    if (prospect.trouble === undefined || lost[0] === undefined) return prospect
+    return {
+      isCutOff: true,
+      trouble: { reason: `${lost[0].why}; ${prospect.trouble.reason}`, by_design: false },
+    }
+  }
+  const certain = prospectIf("certain")
+  if (certain.trouble !== undefined) return certain
+  const { trouble, doubt } = prospectIf("possible")
+  return { doubt: trouble?.reason ?? doubt }
 }
 
 /** Whether the site would keep the ticket of the service without interruption (SPEC M1, M12). */
@@ -113,7 +167,7 @@ export function ticketOf(scene: Scene, service: ServiceConfig, left: Voters): Pr
   const late = heard.filter((site) => !voting.includes(site)).join(" and ")
   const unvoted = { doubt: `the vote of ${late} for ticket ${ticket} has not been renewed` }
   if (voting.length + witness < majority) return unvoted
-  const path = witnessFor(scene, left.members)
+  const path = witnessFor(scene, left.members, left.outage ?? outageOfSites(node, left.lostSites))
   if (path.trouble !== undefined) return heard.length >= majority ? unvoted : path
   return { doubt: path.doubt ?? boundElsewhere(scene, service) }
 }

@@ -8,6 +8,7 @@
 import { linksBetween } from "../../../protocol/configuration/change/paths.ts"
 import type { NodeConfig, Timings } from "../../../protocol/configuration/cluster.ts"
 import type { DropReason, LinkReport } from "../../../protocol/frames/frame.ts"
+import type { PathReport } from "../../../protocol/frames/paths.ts"
 import { type Incarnation, type Instant, type Millis, millis, type NodeId } from "../../../protocol/units.ts"
 import type { Echo } from "../step/effects.ts"
 import type { UnfitLink } from "../step/events.ts"
@@ -26,6 +27,12 @@ export interface LinksState extends Readonly<StepState> {
    */
   localHealth: number
   rotation: Rotation
+  /** Missing until the host has read the routes. `to` names the peers and their incarnations. */
+  ownPaths?: { readonly report: PathReport; readonly sent?: { readonly to: string; readonly at: Instant } }
+  peerPaths?: ReadonlyMap<
+    NodeId,
+    { readonly report: PathReport; readonly incarnation: Incarnation | undefined }
+  >
   /** The configuration of each peer. */
   readonly peers: ReadonlyMap<NodeId, { readonly node: NodeConfig; readonly sameSite: boolean }>
 }

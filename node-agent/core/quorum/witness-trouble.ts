@@ -1,5 +1,6 @@
 /** Whether the witness would give its vote if needed. For display only; no right depends on it. */
 import type { NodeId } from "../../../protocol/units.ts"
+import { dependencyOf, dependencyText, type Outage } from "./path-dependencies.ts"
 import type { QuorumState } from "./state.ts"
 
 /** The reason while the witness withholds its votes after a restore (SPEC W23). */
@@ -7,9 +8,11 @@ export const restored = "restored"
 
 /** Why the witness would not give its vote to these members; undefined if one of them can ask for it. */
 export function witnessTrouble(
-  { witness, self, health, peers }: QuorumState,
+  node: QuorumState,
   members: readonly NodeId[],
+  outage: Outage = () => false,
 ): string | undefined {
+  const { witness, self, health, peers } = node
   const { quarantine, pin, reason = "", refused } = witness
   if (quarantine !== undefined) return "the witness's vote would be needed, but the witness is quarantined"
   if (pin === undefined) return "the witness's vote would be needed, but the witness is not known yet"
@@ -21,20 +24,25 @@ export function witnessTrouble(
     const uplink = isOwn ? health.uplink : peers.get(id)?.health?.uplink
     return uplink !== "failing" && !refused.includes(id) && !(isOwn && witness.lost)
   }
-  return members.some(reaches)
-    ? undefined
-    : "the witness's vote would be needed, but the witness is unreachable"
+  const cuts = members.filter(reaches).map((id) => dependencyOf(node, id, "witness", outage))
+  if (cuts.some((cut) => cut === undefined || cut.hasAlternative)) return undefined
+  const why = cuts[0] === undefined ? "the witness is unreachable" : dependencyText(node, cuts[0])
+  return `the witness's vote would be needed, but ${why}`
 }
 
 /** Why the witness's vote is uncertain even without trouble: none of these members is known to reach it. */
 export function witnessDoubt(
-  { witness, self, health, peers }: QuorumState,
+  node: QuorumState,
   members: readonly NodeId[],
+  outage: Outage = () => false,
 ): string | undefined {
+  const { witness, self, health, peers } = node
   const hasReached = (id: NodeId): boolean =>
     (id === self.id ? health : peers.get(id)?.health)?.uplink === "ok" && !witness.refused.includes(id)
-  return members.some(hasReached)
-    ? undefined
+  const cuts = members.filter(hasReached).map((id) => dependencyOf(node, id, "witness", outage))
+  if (cuts.includes(undefined)) return undefined
+  return cuts[0] !== undefined
+    ? `the witness's vote would be needed, but ${dependencyText(node, cuts[0])}, and no other path has been confirmed`
     : "the witness's vote would be needed, and the path to the witness has not been confirmed"
 }
 

@@ -55,6 +55,7 @@ type ServiceEvent = Exclude<
       | "witness-replied"
       | "witness-failed"
       | "uplink-checked"
+      | "paths-checked"
       | "health-sampled"
       | "file-compared"
       | "hold-changed"

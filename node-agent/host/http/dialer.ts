@@ -54,6 +54,17 @@ export interface Connection {
   readonly forwarder: ProxyServer | undefined
   /** False once the name of the server or proxy has moved to other addresses. */
   isCurrent(): boolean
+  /** True if a new connection would be tried from another local address. */
+  hasBetterSource(): boolean
+}
+
+/** The local address from which to try a server first. `undefined` leaves the choice to the kernel. */
+export type SourceChoice = (address: string) => string | undefined
+
+/** The server or its proxy, with its known addresses in the order in which they are tried. */
+export interface FirstHop {
+  readonly host: string
+  readonly addresses: readonly string[]
 }
 
 type Opened = Result<Connection, PostFault>
@@ -75,6 +86,7 @@ export class Dialer {
   #needsSystemAuthorities = false
   /** The subjectAltName of the last certificate that was refused. */
   refusedNames: string | undefined
+  sourceFor: SourceChoice = () => undefined
 
   constructor(options: DialerOptions) {
     this.#variables = options.proxies ?? proxyVariables()
@@ -94,6 +106,11 @@ export class Dialer {
   refresh(url: URL): void {
     const { book, host } = this.#firstHop(url, this.#proxyFor(url))
     void book.refresh(host)
+  }
+
+  firstHopTo(url: URL): FirstHop {
+    const { book, host } = this.#firstHop(url, this.#proxyFor(url))
+    return { host, addresses: book.known(host) }
   }
 
   /** The fault to report if a connection is still waiting for a name server. */
@@ -161,13 +178,18 @@ export class Dialer {
     const tryKnown = (): void => {
       for (const address of book.known(host).filter((each) => !tried.has(each))) {
         tried.add(address)
-        race.add(async (each) => {
-          const socket = await this.#attempt(url, proxy, address, each)
-          if (socket.kind === "error") return socket
-          book.noteReached(host, address)
-          const forwarder = url.protocol === "http:" ? proxy : undefined
-          return ok({ socket: socket.value, forwarder, isCurrent: () => book.isCurrent(host, address) })
-        })
+        const source = this.sourceFor(address)
+        const isCurrent = () => book.isCurrent(host, address)
+        const hasBetterSource = () => (this.sourceFor(address) ?? source) !== source
+        // A firewall may pass only the address that the kernel chooses, so that one is tried too.
+        for (const from of new Set([source, undefined]))
+          race.add(async (each) => {
+            const socket = await this.#attempt(url, proxy, { address, from }, each)
+            if (socket.kind === "error") return socket
+            book.noteReached(host, address)
+            const forwarder = url.protocol === "http:" ? proxy : undefined
+            return ok({ socket: socket.value, forwarder, isCurrent, hasBetterSource })
+          })
       }
     }
     tryKnown()
@@ -182,11 +204,16 @@ export class Dialer {
   async #attempt(
     url: URL,
     proxy: ProxyServer | undefined,
-    address: string,
+    { address, from }: { readonly address: string; readonly from: string | undefined },
     signal: AbortSignal,
   ): Promise<Step> {
     const hop = proxy?.url ?? url
-    const tcp = connect({ host: address, port: portOf(hop), noDelay: true })
+    const tcp = connect({
+      host: address,
+      port: portOf(hop),
+      noDelay: true,
+      ...(from && { localAddress: from }),
+    })
     let step = await until(tcp, "connect", signal)
     if (proxy !== undefined) {
       if (step.kind === "ok" && hop.protocol === "https:")

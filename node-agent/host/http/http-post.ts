@@ -10,7 +10,15 @@ import type { LookupFunction, Socket } from "node:net"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { type AdjustedInstant, after, type Millis } from "../../../protocol/units.ts"
 import { monotonicNow } from "../kernel/clock.ts"
-import { type Connection, Dialer, type DialerOptions, type Trust, userAgent } from "./dialer.ts"
+import {
+  type Connection,
+  Dialer,
+  type DialerOptions,
+  type FirstHop,
+  type SourceChoice,
+  type Trust,
+  userAgent,
+} from "./dialer.ts"
 import { faultOf, type PostFault } from "./faults.ts"
 import { http } from "./node-http.ts"
 import { Pool, timeLeft } from "./pool.ts"
@@ -69,6 +77,14 @@ export class HttpClient {
   /** Replaces the given parts, for new connections. */
   trust(trust: Trust): void {
     this.#dialer.trust(trust)
+  }
+
+  preferSource(choice: SourceChoice): void {
+    this.#dialer.sourceFor = choice
+  }
+
+  firstHopTo(url: URL): FirstHop {
+    return this.#dialer.firstHopTo(url)
   }
 
   /** Keeps a connection to this server open, and to no other. That costs no request. */
@@ -156,7 +172,9 @@ export class HttpClient {
         if (forwarder !== undefined && statusCode === 407) return finish(err("proxy-password"))
         // After a server has moved, its old address may continue to answer with errors.
         socket.once("free", () =>
-          statusCode < 300 || connection.isCurrent() ? pool.release(connection) : socket.destroy(),
+          (statusCode < 300 || connection.isCurrent()) && !connection.hasBetterSource()
+            ? pool.release(connection)
+            : socket.destroy(),
         )
         collect(response, bytesMax, finish)
       })

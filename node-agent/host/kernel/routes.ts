@@ -32,6 +32,8 @@ const getRule = 34
 const routeHeader = 12
 const prefixOffset = 1
 const tableOffset = 4
+const typeOffset = 7
+const localType = 2
 const flagsOffset = 8
 /** Asks for the entry of the routing table, and for that table, instead of the result of the lookup. */
 const tableEntryFlags = 0x3000
@@ -41,6 +43,9 @@ const sourceAttribute = 2
 const outputAttribute = 4
 const gatewayAttribute = 5
 const priorityAttribute = 6
+const preferredSourceAttribute = 7
+/** A gateway of the other family, after two bytes for that family. */
+const viaAttribute = 18
 /** The rules for the tables `local`, `main` and `default`. */
 const defaultRules = 3
 
@@ -56,28 +61,7 @@ export function routeTo(
   { index, from }: { readonly index?: number; readonly from?: Uint8Array | undefined } = {},
 ): Route | undefined {
   const question = `route ${destination.join()} ${index} ${from?.join()}`
-  return readOnce(question, () => askForRoute(native, destination, index, from))
-}
-
-function askForRoute(
-  native: Native,
-  destination: Uint8Array,
-  index: number | undefined,
-  from: Uint8Array | undefined,
-): Route | undefined {
-  const header = Buffer.alloc(routeHeader)
-  header.set([destination.length === 4 ? inet : inet6, 8 * destination.length, 8 * (from?.length ?? 0)])
-  header.writeUInt32LE(tableEntryFlags, flagsOffset)
-  const parts = [
-    attribute(destinationAttribute, destination),
-    ...(from === undefined ? [] : [attribute(sourceAttribute, from)]),
-    ...(index === undefined ? [] : [numberAttribute(outputAttribute, index)]),
-  ]
-  let route: Uint8Array | undefined
-  // The last two are the errors for `prohibit` and `blackhole` routes.
-  unlessGone(["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL"], () => {
-    route = askRoute(native, netlinkMessage(getRoute, requestFlag, [header, ...parts]))[0]
-  })
+  const route = readOnce(question, () => askForRoute(native, destination, index, from, tableEntryFlags))
   if (route === undefined) return undefined
   const attributes = attributesOf(route, routeHeader)
   const view = Buffer.from(route)
@@ -88,6 +72,49 @@ function askForRoute(
     index: numberIn(attributes.get(outputAttribute)),
     isInMainTable: view.readUInt8(headerLength + tableOffset) === mainTable,
   }
+}
+
+export interface NextHop extends Pick<Route, "gateway" | "index"> {
+  /** The address that an unbound socket would get. */
+  readonly source: Uint8Array | undefined
+  /** The destination is an address of this machine. */
+  readonly isLocal: boolean
+}
+
+/** Where the kernel would send a packet now, as `ip route get` shows it. Throws `NativeFailure`. */
+export function nextHopTo(native: Native, destination: Uint8Array, from?: Uint8Array): NextHop | undefined {
+  const route = askForRoute(native, destination, undefined, from, 0)
+  if (route === undefined) return undefined
+  const attributes = attributesOf(route, routeHeader)
+  return {
+    gateway: attributes.get(gatewayAttribute) ?? attributes.get(viaAttribute)?.subarray(2),
+    index: numberIn(attributes.get(outputAttribute)),
+    source: attributes.get(preferredSourceAttribute),
+    isLocal: route[headerLength + typeOffset] === localType,
+  }
+}
+
+function askForRoute(
+  native: Native,
+  destination: Uint8Array,
+  index: number | undefined,
+  from: Uint8Array | undefined,
+  flags: number,
+): Uint8Array | undefined {
+  const header = Buffer.alloc(routeHeader)
+  header.set([destination.length === 4 ? inet : inet6, 8 * destination.length, 8 * (from?.length ?? 0)])
+  header.writeUInt32LE(flags, flagsOffset)
+  const parts = [
+    attribute(destinationAttribute, destination),
+    ...(from === undefined ? [] : [attribute(sourceAttribute, from)]),
+    ...(index === undefined ? [] : [numberAttribute(outputAttribute, index)]),
+  ]
+  let route: Uint8Array | undefined
+  // The last two are the errors for `prohibit` and `blackhole` routes.
+  unlessGone(["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL"], () => {
+    route = askRoute(native, netlinkMessage(getRoute, requestFlag, [header, ...parts]))[0]
+  })
+  return route
 }
 
 /** Whether rules (`ip rule`) may select other IPv4 routes than those of the main table. */

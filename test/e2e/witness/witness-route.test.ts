@@ -1,6 +1,7 @@
-// Whether the ring and the witness are reached over different interfaces, on a network with real ones.
+// The interface, gateway and source address with which the witness is reached, on a real network.
 
 import { afterAll, expect, it } from "vitest"
+import { markMetric } from "../../../node-agent/host/kernel/interface.ts"
 import { Namespaces } from "../../support/namespaces.ts"
 
 const module = new URL("../../../node-agent/host/control/witness/route.ts", import.meta.url)
@@ -30,4 +31,58 @@ it("tells addresses on different interfaces from those that share one", async ()
 console.log(JSON.stringify(${JSON.stringify(cases)}.map(([title, a, b]) => [title, a, b, onDifferentInterfaces(a, b)])))`
   const output = network.run("a1", process.execPath, ["--input-type=module", "--eval", program])
   expect(JSON.parse(output)).toEqual(cases)
+})
+
+const host = new URL("../../../node-agent/host/", import.meta.url)
+
+/** Evaluates the expression on the machine. */
+function evaluate(machine: string, expression: string): unknown {
+  const program = `import { ownSourceFor, pathsTo } from "${host}control/witness/paths.ts"
+import { Dialer } from "${host}http/dialer.ts"
+import { loadNative } from "${host}kernel/native.ts"
+const { value: native } = await loadNative()
+console.log(JSON.stringify(${expression}))
+process.exit(0)`
+  return JSON.parse(network.run(machine, process.execPath, ["--input-type=module", "--eval", program]))
+}
+
+it("[W25] reads the virtual IPs and gateways of a path, and finds an own source address", () => {
+  network.add("b1", ["fd00::b/64"])
+  network.link("b1", 1, ["10.97.1.1/24"])
+  const ip = (words: string) => network.run("b1", "ip", words.split(" "))
+  ip(`address add 10.97.0.50/24 dev eth0 metric ${markMetric}`)
+  ip("route add 10.96.0.0/16 via 10.97.0.254")
+  ip("route add 10.96.0.0/16 via 10.97.1.254 metric 100")
+  ip("route add 10.95.0.0/16 via 10.97.0.254")
+  ip("route add fd01::/64 via fe80::1 dev eth0")
+  const gated = { gateway: "10.97.0.254", source: "10.97.0.50" }
+  const expected = {
+    "10.95.0.1": [{ server: "10.95.0.1", ...gated }],
+    "10.96.0.1": [
+      { server: "10.96.0.1", ...gated },
+      { server: "10.96.0.1", gateway: "10.97.1.254" },
+    ],
+    "10.97.0.50": [{ server: "10.97.0.50" }],
+    "10.97.1.1": [{}],
+    "10.94.0.1": [],
+    "fd01::1": [{ server: "fd01::1", gateway: "fe80::1%eth0" }],
+  }
+  const all = `${JSON.stringify(Object.keys(expected))}.map((address) => pathsTo(native, { address }))`
+  expect(evaluate("b1", all)).toEqual(Object.values(expected))
+  // The virtual IP stays the primary address, as after a DHCP client has added the node's own again.
+  ip("address add 10.97.0.1/24 dev eth0")
+  expect(
+    evaluate("b1", `[ownSourceFor(native, "10.95.0.1"), pathsTo(native, { address: "10.95.0.1" })]`),
+  ).toEqual(["10.97.0.1", [{ server: "10.95.0.1", gateway: "10.97.0.254" }]])
+})
+
+it("[W25] connects from the preferred source, and from the kernel's if that fails", () => {
+  network.add("c1", ["10.93.0.1/24", "10.93.0.2/24"])
+  const sources = `(await import("node:net")).createServer().listen(8000) &&
+  await Promise.all(["10.93.0.2", "10.93.0.9"].map(async (source) => {
+    const dialer = Object.assign(new Dialer({ proxies: {} }), { sourceFor: () => source })
+    const opened = await dialer.open(new URL("http://10.93.0.1:8000"), AbortSignal.timeout(20_000))
+    return opened.value.socket.localAddress
+  }))`
+  expect(evaluate("c1", sources)).toEqual(["10.93.0.2", "10.93.0.1"])
 })

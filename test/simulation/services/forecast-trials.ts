@@ -2,11 +2,11 @@
 import { statusOf } from "../../../node-agent/core/status.ts"
 import { createRandom, draw } from "../../../node-agent/core/step/random.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
-import { nodeId, siteId, ticketName } from "../../../protocol/units.ts"
+import { type NodeId, nodeId, siteId, ticketName } from "../../../protocol/units.ts"
 import type { FailureForecast, ServiceForecast } from "../../../protocol/verdict.ts"
 import { calmRing } from "../../support/calm.ts"
 import { service } from "../../support/config-builder.ts"
-import { configOf, type LayoutName, layoutNames, selfLease } from "../../support/layouts.ts"
+import { configOf, ipService, type LayoutName, layoutNames, selfLease } from "../../support/layouts.ts"
 import { replicated } from "../replicas/chaos.ts"
 import { World } from "../world/world.ts"
 
@@ -38,6 +38,29 @@ export function probeUplinks(world: World): void {
     const isCut = !world.witnessUp || world.cuts.has(`${id}>@witness`)
     world.event(id, { kind: "uplink-checked", problem: isCut ? "timeout" : undefined })
   }
+}
+
+export const virtualIp = "10.0.0.100"
+/** An address of the node that is not in the configuration. */
+export const lanAddress = (id: number): string => `192.168.7.${id}`
+
+/** Gives each node its gateway to the witness, and reports it as the control process would (SPEC W25). */
+export function routeThrough(world: World, gatewayOf: (id: NodeId) => "router" | "service" | NodeId): void {
+  const gateways = new Map(live(world).map((id) => [id, gatewayOf(id)]))
+  world.uplink.isRouted = ({ id }) => {
+    const via = gateways.get(id) ?? "router"
+    return (
+      via === "router" || (via === "service" ? world.active("ledger").length > 0 : live(world).includes(via))
+    )
+  }
+  for (const [id, via] of gateways) {
+    const gateway = via === "service" ? virtualIp : lanAddress(via === "router" ? 254 : via)
+    world.event(id, {
+      kind: "paths-checked",
+      report: { paths: [{ to: "witness", gateway }], addresses: [lanAddress(id)] },
+    })
+  }
+  world.run(2_000)
 }
 
 function cutSite(world: World, site: string | undefined): void {
@@ -102,13 +125,14 @@ export function cause(
 }
 
 export function started(layout: LayoutName, kind: string, seed: number): World {
-  const services = [service("ledger", { ...selfLease, self_lease_margin_ms: kind === "slow" ? 2_000 : 20 })]
+  const leased = { ...selfLease, self_lease_margin_ms: kind === "slow" ? 2_000 : 20 }
+  const services = [service("ledger", kind === "address" ? ipService : leased)]
   const plain = configOf(layout, { timings, service: services })
   const base = kind === "replicas" ? replicated(plain) : plain
   const inSync = kind === "replicas" && base.sites.length > 1 ? ({ otherSites: "in-sync" } as const) : {}
   const world = new World(
     { ...base, services: base.services.map((each) => ({ ...each, ...inSync })) },
-    { seed },
+    { seed, ...(kind === "address" && { healthEvery: 1_000 }) },
   )
   world.start()
   world.runUntil(() => world.active("ledger").length > 0, 30_000)

@@ -5,6 +5,7 @@ import { CommandFailure } from "../../command.ts"
 import { NoDevice } from "../../qnetd/status.ts"
 import { judgeVote } from "../../qnetd/verdict.ts"
 import { asRoot, type Check, fail, faultsOr, pass, unknown, warn } from "../check.ts"
+import { witnessRouteCheck } from "./witness-route.ts"
 
 const units = ["quorumbeat-qnetd", "corosync-qdevice"]
 
@@ -31,23 +32,7 @@ export const corosyncChecks: readonly Check[] = [
       return faultsOr([...findings, ...drawbacks.map((each) => warn(each, "see docs/corosync.md"))], text)
     },
   },
-  {
-    id: "witness-route",
-    why: "A node needs the witness just when the other node, with all its guests, has failed.",
-    find: async ({ corosync, witnessRoute }) => {
-      if (corosync === undefined || corosync instanceof CommandFailure) return []
-      const findingsOf = async (url: string) => {
-        const warnings = await witnessRoute?.(url)
-        if (warnings === undefined)
-          return [unknown(`found no route to ${url}`, "check the name servers and `ip route`")]
-        const findings = warnings.map((text) =>
-          warn(text, "use a route and a name server outside the cluster"),
-        )
-        return faultsOr(findings, `found no node or guest of the cluster on the way to ${url}`)
-      }
-      return (await Promise.all([...new Set(corosync.map(({ url }) => url))].map(findingsOf))).flat()
-    },
-  },
+  witnessRouteCheck,
   {
     id: "third-vote-at-boot",
     why: "A node that boots alone gets quorum only if both services start with it.",

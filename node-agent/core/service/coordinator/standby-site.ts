@@ -6,6 +6,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { isWitnessVoter, ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import { gradeOf } from "../../../../protocol/proof-sheet/grade.ts"
 import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts"
+import { outageOfSites } from "../../quorum/path-dependencies.ts"
 import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
 import type { NotReadyCause, StandbyEntries, Takeover, WitnessPath } from "../../step/standby.ts"
 import { nameOf } from "../../step/step.ts"
@@ -82,9 +83,14 @@ function causeOf(excluded: readonly ExcludedNode[]): NotReadyCause {
 
 function witnessPathHere(node: ServiceState): WitnessPath {
   const members = node.view?.members ?? []
-  const trouble = witnessTrouble(node, members)
+  const holders = [...node.sites.values()].filter(({ bound }) => [...bound.values()].some(({ held }) => held))
+  const outage = outageOfSites(
+    node,
+    holders.map(({ site }) => site),
+  )
+  const trouble = witnessTrouble(node, members, outage)
   if (trouble !== undefined) return { state: "failing", reason: trouble }
-  const doubt = witnessDoubt(node, members)
+  const doubt = witnessDoubt(node, members, outage)
   return doubt === undefined ? { state: "ok" } : { state: "unknown", reason: doubt }
 }
 

@@ -8,6 +8,7 @@ import type { ServiceConfig } from "../../../../protocol/configuration/cluster.t
 import { isWitnessVoter, ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import { namesOf } from "../../../../protocol/proof-sheet/grade.ts"
 import { elapsed, type Instant, type NodeId, type SiteId } from "../../../../protocol/units.ts"
+import { outageOfSites } from "../../quorum/path-dependencies.ts"
 import { hasQuorum } from "../../quorum/rights.ts"
 import { witnessDoubt, witnessTrouble } from "../../quorum/witness-trouble.ts"
 import { isInMaintenance, isInStandby } from "../../replicated/apply.ts"
@@ -132,8 +133,9 @@ function voterTrouble(node: ServiceState, service: ServiceConfig, lost: SiteId):
     if (site === self.site || (heard !== undefined && !isSilent)) return troubleOf(site)
     return { cause: "site-unheard", reason: `${self.site} cannot reach ${site}, whose vote would be needed` }
   }
-  const away = witnessTrouble(node, view?.members ?? [])
-  const doubt = witnessDoubt(node, view?.members ?? [])
+  const outage = outageOfSites(node, [lost])
+  const away = witnessTrouble(node, view?.members ?? [], outage)
+  const doubt = witnessDoubt(node, view?.members ?? [], outage)
   const unconfirmed =
     doubt && ({ cause: "witness-unconfirmed", reason: `at ${self.site}, ${doubt}` } as const)
   const ofWitness: Unreadiness | undefined =

@@ -19,6 +19,7 @@ import {
 import { readAuthorities } from "../../files/authorities.ts"
 import type { NodeKey } from "../../files/key.ts"
 import { addressFileName } from "../../http/addresses.ts"
+import type { FirstHop, SourceChoice } from "../../http/dialer.ts"
 import type { PostFault } from "../../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../../http/http-post.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
@@ -208,6 +209,18 @@ export class WitnessClient {
     const isApart = onDifferentInterfaces(link, source)
     if (isApart !== this.#route.isApart) this.#emit({ kind: "uplink-checked", problem: undefined, isApart })
     this.#route = { addresses, isApart }
+    this.checkRoutes?.()
+  }
+
+  /** Called when the witness was reached from another local address than before. */
+  protected checkRoutes?(): void
+
+  protected preferSource(choice: SourceChoice): void {
+    this.#http.preferSource(choice)
+  }
+
+  protected get firstHop(): (FirstHop & { readonly lastSource: string | undefined }) | undefined {
+    return this.#url && { ...this.#http.firstHopTo(this.#url), lastSource: this.#http.source }
   }
 
   /** How long the last answers took, in ms. The slowest is first. */

@@ -786,6 +786,10 @@ const cases: readonly Case[] = [
       },
     }),
   ),
+  { id: "witness-route", finds: "fail", says: /10.0.0.100/, more: withPathRisks(["witness"]) },
+  { id: "witness-route", finds: "warn", says: /10.0.0.100/, more: withPathRisks(["name-servers"]) },
+  { id: "witness-route", finds: "pass", says: /no route to a voter/, more: withPathRisks([]) },
+  { id: "witness-route", finds: "unknown", says: /not read its routes/, more: withPathRisks(undefined) },
   { id: "site-timings", finds: "pass", says: /took up to 900 ms/, more: twoSites("metro", 10, 900) },
   { id: "site-timings", finds: "warn", says: /took up to 1400 ms/, more: twoSites("metro", 10, 1_400) },
   { id: "site-timings", finds: "warn", says: /takes 80 ms, and .* 50 ms/, more: twoSites("metro", 80, 90) },
@@ -830,6 +834,13 @@ function twoSites(
     probe: async () => pathsOf(node).map((path) => ({ ...path, sent: 1, small: 1, full: 1, roundTrip })),
     agent: { age_ms: 0, ...healthy, witness_answer_ms, witness_second_answer_ms } as unknown as StatusAnswer,
   }
+}
+
+function withPathRisks(destinations: readonly string[] | undefined): Partial<Machine> {
+  const machine = twoSites("standard")
+  const path_risks = destinations?.map((to) => ({ to, has_alternative: false, text: "through 10.0.0.100" }))
+  const status = { ...machine.agent?.status, path_risks }
+  return { ...machine, agent: { ...machine.agent, status } as unknown as StatusAnswer }
 }
 
 function corosyncNode(failure?: string): Partial<Machine> {
