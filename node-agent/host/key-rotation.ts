@@ -10,6 +10,7 @@ import type { NodeId } from "../../protocol/units.ts"
 import type { LogFields, LogLevel, NodeEffect } from "../core/step/effects.ts"
 import type { NodeEvent } from "../core/step/events.ts"
 import { type RingKeyChange, type RingKeyLetter, type RingKeys, ringKeyId } from "../core/step/ring-keys.ts"
+import { fastestCipher } from "./files/cipher.ts"
 import {
   createCryptography,
   type HostCryptography,
@@ -34,9 +35,11 @@ import {
   useNextKey,
   writeNextKey,
 } from "./files/ring-keys.ts"
+import type { Native } from "./kernel/native.ts"
 
 export interface KeyRotationOptions {
   readonly stored: StoredRingKeys
+  readonly native?: Native | undefined
   readonly self: NodeId
   readonly nodeKeyFile: string
   /** The configuration in use, which has the public keys of the other nodes. */
@@ -59,7 +62,7 @@ export class KeyRotation {
   constructor(options: KeyRotationOptions) {
     this.#options = options
     this.#stored = options.stored
-    this.cryptography = createCryptography(options.stored.keys)
+    this.cryptography = createCryptography(options.stored.keys, fastestCipher(options.native))
   }
 
   async carryOut(effect: RingKeyEffect): Promise<void> {

@@ -1,17 +1,18 @@
 /**
- * Implements the core's `Cryptography` with `node:crypto`, and defines the text format of ring key files.
+ * Implements the core's `Cryptography`, and defines the text format of ring key files.
  *
  * Keys are key objects, because OpenSSL sets up a raw key for each call. That costs four times as much as the
  * sealing itself (63 instead of 15 microseconds per packet, measured). Webcrypto is asynchronous and even
  * slower.
  */
-import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from "node:crypto"
+import { createSecretKey, hkdfSync, type KeyObject } from "node:crypto"
 import { assert } from "../../../protocol/assert.ts"
 import { assertInteger } from "../../../protocol/bytes.ts"
 import { sealTagBytes } from "../../../protocol/frames/datagram.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import type { Cryptography, SealingKey } from "../../core/link/cryptography.ts"
 import type { RingKeyName } from "../../core/step/ring-keys.ts"
+import { type Cipher, nodeCipher } from "./cipher.ts"
 
 /**
  * A key that all nodes of the cluster share. The keys that seal traffic between nodes are derived from it.
@@ -28,7 +29,10 @@ export interface HostCryptography extends Cryptography {
   replaceRingKeys(ringKeys: readonly RingKey[]): void
 }
 
-export function createCryptography(initial: readonly RingKey[]): HostCryptography {
+export function createCryptography(
+  initial: readonly RingKey[],
+  cipher: Cipher = nodeCipher,
+): HostCryptography {
   let roots = rootsOf(initial)
   return {
     replaceRingKeys(ringKeys) {
@@ -38,8 +42,14 @@ export function createCryptography(initial: readonly RingKey[]): HostCryptograph
       const root = roots.get(keyId)
       return root === undefined ? undefined : new HostSealingKey(derive(root, info))
     },
-    seal,
-    open,
+    seal(key, nonce, header, body) {
+      assert(nonce.length === gcmNonceBytes, "a nonce has 12 bytes")
+      return cipher.seal(secretOf(key), nonce, header, body)
+    },
+    open(key, nonce, header, sealed) {
+      assert(nonce.length === gcmNonceBytes, "a nonce has 12 bytes")
+      return sealed.length < sealTagBytes ? undefined : cipher.open(secretOf(key), nonce, header, sealed)
+    },
   }
 }
 
@@ -65,7 +75,6 @@ class HostSealingKey implements SealingKey {
   }
 }
 
-const algorithm = "aes-256-gcm"
 const keyBytes = 32
 export const ringKeyIdMax = 255
 const gcmNonceBytes = 12
@@ -84,39 +93,6 @@ function rootsOf(ringKeys: readonly RingKey[]): ReadonlyMap<number, KeyObject> {
 
 function derive(root: KeyObject, info: string): KeyObject {
   return createSecretKey(new Uint8Array(hkdfSync("sha256", root, "quorumbeat ring key", info, keyBytes)))
-}
-
-function seal(key: SealingKey, nonce: Uint8Array, header: Uint8Array, body: Uint8Array): Uint8Array {
-  assert(nonce.length === gcmNonceBytes, "a nonce has 12 bytes")
-  const cipher = createCipheriv(algorithm, secretOf(key), nonce, { authTagLength: sealTagBytes })
-  cipher.setAAD(header)
-  const sealed = new Uint8Array(body.length + sealTagBytes)
-  sealed.set(cipher.update(body))
-  cipher.final()
-  sealed.set(cipher.getAuthTag(), body.length)
-  return sealed
-}
-
-function open(
-  key: SealingKey,
-  nonce: Uint8Array,
-  header: Uint8Array,
-  sealed: Uint8Array,
-): Uint8Array | undefined {
-  assert(nonce.length === gcmNonceBytes, "a nonce has 12 bytes")
-  if (sealed.length < sealTagBytes) return undefined
-  const bodyLength = sealed.length - sealTagBytes
-  const decipher = createDecipheriv(algorithm, secretOf(key), nonce, { authTagLength: sealTagBytes })
-  decipher.setAAD(header)
-  decipher.setAuthTag(sealed.subarray(bodyLength))
-  const text = decipher.update(sealed.subarray(0, bodyLength))
-  try {
-    decipher.final()
-  } catch {
-    // Everything else was checked above, so only the tag can be wrong.
-    return undefined
-  }
-  return new Uint8Array(text.buffer, text.byteOffset, text.length)
 }
 
 function secretOf(key: SealingKey): KeyObject {

@@ -1,6 +1,6 @@
 /**
  * Calls C library functions that Node does not expose (scheduling, socket options, ioctl) or that are slow in
- * Node (sending a datagram).
+ * Node (sealing and sending a datagram).
  *
  * Only this file uses the library koffi, so it can be replaced here. A caller declares a function once and
  * calls it with numbers and bytes. A call that fails throws an error with its name in `code`, as in
@@ -31,6 +31,8 @@ export interface Native {
     parameters: readonly NativeType[],
     expected?: number,
   ): NativeFunction
+  /** The same for a function that Node itself exports. Throws if there is none of that name. */
+  readonly declareInNode?: Native["declare"]
   /** Address of the bytes, for structures that contain pointers. Valid as long as the array is referenced. */
   addressOf(bytes: Uint8Array): bigint
 }
@@ -65,10 +67,9 @@ let loaded: Promise<Result<Native, string>> | undefined
 async function load(): Promise<Result<Native, string>> {
   try {
     const { default: koffi } = await import("koffi")
-    const library = koffi.load("libc.so.6")
-    const declared = new Map<string, NativeFunction>()
-    return ok({
-      declare(name, result, parameters, expected) {
+    const declarerOf = (library: ReturnType<typeof koffi.load>): Native["declare"] => {
+      const declared = new Map<string, NativeFunction>()
+      return (name, result, parameters, expected) => {
         // Each function is declared once, because koffi never frees a declaration.
         const key = `${result} ${name} ${parameters.join(" ")} ${expected}`
         const known = declared.get(key)
@@ -89,7 +90,11 @@ async function load(): Promise<Result<Native, string>> {
         }
         declared.set(key, declaration)
         return declaration
-      },
+      }
+    }
+    return ok({
+      declare: declarerOf(koffi.load("libc.so.6")),
+      declareInNode: declarerOf(koffi.load(null)),
       addressOf: (bytes) => koffi.address(bytes),
     })
   } catch (cause) {

@@ -1,11 +1,13 @@
-import { createCipheriv, hkdfSync } from "node:crypto"
+import { createCipheriv, hkdfSync, randomBytes } from "node:crypto"
 import { describe, expect, test } from "vitest"
 import type { SealingKey } from "../../../../node-agent/core/link/cryptography.ts"
+import { fastestCipher, nodeCipher } from "../../../../node-agent/host/files/cipher.ts"
 import {
   createCryptography,
   formatRingKey,
   parseRingKey,
 } from "../../../../node-agent/host/files/cryptography.ts"
+import { loadNative } from "../../../../node-agent/host/kernel/native.ts"
 
 const ringKey = { id: 1, bytes: new Uint8Array(32).fill(0x5a) }
 const nonce = new Uint8Array(12).fill(1)
@@ -18,8 +20,39 @@ function key(info: string, keyId = 1): SealingKey {
   return derived
 }
 
-describe("sealing", () => {
-  const { seal, open } = createCryptography([ringKey])
+const loaded = await loadNative()
+if (loaded.kind === "error") throw new Error(loaded.error)
+const native = loaded.value
+
+test("OpenSSL is called directly only where Node exports it", () => {
+  expect(fastestCipher(native)).not.toBe(nodeCipher)
+  expect(fastestCipher(undefined)).toBe(nodeCipher)
+  // The C library has none of these functions.
+  expect(fastestCipher({ ...native, declareInNode: native.declare })).toBe(nodeCipher)
+})
+
+test("[K10] a reused context agrees with node:crypto at every length, also after a refused datagram", () => {
+  const [reused, fresh] = [
+    createCryptography([ringKey], fastestCipher(native)),
+    createCryptography([ringKey]),
+  ]
+  const [x, y] = [key("x"), key("y")]
+  for (let length = 0; length <= 1_200; length += 1) {
+    const [right, wrong] = length % 3 === 0 ? [x, y] : [y, x]
+    const [once, clear, text] = [randomBytes(12), randomBytes(32), randomBytes(length)]
+    const sealed = fresh.seal(right, once, clear, text)
+    expect(reused.open(wrong, once, clear, sealed)).toBeUndefined()
+    expect(Buffer.compare(reused.seal(right, once, clear, text), sealed)).toBe(0)
+    const opened = reused.open(right, once, clear, sealed)
+    expect(opened && text.equals(opened)).toBe(true)
+  }
+})
+
+describe.each([
+  ["node:crypto", nodeCipher],
+  ["a reused context", fastestCipher(native)],
+])("sealing with %s", (_, cipher) => {
+  const { seal, open } = createCryptography([ringKey], cipher)
 
   test("[K10] sealed bytes open to the same bytes, and are 16 bytes longer while sealed", () => {
     const sealed = seal(key("x"), nonce, header, body)
