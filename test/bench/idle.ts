@@ -15,11 +15,12 @@ import { pacemaker } from "./failover/pacemaker.ts"
 import { quorumbeat } from "./failover/quorumbeat.ts"
 import type { System } from "./failover/system.ts"
 import { cpuTimeOf, type Memory, memoryOf } from "./footprint.ts"
+import { countOption } from "./options.ts"
 import { whySkipped } from "./peers.ts"
 import { type Bench, type Section, verdictLine } from "./section.ts"
 
-/** V8 keeps compiling for a while, and Pacemaker's first election takes 20 s. */
-const settleTime = 45_000
+/** In seconds. Pacemaker's first election takes 20 s. V8 is still optimizing the agent's code by then. */
+const settleDefault = 45
 /** The least rest after the last system is ready, which matters if the start was slow. */
 const settleAfterStart = 10_000
 /** Pacemaker's monitor interval. */
@@ -36,6 +37,7 @@ const firstStage = 150
 export const idle: Section = {
   name: "idle",
   title: `3 nodes, idle: CPU in % of a core (median of ${periods} times ${period / 1000} s), and memory in MiB, of each node`,
+  options: { settle: countOption(`seconds from the start to the measurement (default ${settleDefault})`) },
   measure,
 }
 
@@ -71,7 +73,7 @@ async function measure(bench: Bench): Promise<void> {
       const stage = new Stage({ ...equipment, number, nodes, directory })
       labs.push({ system: systemOn(stage), addresses, stage })
     }
-    await startAll(labs)
+    await startAll(labs, 1_000 * Number(bench.options.settle ?? settleDefault))
     report(bench, await watch(labs))
   } finally {
     for (const { system, stage } of labs) {
@@ -129,7 +131,7 @@ function addressesOf({ floating }: Stage, count: number): readonly string[] {
   )
 }
 
-async function startAll(labs: readonly Lab[]): Promise<void> {
+async function startAll(labs: readonly Lab[], settleTime: number): Promise<void> {
   const settled = sleep(settleTime)
   // The peers start first, because Pacemaker takes the longest.
   for (const { system, stage } of labs.toReversed()) {
