@@ -92,6 +92,9 @@ function bundleAgent(
     target: "node24",
     // V8 needs twice the memory for a string with other characters.
     charset: "ascii",
+    // Inlines constants and the functions that only brand a value, which V8 would call until it has optimized
+    // their callers. Names stay, so stack traces are readable.
+    minifySyntax: true,
     // Packages with native code stay external: the workerd binary, and koffi with its per-platform libraries.
     external: ["workerd", "koffi"],
     banner: { js: agentBanner },

@@ -220,8 +220,8 @@ const missing = "none"
 
 function versionOf(file: string): string {
   try {
-    const { ino, mtimeMs, size, mode } = statSync(file)
-    return `${ino} ${mtimeMs} ${size} ${mode}`
+    const found = statSync(file, { throwIfNoEntry: false })
+    return found === undefined ? missing : `${found.ino} ${found.mtimeMs} ${found.size} ${found.mode}`
   } catch {
     // An agent that is not root may not be allowed to look into the default directory.
     return missing

@@ -77,7 +77,8 @@ function readProcessorTimes(): ProcessorTimes {
 }
 
 function readMemoryPressure(): number {
-  return parseMemoryPressure(readText("/proc/pressure/memory"), readText("/proc/meminfo"))
+  const pressure = readText("/proc/pressure/memory")
+  return parseMemoryPressure(pressure, pressure ? undefined : readText("/proc/meminfo"))
 }
 
 function readText(path: string): string | undefined {
