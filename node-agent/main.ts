@@ -9,7 +9,7 @@ import { loadCommand } from "./cli/commands.ts"
 const processes: Readonly<Record<string, (parameters: readonly string[]) => Promise<number>>> = {
   realtime: async (parameters) => (await import("./processes/realtime.ts")).realtime(parameters),
   control: async () => (await import("./processes/control.ts")).control(),
-  "after-stop": async () => (await import("./processes/after-stop.ts")).afterStop(),
+  "after-stop": async (parameters) => (await import("./processes/after-stop.ts")).afterStop(parameters),
   "gate-test": async () => (await import("./processes/gate-test.ts")).gateTest(),
   "spare-link": async (parameters) => (await import("./processes/spare-link.ts")).spareLink(parameters),
 }

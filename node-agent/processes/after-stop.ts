@@ -3,16 +3,21 @@
  * the gate of a dead agent, so a reload of the firewall would let those addresses answer again.
  */
 import { setTimeout as sleep } from "node:timers/promises"
+import { parseArgs } from "node:util"
+import { zoned } from "../../protocol/configuration/address.ts"
 import { CommandFailure, exitStatus, print } from "../cli/command.ts"
+import { defaultPaths } from "../cli/paths.ts"
+import { readAddressRecord } from "../host/files/address-record.ts"
 import { OldAddresses } from "../host/kernel/gate/old-addresses.ts"
 import { findTables } from "../host/kernel/gate/tables.ts"
-import { loadNative, type Native } from "../host/kernel/native.ts"
+import { restoreMark, unmarkedHoldersOf } from "../host/kernel/interface.ts"
+import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
 
 /** In ms. A gate that stays open for longer is taken to be renewed by another agent. */
 const closingTimeout = 30_000
 const pollInterval = 50
 
-export async function afterStop(): Promise<number> {
+export async function afterStop(parameters: readonly string[]): Promise<number> {
   const native = await loadNative()
   // Without the C library, the agent has added no address.
   if (native.kind === "error") return exitStatus.done
@@ -22,16 +27,35 @@ export async function afterStop(): Promise<number> {
     if (level === "error") status = exitStatus.failed
   })
   addresses.inherit([])
-  if (addresses.list.length === 0) return status
+  const unmarked = unmarkedCopies(native.value, parameters)
+  if (addresses.list.length + unmarked.length === 0) return status
   if (await hasAgent(native.value))
     throw new CommandFailure(
       exitStatus.failed,
       "an agent is running on this machine, so its virtual IPs stay",
     )
+  for (const { holder, address } of unmarked) attempt(() => restoreMark(native.value, holder, address))
+  addresses.inherit([])
   addresses.remove()
   // The outcomes are logged after this turn.
   await sleep(0)
   return status
+}
+
+/** The cluster's addresses that another program has added or changed behind the gate (SPEC G8.4). */
+function unmarkedCopies(native: Native, parameters: readonly string[]) {
+  // The supervisor passes all options of the agent.
+  const { values } = parseArgs({
+    args: [...parameters],
+    options: { "state-dir": { type: "string" } },
+    strict: false,
+  })
+  const record = readAddressRecord(String(values["state-dir"] ?? defaultPaths.state)) ?? []
+  const tables = findTables(native)
+  const gated = typeof tables === "string" ? [] : tables.addresses
+  return record
+    .filter((ip) => ip.of === "cluster" && gated.includes(zoned(ip)))
+    .flatMap((ip) => unmarkedHoldersOf(native, ip).map((holder) => ({ holder, address: ip.address })))
 }
 
 /** Before Linux 6.9 tables have no owner, and only the end of the leases shows that the agent is dead. */

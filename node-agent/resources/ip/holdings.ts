@@ -73,7 +73,7 @@ export class Holdings {
     return { cause: "own-address", detail }
   }
 
-  /** A copy on a standby. The gate closes it and a start replaces it, but it answers whenever there is no gate. */
+  /** A copy on a standby. The gate closes it and a start replaces it, but without a gate it answers. */
   stray(native: Native): Obstacle | undefined {
     const [holder] = unmarkedHoldersOf(native, this.#ip)
     if (holder === undefined || this.#isActive()) return undefined

@@ -52,7 +52,9 @@ it("[G8] an address that is added on a standby stays closed, also after the loss
     expect((await serviceAt(node))?.unable[0]?.detail).toBe(`another program has added ${ipv4} to eth0`)
     expect([has(node, ipv4), passes(node)]).toEqual([true, false])
   }
-  ip(node, `addr del ${ipv4}/24 dev eth0`)
+  await kill(node)
+  lab.cluster.agent(node).afterStop()
+  expect(has(node, ipv4)).toBe(false)
 })
 
 it("[G8] addresses that lose their mark while the owner's agent is dead are removed by the next", async () => {

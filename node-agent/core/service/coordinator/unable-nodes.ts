@@ -1,9 +1,9 @@
 /** The members that cannot run a service, as the status lists them (SPEC S23, S31). */
-import type { ServiceName } from "../../../protocol/units.ts"
-import { expectedObstacleIn, obstacleIn } from "../replicated/cause.ts"
-import { nameOf } from "../step/step.ts"
-import { checkObstacle } from "./checks/status.ts"
-import type { ServiceState } from "./state.ts"
+import type { ServiceName } from "../../../../protocol/units.ts"
+import { expectedObstacleIn, obstacleIn } from "../../replicated/cause.ts"
+import { nameOf } from "../../step/step.ts"
+import { checkObstacle } from "../checks/status.ts"
+import type { ServiceState } from "../state.ts"
 
 export interface UnableNode {
   readonly node: string
