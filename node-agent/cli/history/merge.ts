@@ -104,6 +104,7 @@ const reportsOfStartMin = 3
 /** The ids of such reports, without those that end a condition in the list. */
 function repeatedAfterStart(entries: readonly HistoryEntry[]): readonly string[] {
   const begun = new Set<string>()
+  const alone: string[] = []
   const together = new Map<string, readonly string[]>()
   for (const entry of entries) {
     if (entry.kind !== "event") continue
@@ -112,10 +113,12 @@ function repeatedAfterStart(entries: readonly HistoryEntry[]): readonly string[]
     const known = knownEntry(kind)
     const isEnd = known?.effect === "ends" && known.ends.some((each) => begun.has(`${each} ${subject}`))
     if (isEnd || known?.history !== "omit-after-start") continue
+    // The control process reports this one at a time of its own (SPEC GN2).
+    if (kind === "saved-firewall-clean") alone.push(id)
     const moment = `${subject} ${entry.at_ms}`
     together.set(moment, [...(together.get(moment) ?? []), id])
   }
-  return [...together.values()].filter((ids) => ids.length >= reportsOfStartMin).flat()
+  return alone.concat(...[...together.values()].filter((ids) => ids.length >= reportsOfStartMin))
 }
 
 function linesOf(name: string, entry: HistoryEntry, service?: string): readonly Candidate[] {

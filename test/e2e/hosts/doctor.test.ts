@@ -117,7 +117,7 @@ describe("the gate check before the first start", () => {
   })
 
   it.each([
-    ["sys_admin", /UNKNOWN +gate .*unshare: EPERM/],
+    ["sys_admin", /UNKNOWN +gate .*no network namespace .*EPERM/],
     ["net_raw", /WARN +gate +the packet test failed: .*EPERM/],
   ])("does not pass without the capability %s", (capability, finding) => {
     const command = `${process.execPath} ${lab.program} doctor --before-join --only gate --runtime-dir /nonexistent`

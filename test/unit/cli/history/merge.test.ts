@@ -46,6 +46,7 @@ describe("the history of a cluster", () => {
       event(3_000, "1-2-2", "clock-adjusted-in-bounds", "a1"),
       event(3_000, "1-2-3", "lease-file-written", "a1"),
       event(3_000, "1-2-4", "state-file-written", "a1"),
+      event(3_200, "1-2-9", "saved-firewall-clean", "a1"),
     ]
     const reported = mergeHistories([
       { name: "a1", entries },
