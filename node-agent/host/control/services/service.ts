@@ -273,7 +273,7 @@ export class ServiceRunner {
     await this.#last
   }
 
-  /** A change may be the fix for a broken stop, so checks may prove a clone or an inherited service stopped. */
+  /** A change may fix a broken stop, so checks may prove a clone or an inherited service stopped. */
   async #hasEnded(): Promise<boolean> {
     if (this.#options.clone === undefined && this.#options.isInherited !== true) return false
     const findings = await Promise.all(this.#resources.map((each) => this.#monitors.finding(each)))

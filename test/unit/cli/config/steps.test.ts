@@ -1,7 +1,7 @@
 /** The steps of `quorumbeat config apply`: anything that cannot change in place is removed first and added again. */
 import { describe, expect, it } from "vitest"
+import { transferLines } from "../../../../node-agent/cli/config/preview/transfers.ts"
 import { stepsTo } from "../../../../node-agent/cli/config/steps.ts"
-import { transferLines } from "../../../../node-agent/cli/config/transfers.ts"
 import type { NodeStatus } from "../../../../node-agent/core/status.ts"
 import { readConfigText, sha256Hex } from "../../../../node-agent/host/files/toml-file.ts"
 import { changeLines } from "../../../../protocol/configuration/change/texts.ts"

@@ -3,9 +3,9 @@
  * their old configuration, so failed stops are retried here.
  */
 import { setTimeout as sleep } from "node:timers/promises"
-import type { ServiceName } from "../../../../protocol/units.ts"
-import type { ControlEvent } from "../messages.ts"
-import type { ServiceRunner } from "./service.ts"
+import type { ServiceName } from "../../../../../protocol/units.ts"
+import type { ControlEvent } from "../../messages.ts"
+import type { ServiceRunner } from "../service.ts"
 
 /** Delay in ms before a failed stop is retried. It doubles up to the maximum. */
 const waitMin = 500

@@ -1,11 +1,11 @@
 /** What the preview says about resources that pass from one service to another (SPEC LC27). */
-import { unsafeTransfers } from "../../../protocol/configuration/change/holdings.ts"
-import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import type { ServiceName, SiteId } from "../../../protocol/units.ts"
-import type { NodeStatus } from "../../core/status.ts"
-import { kinds } from "../../resources/kinds.ts"
-import { CommandFailure, exitStatus } from "../command.ts"
-import { type Step, stoppable } from "./steps.ts"
+import { unsafeTransfers } from "../../../../protocol/configuration/change/holdings.ts"
+import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
+import type { ServiceName, SiteId } from "../../../../protocol/units.ts"
+import type { NodeStatus } from "../../../core/status.ts"
+import { kinds } from "../../../resources/kinds.ts"
+import { CommandFailure, exitStatus } from "../../command.ts"
+import { type Step, stoppable } from "../steps.ts"
 
 /** Throws if the change would get stuck after its first step, which removes services. */
 export function transferLines(

@@ -5,10 +5,10 @@
  */
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
-import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
-import { reasonOf } from "../../../../protocol/result.ts"
-import { replaceFileNow } from "../../files/replace.ts"
-import type { Log } from "../log-writer.ts"
+import type { ClusterConfig } from "../../../../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../../../../protocol/result.ts"
+import { replaceFileNow } from "../../../files/replace.ts"
+import type { Log } from "../../log-writer.ts"
 
 type Part = "services" | "clones"
 
