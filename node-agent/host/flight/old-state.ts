@@ -56,6 +56,7 @@ const conversions: readonly Conversion[] = [
       formerVotes: [],
       formerTerms: [],
       removedTerms: [],
+      released: [],
       isAgreed: false,
       fileDifferences: [],
     }),

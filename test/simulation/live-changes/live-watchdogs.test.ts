@@ -210,5 +210,12 @@ test("with several sites, a service comes back with shorter timeouts when no sit
     find: "change.needsAllSites || bringsBackOtherwise(node, next)",
     replace: "change.needsAllSites",
   }
-  expect(shortenedAlone(await worldsWith(byAnyTerms), 2).length).toBeGreaterThan(1)
+  // The service keeps its resource, so LC27 holds it back too.
+  const anyResource = {
+    ...byAnyTerms,
+    find: "refusalOfTransfer({ node, now }, next, destroyed) ??",
+    replace: "",
+  }
+  const broken = (await importPatched("test/simulation/world/world.ts", [byAnyTerms, anyResource])) as Worlds
+  expect(shortenedAlone(broken, 2).length).toBeGreaterThan(1)
 })
