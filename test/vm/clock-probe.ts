@@ -87,7 +87,7 @@ const gate = new Gate({
   nodes: [],
   servicePorts: new Map(),
   own: [],
-  lease: right / 0.9,
+  lease: millis(1.25 * right),
   native,
   changed: () => undefined,
   log: () => undefined,

@@ -69,7 +69,7 @@ async function checkGateAlone(): Promise<void> {
     return answer()
   }
   const renew = async (how: "open" | "late"): Promise<number> =>
-    Number((await ask(`${how} ${0.9 * lease}`)).split(" ").at(-1))
+    Number((await ask(`${how} ${0.875 * lease}`)).split(" ").at(-1))
   const expires = async (step = 0): Promise<void> => {
     const deadline = await renew("open")
     await isOpen()
