@@ -8,7 +8,6 @@ import { once } from "node:events"
 import { existsSync, writeFileSync } from "node:fs"
 import { createInterface } from "node:readline"
 import { setTimeout as sleep } from "node:timers/promises"
-import { monotonicNow } from "../../../node-agent/host/kernel/clock.ts"
 import { generationOf } from "../../../node-agent/host/kernel/gate/tables.ts"
 import { loadNative, wouldBlock } from "../../../node-agent/host/kernel/native.ts"
 import { NetlinkSocket, netlinkNetfilter } from "../../../node-agent/host/kernel/netlink.ts"
@@ -18,6 +17,8 @@ import { stepWallClock } from "../wall-clock.ts"
 import { container, createTraffic, node, publishedPort, shell, virtual } from "./traffic.ts"
 
 const { lease } = profiles.industrial
+/** CLOCK_MONOTONIC in ms, as in the answers of `gate-driver.ts`. */
+const now = (): number => Number(process.hrtime.bigint()) / 1e6
 const hour = 3_600_000
 /** In ms: the second within which the agent notices a change, and one for the repair on an emulated CPU. */
 const repairTime = 2_000
@@ -39,6 +40,9 @@ const sample = await createTraffic(native)
 say(`system ${shell("uname -srm; nft --version; iptables-nft --version").replaceAll("\n", ", ")}`)
 writeFileSync("/tmp/firewall", firewall)
 shell("nft -f /tmp/firewall")
+await check("doctor tests the gate before the first start", async () => {
+  assert.match(shell("quorumbeat doctor --before-join --only gate || true"), /^pass +gate/)
+})
 await checkGateAlone()
 await checkAgent()
 if (existsSync("workerd"))
@@ -130,7 +134,7 @@ async function checkAgent(): Promise<void> {
     await opens()
     signal("SIGSTOP")
     try {
-      await staysClosed(monotonicNow() + lease)
+      await staysClosed(now() + lease)
       assert(
         shell("ip address").includes(virtual.ipv4),
         "the address is gone, so this says nothing about the gate",
@@ -182,7 +186,7 @@ async function checkAgent(): Promise<void> {
   )
   await check("[G2] closed after SIGKILL", async () => {
     signal("SIGKILL")
-    await staysClosed(monotonicNow() + lease)
+    await staysClosed(now() + lease)
   })
   await check("a saved ruleset loads as at boot, and the agent starts on it", async () => {
     shell("nft flush ruleset; nft -f /tmp/saved; nft list table ip firewall")
@@ -233,22 +237,22 @@ async function isOpen(): Promise<void> {
 
 /** Waits until all packets have passed for a second. */
 async function opens(): Promise<void> {
-  const limit = monotonicNow() + 60_000
-  for (let inARow = 0; inARow < 4 && monotonicNow() < limit; await sleep(250))
+  const limit = now() + 60_000
+  for (let inARow = 0; inARow < 4 && now() < limit; await sleep(250))
     inARow = (await sample()).dropped.length === 0 ? inARow + 1 : 0
   await isOpen()
 }
 
 /** No packet passes for a lease from the monotonic time `from` on. */
-async function staysClosed(from: number = monotonicNow()): Promise<void> {
+async function staysClosed(from: number = now()): Promise<void> {
   assert(Number.isFinite(from), "the deadline is unknown")
-  while (monotonicNow() < from) await sleep(from - monotonicNow())
+  while (now() < from) await sleep(from - now())
   do {
-    const late = monotonicNow() - from
+    const late = now() - from
     const { passed } = await sample()
     assert(passed.length === 0, `passed ${late.toFixed(0)} ms too late: ${passed.join(", ")}`)
     await sleep(40)
-  } while (monotonicNow() < from + lease)
+  } while (now() < from + lease)
 }
 
 async function check(name: string, run: () => Promise<void>): Promise<void> {
