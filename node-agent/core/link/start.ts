@@ -26,7 +26,7 @@ export function startLinks(
   { config, self, incarnation }: Pick<StepState, "config" | "self" | "incarnation">,
   { cryptography, ringKeys, rotating, sessionNonce, versions = protocolVersions }: LinkOptions,
   now: Instant,
-): Pick<LinksState, "sessions" | "links" | "dropped" | "localHealth" | "rotation"> {
+): Required<Omit<LinksState, keyof StepState | "peers">> {
   const others = config.nodes.filter(({ id }) => id !== self.id)
   const [active = 0] = ringKeys
   return {
@@ -44,6 +44,8 @@ export function startLinks(
     links: { ...createLinks(self, others, now), spares: startSpares({ config, self }) },
     dropped: {},
     localHealth: 0,
+    ownPaths: undefined,
+    peerPaths: undefined,
     rotation: startRotation(self.id, rotating, now),
   }
 }

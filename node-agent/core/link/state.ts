@@ -28,11 +28,12 @@ export interface LinksState extends Readonly<StepState> {
   localHealth: number
   rotation: Rotation
   /** Missing until the host has read the routes. `to` names the peers and their incarnations. */
-  ownPaths?: { readonly report: PathReport; readonly sent?: { readonly to: string; readonly at: Instant } }
-  peerPaths?: ReadonlyMap<
-    NodeId,
-    { readonly report: PathReport; readonly incarnation: Incarnation | undefined }
-  >
+  ownPaths?:
+    | { readonly report: PathReport; readonly sent?: { readonly to: string; readonly at: Instant } }
+    | undefined
+  peerPaths?:
+    | ReadonlyMap<NodeId, { readonly report: PathReport; readonly incarnation: Incarnation | undefined }>
+    | undefined
   /** The configuration of each peer. */
   readonly peers: ReadonlyMap<NodeId, { readonly node: NodeConfig; readonly sameSite: boolean }>
 }

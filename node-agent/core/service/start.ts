@@ -10,7 +10,7 @@ export function startServices(
   { config, self }: StepState,
   gate: ServiceState["gate"],
   now: Instant,
-): Omit<ServiceState, keyof ChangeState> {
+): Required<Omit<ServiceState, keyof ChangeState>> {
   return {
     activations: new Map(config.services.map(({ name }) => [name, unknownActivation(name)])),
     doubles: new Set(),
@@ -27,6 +27,14 @@ export function startServices(
     fencing: [],
     unseenFencedFrom: after(now, startupGrace),
     deadDevices: new Map(),
+    gateFault: undefined,
+    firewall: undefined,
+    expected: undefined,
+    pointers: undefined,
+    checks: undefined,
+    leavingSince: undefined,
+    sitesAwaitedUntil: undefined,
+    siteWatches: undefined,
   }
 }
 
