@@ -6,6 +6,7 @@ import assert from "node:assert/strict"
 import { type ChildProcess, spawn } from "node:child_process"
 import { once } from "node:events"
 import { existsSync, writeFileSync } from "node:fs"
+import { release } from "node:os"
 import { createInterface } from "node:readline"
 import { setTimeout as sleep } from "node:timers/promises"
 import { generationOf } from "../../../node-agent/host/kernel/gate/tables.ts"
@@ -164,16 +165,15 @@ async function checkAgent(): Promise<void> {
     JSON.parse(shell("nft -j list ruleset"))
     shell("iptables-nft-save")
   })
-  // Since Linux 6.9 the kernel refuses to flush another process's table.
   const flushEach = (kind: string): string =>
     `nft list ruleset | awk '$1 == "table" { table = $2 " " $3 } table ~ /quorumbeat/ && $1 ~ /^(${kind})$/ { print "flush", $1, table, ($1 == "table" ? "" : $2) }' >/tmp/flush
-     test -s /tmp/flush; nft -f /tmp/flush 2>/tmp/error || grep -q "not permitted" /tmp/error || { cat /tmp/error >&2; false; }`
+     test -s /tmp/flush; ${load("/tmp/flush")}`
   const changes = {
     "a flush of the rules": flushEach("table"),
     "a flush of the sets": flushEach("set|map"),
     "a reload of the firewall": `nft 'flush ruleset; include "/tmp/firewall"'`,
-    "loading a saved ruleset": "nft -f /tmp/saved",
-    "loading a ruleset that was saved with other addresses": "nft -f /tmp/outdated",
+    "loading a saved ruleset": load("/tmp/saved"),
+    "loading a ruleset that was saved with other addresses": load("/tmp/outdated"),
   }
   for (const [name, command] of Object.entries(changes))
     await check(`[G5] open, and closed after SIGSTOP, after ${name}`, async () => {
@@ -182,7 +182,7 @@ async function checkAgent(): Promise<void> {
       await closesWhenFrozen()
     })
   await check("loading a saved ruleset opens nothing for a frozen agent", () =>
-    closesWhenFrozen(() => shell("nft -f /tmp/saved")),
+    closesWhenFrozen(() => shell(load("/tmp/saved"))),
   )
   await check("[G2] closed after SIGKILL", async () => {
     signal("SIGKILL")
@@ -197,6 +197,12 @@ async function checkAgent(): Promise<void> {
 
 function startAgent(): ChildProcess {
   return spawn("quorumbeat", ["agent"], { detached: true, stdio: ["ignore", "inherit", "inherit"] })
+}
+
+/** The command for a file that names a running agent's tables. From Linux 6.9 on, it must be rejected (SPEC G5). */
+function load(file: string): string {
+  const isOwned = release().localeCompare("6.9", "en", { numeric: true }) >= 0
+  return isOwned ? `nft -f ${file} 2>&1 | grep -q "not permitted"` : `nft -f ${file}`
 }
 
 function save(file: string): void {
