@@ -31,7 +31,8 @@ export const catalogue = catalogueOf({
   }),
   "node-copy-gone": ends(["node-copied"], "node", "no longer has a duplicate"),
   "site-silent": opens("critical", "site", "is silent: none of its nodes reaches the witness", {
-    advice: "Check the site's power and network.",
+    advice:
+      "Its services may still be running. Run `quorumbeat status` on one of its nodes, then check its uplink and power.",
     despiteSilentSite: true,
   }),
   "site-back": ends(["site-silent"], "site", "reaches the witness again"),

@@ -20,7 +20,7 @@ import { type Incident, isFiring, isMomentary } from "./incidents.ts"
 import type { Notification, NotificationAction, NotifiedIncident } from "./notification.ts"
 import { groupLabels, type Target, timingsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
-import { mutedByTime, type Silence, type Suppression, suppression } from "./suppression.ts"
+import { holdsBack, mutedByTime, type Silence, type Suppression, suppression } from "./suppression.ts"
 
 /**
  * The last state of an incident that was sent to the receiver. `explained`: the incident is a one-off event
@@ -94,6 +94,43 @@ export function newGroup(key: string, target: Target, lead: Incident): Group {
 export function groupKey(target: Target, incident: Incident, rules: AlertRules): string {
   const values = groupLabels(target.route, rules).map((label) => incident.labels[label])
   return JSON.stringify([target.route, target.escalation, target.receiver, ...values])
+}
+
+/** Limits the wait after an inhibition, so that a flapping cause cannot postpone a page again and again. */
+const releaseWaitMaxMs = 30_000
+
+/** Changes of incidents that end an inhibition (SPEC A10.5). */
+export interface Releases {
+  /** Incidents that are no longer open, as they were before. */
+  readonly ended: readonly Incident[]
+  /** One-off events that have happened again. The cause of the last time does not explain that. */
+  readonly repeated: readonly Incident[]
+}
+
+/** A group that was held back waits `group_wait` again, because symptoms end shortly after their cause. */
+export function released(
+  group: Group,
+  { ended, repeated }: Releases,
+  { incidents, rules }: { readonly incidents: ReadonlyMap<string, Incident>; readonly rules: AlertRules },
+  now: WallTime,
+): Group {
+  const again = repeated.filter(({ id }) => group.members[id] === "explained")
+  const unsent =
+    ended.length === 0 ? [] : Object.keys(group.members).filter((id) => group.members[id] === "nothing")
+  const held = unsent
+    .flatMap((id) => incidents.get(id) ?? [])
+    .filter(
+      (member) => !repeated.includes(member) && ended.some((source) => holdsBack(source, member, rules)),
+    )
+  if (again.length === 0 && held.length === 0) return group
+  const members = { ...group.members }
+  for (const { id } of again) members[id] = "nothing"
+  // These happened while their cause was present, even if it ended within `group_wait`.
+  for (const { id } of held.filter(isMomentary)) members[id] = "explained"
+  const wait = Math.min(timingsOf(group.route, rules).group_wait, releaseWaitMaxMs)
+  // A repeated event must not postpone a wait that is already running.
+  const isWaiting = held.every(isMomentary) && group.from > now
+  return { ...group, members, from: isWaiting ? group.from : wallTime(Math.max(group.from, now + wait)) }
 }
 
 /**

@@ -277,7 +277,9 @@ function begin(
       forMs > 0 ? { ...fresh, dueAt: wallTime(now + forMs) } : opened({ ...fresh, dueAt: lasts }, now)
     return new Map(incidents).set(symptom, incident)
   }
-  const { detail } = event
+  const { detail, site = "", peer = "", node = "" } = event
+  // A one-off event may recur at another place, where other incidents explain it.
+  const labels = lasts === undefined ? known.labels : { ...known.labels, site, peer, node }
   if (known.phase === "pending" || known.phase === "open") {
     // The witness sees only that a node is missing. The node's neighbours know why.
     if (known.plannedUntil !== undefined && reported === undefined) return incidents
@@ -287,6 +289,7 @@ function begin(
       ? new Map(incidents).set(symptom, {
           ...known,
           detail,
+          labels,
           reported,
           plannedUntil: planned,
           dueAt: lasts ?? known.dueAt,
@@ -298,6 +301,7 @@ function begin(
     ...known,
     ...{
       detail,
+      labels,
       reported,
       plannedUntil,
       beginnings,

@@ -3,17 +3,27 @@
  * caller stores what changed and queues the notifications in one transaction. Agents use the same code to
  * page while the witness is unreachable, and `rehearsal.ts` uses it to test rules against recorded events.
  */
+
+import { entryOfKind } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
 import { type Evidence, noEvidence } from "./evidence.ts"
-import { type Circumstances, checkGroup, type Group, groupKey, type Remark } from "./groups.ts"
+import {
+  type Circumstances,
+  checkGroup,
+  type Group,
+  groupKey,
+  type Releases,
+  type Remark,
+  released,
+} from "./groups.ts"
 import {
   contradicted,
   corrected,
   expireIncidents,
   type Incident,
   type Incidents,
-  isFiring,
+  isMomentary,
   isRelapse,
   type Judgement,
   type KindRule,
@@ -23,9 +33,11 @@ import {
   recovered,
   relapse,
   type Signal,
+  symptomOf,
   takeSignal,
 } from "./incidents.ts"
 import { newEvent } from "./new-event.ts"
+import { subjectOf } from "./new-incident.ts"
 import type { Notification } from "./notification.ts"
 import { failingKind, failingReceivers, targetsOf } from "./rules/routes.ts"
 import type { AlertRules } from "./rules/rules.ts"
@@ -56,17 +68,24 @@ export function advance(
     const derived = wanSignal(incidents, signal)
     return derived === undefined ? incidents : takeSignal(incidents, derived, judgement, now)
   }
-  const correct = (before: Incidents): Incidents =>
+  const correct = (before: Incidents, coming: readonly Signal[] = []): Incidents =>
     contradicted(before, evidence).reduce((incidents, [symptom, incident, standing]) => {
+      // A condition that returns with an event is reopened by that event, which counts the return.
+      if (standing === "lasts" && coming.some((signal) => symptomIn(signal) === symptom)) return incidents
       const next = new Map(incidents).set(symptom, corrected(incident, standing, judgement, now))
       return withWan(next, { cluster, event: eventOf(incident, now) })
     }, before)
-  let incidents = expireIncidents(correct(state.incidents), now)
+  let incidents = expireIncidents(correct(state.incidents, signals), now)
   for (const signal of signals) {
     incidents = withWan(takeSignal(incidents, signal, judgement, now), signal)
   }
   incidents = correct(incidents)
   return settleWithRelapses(state, incidents, { circumstances, judgement }, now)
+}
+
+function symptomIn(signal: Signal): string {
+  const { kind, severity } = signal.event
+  return symptomOf(kind, subjectOf(entryOfKind(kind, severity), signal))
 }
 
 /** An incident that has returned after a recovery is first resolved at its receivers, and then sent again. */
@@ -181,12 +200,18 @@ function settle(
   const changed = [...state.incidents].filter(([symptom, incident]) => before.get(symptom) !== incident)
   const changedIds = new Set(changed.map(([, { id }]) => id))
   // An incident that began or ended can change which others are suppressed, in any group.
-  const shifted = changed.some(([symptom, incident]) => {
-    const previous = before.get(symptom)
-    return (previous !== undefined && isFiring(previous)) !== isFiring(incident)
-  })
+  const shifted = changed.some(([symptom, { phase }]) => (before.get(symptom)?.phase ?? "resolved") !== phase)
   const byId = new Map([...state.incidents.values()].map((incident) => [incident.id, incident]))
-  const { groups: enrolled, remarks: unrouted } = enrol(state, changed, byId, circumstances, now)
+  const releases = releasesIn(changed, before)
+  const known = { incidents: byId, rules: circumstances.rules }
+  const freed = new Map([...state.groups].map(([key, group]) => [key, released(group, releases, known, now)]))
+  const { groups: enrolled, remarks: unrouted } = enrol(
+    { ...state, groups: freed },
+    changed,
+    byId,
+    circumstances,
+    now,
+  )
   const groups = new Map(enrolled)
   const notifications: Notification[] = []
   const remarks: Remark[] = [...unrouted]
@@ -207,6 +232,17 @@ function settle(
     remarks.push(...checked.remarks)
   }
   return { state: { incidents: withRemarks(state.incidents, remarks, now), groups }, notifications }
+}
+
+function releasesIn(changed: readonly (readonly [string, Incident])[], before: Incidents): Releases {
+  const pairs = changed.flatMap(([symptom, is]) => {
+    const was = before.get(symptom)
+    return was === undefined ? [] : [{ was, is }]
+  })
+  return {
+    ended: pairs.flatMap(({ was, is }) => (was.phase === "open" && is.phase !== "open" ? [was] : [])),
+    repeated: pairs.flatMap(({ was, is }) => (isMomentary(is) && is.dueAt !== was.dueAt ? [is] : [])),
+  }
 }
 
 function enrol(

@@ -7,10 +7,10 @@
  * `explainedBy`, and a silent site for the other incidents of that site.
  */
 
-import { catalogue, knownEntry, knownKind } from "../../protocol/events/catalogue.ts"
+import { catalogue, entryOfKind, knownEntry, knownKind } from "../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
-import { type Incident, isFiring } from "./incidents.ts"
+import { type Incident, isMomentary } from "./incidents.ts"
 import { type Labels, type Matcher, matchesAll } from "./rules/matchers.ts"
 import type { AlertRules, NamedTime, Route } from "./rules/rules.ts"
 import { isoTime } from "./text.ts"
@@ -80,11 +80,30 @@ function byIncident(
   rules: AlertRules,
 ): Suppression | undefined {
   for (const source of others) {
-    if (source.id === target.id || !isFiring(source)) continue
-    if (!explains(source, target) && !inhibits(source.labels, target.labels, rules)) continue
+    if (!holdsBack(source, target, rules)) continue
     return { reason: `inhibited by ${source.id.slice(0, 8)}: ${source.title}`, until: undefined }
   }
   return undefined
+}
+
+/** Only a condition that is present inhibits (SPEC A10.5). A `clearing` incident has ended. */
+export function holdsBack(source: Incident, target: Incident, rules: AlertRules): boolean {
+  if (source.id === target.id || source.phase !== "open") return false
+  if (isMomentary(source) && !(isMomentary(target) && areSimultaneous(source, target))) return false
+  return explains(source, target) || inhibits(source.labels, target.labels, rules)
+}
+
+/** One-off events that are reported within this time of each other belong to the same occasion. */
+const occasionMs = 60_000
+
+function areSimultaneous(a: Incident, b: Incident): boolean {
+  return Math.abs(lastHappened(a) - lastHappened(b)) <= occasionMs
+}
+
+/** Each repetition of a one-off event postpones its `dueAt`. */
+function lastHappened({ kind, severity, dueAt, since }: Incident): number {
+  const entry = entryOfKind(kind, severity)
+  return entry.effect === "happens" && dueAt !== undefined ? dueAt - entry.lastsMs : since
 }
 
 /** Whether one incident inhibits another without a rule. */

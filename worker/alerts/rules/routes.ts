@@ -3,7 +3,7 @@
 import type { EventKind } from "../../../protocol/events/catalogue.ts"
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import { type Incident, isFiring } from "../incidents.ts"
+import type { Incident } from "../incidents.ts"
 import { matchesAll } from "./matchers.ts"
 import { type AlertRules, defaultTimings } from "./rules.ts"
 
@@ -58,7 +58,7 @@ export function targetsOf(
 export function failingReceivers(incidents: Iterable<Incident>): ReadonlySet<string> {
   const failing = new Set<string>()
   for (const incident of incidents) {
-    if (incident.kind === failingKind && isFiring(incident))
+    if (incident.kind === failingKind && incident.phase === "open")
       failing.add(incident.subject.replace(/^receiver /, ""))
   }
   return failing

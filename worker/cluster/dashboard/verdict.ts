@@ -169,7 +169,7 @@ function silentWords(sources: Sources, services: readonly ServiceRow[]): Words {
   const where = isAll ? "" : ` of ${enumerated(silent.map(({ name }) => name))}`
   return {
     condition: "no-contact",
-    sentence: `Assume that ${lost.length === 0 ? "the cluster is" : `${names} ${lost.length === 1 ? "is" : "are"}`} down.`,
+    sentence: `The witness cannot tell whether ${lost.length === 0 ? "the cluster is" : `${names} ${lost.length === 1 ? "is" : "are"}`} running.`,
     why: `No node${where} has reached the witness${since}. From here, a power failure and a lost uplink look the same.`,
     fix: `Check power and uplinks, then on any node: ${sources.isCorosync ? "corosync-quorumtool -s" : "quorumbeat status"}`,
     problems: reportedProblems(sources),

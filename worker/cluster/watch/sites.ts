@@ -326,7 +326,9 @@ function siteSilent(site: SiteId, heardAt: WallTime, now: WallTime): PlacedEvent
   return newEvent("site-silent", `${site}:${heardAt}`, {
     subject: site,
     at: now,
-    detail: `no node of the site has posted for ${Math.round((now - heardAt) / 1_000)} s`,
+    detail:
+      `no node of the site has posted for ${Math.round((now - heardAt) / 1_000)} s. Its services may still be ` +
+      "running: to the witness, a power failure and a lost uplink look the same. Check the status on a node.",
     site,
   })
 }
