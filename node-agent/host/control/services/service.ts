@@ -296,7 +296,9 @@ export class ServiceRunner {
         ),
       ),
     )
-    if (findings.every((finding) => finding.kind === "running")) {
+    // A service without resources runs only if it was started here.
+    const hasEvidence = findings.length > 0 || activation !== undefined
+    if (hasEvidence && findings.every((finding) => finding.kind === "running")) {
       this.#activity = "running"
       this.#replica?.resume()
       if (activation !== undefined) this.pointers.begin(activation.epoch, true)

@@ -37,6 +37,14 @@ describe("a service", () => {
     expect(notes()).toHaveLength(16)
   })
 
+  it("without resources is found running only where it was started", async () => {
+    const { runner, outcome } = serviceOf(() => [])
+    expect(await runner.discover(false)).toMatchObject({ state: "stopped" })
+    runner.start(1, "1.1.1", inMilliseconds(5_000))
+    await outcome(1)
+    expect(await runner.discover(false)).toMatchObject({ state: "running", epoch: "1.1.1" })
+  })
+
   it("starts its resources in order and stops them in reverse", async () => {
     const { runner, outcome, notes, note } = serviceOf((directory) => [
       shellResource("one", { start: noting(directory, "start one"), stop: noting(directory, "stop one") }),
