@@ -1,5 +1,11 @@
-/** Slows down posts after lasting refusals, while the witness's vote is not needed (SPEC W17). */
-import { after, elapsed, type Instant, millis } from "../../../protocol/units.ts"
+/**
+ * Slows down posts that keep failing (SPEC W17.5, W17.6). The pause follows from what the node needs now, so
+ * a long one ends as soon as the witness's vote is needed.
+ */
+import { after, elapsed, type Instant, instant, millis } from "../../../protocol/units.ts"
+import { failuresMax, urgentPause } from "../quorum/posts.ts"
+import { hasQuorum } from "../quorum/rights.ts"
+import { createRandom, draw } from "../step/random.ts"
 import type { TicketsState } from "./state.ts"
 import { needsMemo } from "./ticket-memo.ts"
 import { holdsTicket, needsTicket } from "./votes.ts"
@@ -9,6 +15,35 @@ import { needsWitness, witnessVotes } from "./waking.ts"
 const pauseStep = 500
 /** In ms. Other members are told of a failing uplink only while it has failed in the last 30 s. */
 const pauseMax = 25_000
+/** In ms between two posts that need the vote. A takeover follows the witness's return within this time. */
+const neededPauseMax = 2_400
+/** A fault that may be brief, and a new membership, get urgent posts at the full rate for this long. */
+const eagerFor = millis(10_000)
+const eagerFailures = eagerFor / urgentPause
+/** Pauses are shortened by up to this share, so that the clusters of an account do not post in step. */
+const jitter = 1 / 6
+
+/** The earliest time of the next urgent post. */
+export function nextUrgent(node: TicketsState, now: Instant): Instant {
+  const { failedAt } = node.witness
+  if (failedAt === undefined) return instant(Number.NEGATIVE_INFINITY)
+  const soonest = after(failedAt, urgentPause)
+  return instant(Math.max(soonest, neededBackoffUntil(node, failedAt, now) ?? soonest))
+}
+
+/** The earliest time of the next regular post; undefined if there is no backoff. */
+export function backoffUntil(node: TicketsState, now: Instant): Instant | undefined {
+  const { failures, failedAt, reason = "", interval } = node.witness
+  if (failedAt === undefined) return undefined
+  const pause = idlePause(reason, failures)
+  if (pause <= interval || isVoteNeeded(node, now)) return neededBackoffUntil(node, failedAt, now)
+  return afterAbout(failedAt, pause)
+}
+
+function idlePause(fault: string, failures: number): number {
+  if (fault === "cloudflare-quota" && failures >= failuresMax) return pauseMax
+  return Math.min((isLasting(fault) ? failures : failures - eagerFailures) * pauseStep, pauseMax)
+}
 
 /** A repeated post would get the same answer, until an operator acts or the quota resets. */
 function isLasting(fault: string): boolean {
@@ -16,12 +51,26 @@ function isLasting(fault: string): boolean {
   return fault !== "refused:unavailable" && prefixes.some((prefix) => fault.startsWith(prefix))
 }
 
-/** The earliest time of the next regular post; undefined if there is no backoff. */
-export function backoffUntil(node: TicketsState, now: Instant): Instant | undefined {
-  const { failures, failedAt, reason = "", interval } = node.witness
-  const pause = Math.min(failures * pauseStep, pauseMax)
-  if (failedAt === undefined || pause <= interval || !isLasting(reason)) return undefined
-  return isVoteNeeded(node, now) ? undefined : after(failedAt, millis(pause))
+/** Measured from the last transmission, because a post that timed out has had its pause. */
+function neededBackoffUntil(node: TicketsState, failedAt: Instant, now: Instant): Instant | undefined {
+  const { witness, view } = node
+  const isViewNew = view !== undefined && elapsed(view.installedAt, now) < eagerFor
+  if (witness.failures <= eagerFailures || isViewNew || isRightAtStake(node, now)) return undefined
+  return afterAbout(witness.sent.get(witness.counter)?.at ?? failedAt, neededPauseMax)
+}
+
+/** The instant seeds the jitter, so that every step computes the same deadline. */
+function afterAbout(from: Instant, pause: number): Instant {
+  return after(from, millis(pause * (1 - jitter * draw(createRandom(Math.floor(from))))))
+}
+
+/** Whether services would stop unless the witness answers soon. */
+function isRightAtStake(node: TicketsState, now: Instant): boolean {
+  if (!hasQuorum(node, now)) return false
+  if (node.view?.standing.kind === "needs-witness") return true
+  return [...node.tickets.values()].some(
+    (state) => witnessVotes(node, state) && holdsTicket(node, state, now) && needsWitness(node, state, now),
+  )
 }
 
 function isVoteNeeded(node: TicketsState, now: Instant): boolean {

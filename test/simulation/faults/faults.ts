@@ -62,6 +62,7 @@ export class Faults {
     world.network.faults = { loss: 0, duplicated: 0, corrupted: 0, replayed: 0, delayed: 0 }
     world.uplink.faults = { replyLost: 0, relayed: 0, late: 0 }
     world.uplink.slow = 0
+    world.uplink.refusal = undefined
     world.witness.up = true
     world.witness.endMove()
     world.witness.twin = undefined
@@ -226,6 +227,7 @@ export class Faults {
       case "witness-restart":
       case "witness-rollback":
       case "witness-slow":
+      case "witness-quota":
       case "witness-twin":
       case "witness-replaced":
       case "witness-clock":
@@ -390,6 +392,13 @@ export class Faults {
         break
       case "witness-rollback":
         this.#lost.rollBack()
+        break
+      case "witness-quota":
+        // The Worker may not recognize the platform's error.
+        uplink.refusal = this.#pick(["cloudflare-quota", "refused:unavailable"])
+        this.#world.after(this.#pick([3_000, 15_000, 60_000]), () => {
+          uplink.refusal = undefined
+        })
         break
       case "witness-slow":
         uplink.slow = this.#pick([0, 200, 900, 3000])

@@ -14,7 +14,7 @@ import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
 import { decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
-import { dataFaults, type FaultKind, type FaultTable, replicaFaults, siteFaults } from "./tables.ts"
+import { dataFaults, type FaultKind, type FaultTable, quotaFaults, replicaFaults } from "./tables.ts"
 import { describeTopology, drawTopology, type Ledger, withMetro } from "./topology.ts"
 
 export interface RunOptions {
@@ -83,7 +83,7 @@ export function runSeed(options: RunOptions): RunResult {
   const world = drawWorld(config, random, options, known)
   const changes = new Changes(createRandom(Math.imul(seed, 0x85ebca6b) ^ 0x27d4eb2f), tables, known)
   const edits = new Edits(createRandom(Math.imul(seed, 0xc2b2ae35) ^ 0x165667b1), known, options.edits)
-  const usual = ledger === "plain" ? siteFaults : pick<FaultTable>(random, [replicaFaults, dataFaults])
+  const usual = ledger === "plain" ? quotaFaults : pick<FaultTable>(random, [replicaFaults, dataFaults])
   const faults = new Faults(world, random, options.table ?? usual, changes, edits)
   const pace = pick(random, [300, 1000, 4000])
   const broken = whatBreaks(() => {

@@ -77,6 +77,9 @@ export const allFaults = [
 /** The above, plus multi-site clusters that gain and lose tickets, sites and their witness. */
 export const siteFaults = [...allFaults, [5, "change-sites"]] as const
 
+/** The above, plus an account whose quota is used up for a while. */
+export const quotaFaults = [...siteFaults, [3, "witness-quota"]] as const
+
 /** The harsh ones, and machines are cloned. */
 export const copyFaults = [...harshFaults, [12, "copy"]] as const
 
@@ -120,6 +123,6 @@ export const dataFaults = [
   [2, "move"],
 ] as const
 
-export type FaultKind = (typeof replicaFaults | typeof copyFaults)[number][1]
+export type FaultKind = (typeof replicaFaults | typeof copyFaults | typeof quotaFaults)[number][1]
 
 export type FaultTable = readonly (readonly [weight: number, kind: FaultKind])[]

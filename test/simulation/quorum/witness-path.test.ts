@@ -41,7 +41,8 @@ test.each([
     world.run(10_000)
     expect(world.core(asker).witness.counter - before).toBeGreaterThanOrEqual(4)
     world.uplink.refusal = undefined
-    expect(world.runUntil(() => isAt(world, ...heirs), 15_000)).toBe(true)
+    // The ticket has expired, so it goes to the site that reaches the witness first.
+    expect(world.runUntil(() => isAt(world, ...heirs, 3, 4), 15_000)).toBe(true)
     expect(world.violations).toEqual([])
   },
 )
@@ -52,4 +53,52 @@ test("[W17] a node takes over although every answer of the witness comes after i
   world.powerOff(1)
   expect(world.runUntil(() => isAt(world, 2), 30_000)).toBe(true)
   expect(world.violations).toEqual([])
+})
+
+test.each(["cloudflare-quota", "refused:unavailable"])(
+  "[W17] a survivor sends no storm during %s, and takes over as soon as it ends",
+  (refusal) => {
+    const world = formed()
+    const posts = () => world.core(2).witness.counter
+    world.uplink.refusal = refusal
+    world.powerOff(1)
+    world.run(20_000)
+    const before = posts()
+    world.run(20_000)
+    expect(posts() - before).toBeLessThanOrEqual(10)
+    world.uplink.refusal = undefined
+    expect(world.runUntil(() => world.core(2).witness.failures === 0, 2_600)).toBe(true)
+    expect(world.runUntil(() => isAt(world, 2, 3, 4), 15_000)).toBe(true)
+    expect(world.violations).toEqual([])
+  },
+)
+
+test.each([
+  ["a node", [1], [2]],
+  ["a site", [1, 2], [3, 4]],
+])("[W17] a pause that is still running does not delay the takeover from %s", (_, lost, heirs) => {
+  const takeoverAfter = (refusal: string | undefined): number => {
+    const world = formed()
+    world.uplink.refusal = refusal
+    if (refusal !== undefined) world.run(100_000)
+    expect([1, 2].some((id) => world.core(id).witness.failures > 1)).toBe(refusal !== undefined)
+    world.uplink.refusal = undefined
+    const from = world.now
+    world.powerOff(...lost)
+    expect(world.runUntil(() => isAt(world, ...heirs), 30_000)).toBe(true)
+    return world.now - from
+  }
+  expect(takeoverAfter("cloudflare-quota")).toBeLessThan(takeoverAfter(undefined) + 500)
+})
+
+test("[W17] a holder of the vote retries at the full rate while its lease lasts", () => {
+  const world = formed()
+  world.powerOff(1)
+  world.run(30_000)
+  world.uplink.refusal = "cloudflare-quota"
+  const node = world.core(2)
+  expect(world.runUntil(() => node.witness.failures > 0, 30_000)).toBe(true)
+  node.witness = { ...node.witness, failures: 100 }
+  world.run(1_500)
+  expect(node.witness.failures).toBeGreaterThanOrEqual(103)
 })
