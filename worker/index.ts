@@ -25,6 +25,7 @@ import { type Context, Hono } from "hono"
 import type { RouterRoute } from "hono/types"
 import { expositionType } from "../protocol/exposition.ts"
 import { err, ok, type Result } from "../protocol/result.ts"
+import { passHeader } from "../protocol/witness/place.ts"
 import { documentsPerPostMax, encodePostReplies, parsePost } from "../protocol/witness/summaries.ts"
 import { parseConfiguration } from "./arbiter/configuration.ts"
 import { ClusterWitness } from "./cluster/cluster.ts"
@@ -34,6 +35,7 @@ import { readClock } from "./common/clock.ts"
 import type { Environment } from "./common/environment.ts"
 import type { RequestReason } from "./common/errors.ts"
 import { describePlace } from "./common/place.ts"
+import { exceededLimit } from "./common/quota-error.ts"
 import { reaches, type Scope } from "./common/scopes.ts"
 import { json, refusal } from "./http/answers.ts"
 import { apiRoutes, pageOf } from "./http/api.ts"
@@ -44,7 +46,6 @@ import {
   checkAccess,
   clusterNamePattern,
   lookUp,
-  placeOf,
   registryOf,
 } from "./http/clusters.ts"
 import { runCommand } from "./http/commands.ts"
@@ -121,11 +122,12 @@ app.post("/v1/clusters/:cluster/summaries", async (context) => {
   }
   const keys = await readWitnessKeys(context.env)
   if (keys.kind === "error") return refusal(keys.error)
-  const replies = await answerPost(context.env, cluster, post.value, keys.value)
-  if (replies.kind === "error") return refusal(replies.error)
-  const answer = json(encodePostReplies(replies.value))
-  const place = await placeOf(context.env, cluster)
-  const location = place && describePlace(place)
+  const pass = context.req.header(passHeader) ?? ""
+  const answered = await answerPost(context.env, cluster, { ...post.value, pass }, keys.value)
+  if (answered.kind === "error") return refusal(answered.error)
+  const answer = json(encodePostReplies(answered.value.replies))
+  answer.headers.set(passHeader, answered.value.pass)
+  const location = describePlace(answered.value.place)
   if (location !== undefined) answer.headers.set("witness-location", location)
   return answer
 })
@@ -273,7 +275,11 @@ app.notFound(() => refusal("not-found"))
 
 app.onError((error, context) => {
   console.error({ message: "a request failed", path: context.req.path, error: String(error) })
-  return refusal("unavailable")
+  const limit = exceededLimit(error)
+  // Not the time until 00:00 UTC, because a change of the plan ends the refusals at once.
+  return limit === undefined
+    ? refusal("unavailable")
+    : refusal("quota-exceeded", limit, { "retry-after": "60" })
 })
 
 interface Granted {

@@ -25,3 +25,6 @@ export function isLocation(text: string): text is Location {
 export function isJurisdiction(text: string): text is Jurisdiction {
   return jurisdictions.some((each) => each === text)
 }
+
+/** The HTTP header in which a node gets its pass, and sends it back with each post (SPEC W28). */
+export const passHeader = "witness-pass"

@@ -126,7 +126,10 @@ describe("[W18] a cluster that moves to another object", () => {
     await cluster.ask("POST", "/move")
     for (const _ of [1, 2]) {
       expect(await previous.describe()).toBeUndefined()
-      expect(await previous.post([])).toEqual({ kind: "unknown-cluster" })
+      expect(await previous.post([])).toEqual({
+        kind: "unknown-cluster",
+        successor: { object: `${cluster.name}@1` },
+      })
       // Another request may have looked for the object just before it was sealed.
       const late = await previous.configure(cluster.name, JSON.stringify(cluster.configuration()))
       expect(late).toMatchObject({ kind: "refused", detail: "the cluster has moved" })
@@ -135,7 +138,7 @@ describe("[W18] a cluster that moves to another object", () => {
     const rows = await runInDurableObject(previous, (_instance, { storage }) =>
       handedOver(storage).flatMap((table) => storage.sql.exec(`SELECT * FROM ${table}`).toArray()),
     )
-    expect(rows).toEqual([])
+    expect(rows).toMatchObject([{ name: "successor" }])
   })
 
   it("hands over every table", async () => {

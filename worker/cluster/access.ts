@@ -5,6 +5,7 @@
  */
 import type { WallTime } from "../../protocol/units.ts"
 import type { AlertTables } from "../alert-service/tables.ts"
+import { waitAtMost } from "../common/background.ts"
 
 export interface NodeKey {
   readonly node: number
@@ -56,12 +57,11 @@ export class AccessCopy {
     return this.#sending
   }
 
-  /** Like `keep`, but lets a slow call finish in the background. */
+  /** Like `keep`, but waits only briefly, and only for a call that it has started. */
   async keepInBackground(access: Access, now: WallTime): Promise<void> {
-    const { promise: impatient, resolve } = Promise.withResolvers<void>()
-    const timer = setTimeout(resolve, patienceMs)
-    await Promise.race([this.keep(access, now), impatient])
-    clearTimeout(timer)
+    const before = this.#sending
+    const sending = this.keep(access, now)
+    if (sending !== before) await waitAtMost(patienceMs, sending)
   }
 
   /** The next call sends the copy again, so that a registration also repairs it. */

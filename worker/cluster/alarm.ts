@@ -9,6 +9,7 @@ import { wallTime } from "../../protocol/units.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { newEvent } from "../alerts/new-event.ts"
 import { readClock } from "../common/clock.ts"
+import { exceededLimit } from "../common/quota-error.ts"
 import { forOtherWork, isDeadMan } from "./watch/dead-man.ts"
 
 export interface AlarmDependencies {
@@ -21,6 +22,8 @@ export interface AlarmDependencies {
 
 /** The platform promises to fire an alarm within a minute. After that it is considered lost. */
 export const overdueMs = 60_000
+/** How long the handler waits for the registry. The next alarm, with its pages, waits for the handler. */
+export const lingerMs = 1_000
 /** Shortest time until the alarm fires. An alarm in the past would fire in a loop. */
 const soonestMs = 50
 /** A handler run that takes longer is considered hung, and another one may start. */
@@ -63,6 +66,19 @@ export class Alarm {
     try {
       await this.#arm(await this.#storage.getAlarm())
     } catch (error) {
+      this.#logFailure("the alarm could not be set", error)
+    }
+  }
+
+  /**
+   * Like `keep`, but throws if the quota is used up. A keepalive writes nothing else, and its sender must
+   * learn that a claim would fail (SPEC W17.6).
+   */
+  async keepOrRefuse(): Promise<void> {
+    try {
+      await this.#arm(await this.#storage.getAlarm())
+    } catch (error) {
+      if (exceededLimit(error) !== undefined) throw error
       this.#logFailure("the alarm could not be set", error)
     }
   }

@@ -16,15 +16,17 @@ import { AlertService } from "../alert-service/service.ts"
 import { namesIn } from "../alerts/places.ts"
 import { parseConfiguration } from "../arbiter/configuration.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
+import { waitAtMost } from "../common/background.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import type { RequestReason } from "../common/errors.ts"
 import { nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
+import type { Place } from "../common/place.ts"
 import { planOf } from "../common/plan.ts"
 import { type Access, AccessCopy, type NodeKey } from "./access.ts"
 import { type Shortage, shortageEvents } from "./account.ts"
 import { type AdminAnswer, administer } from "./administration.ts"
-import { Alarm, alarmLost, overdueMs } from "./alarm.ts"
+import { Alarm, alarmLost, lingerMs, overdueMs } from "./alarm.ts"
 import { Changes } from "./changes.ts"
 import { keepingDocument, refuseConfiguration, whyOutdated } from "./configuring.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
@@ -47,7 +49,7 @@ import { deadManAt, forOtherWork, heardBefore, isDeadMan, withTimes } from "./wa
 export const registryName = ":registry"
 
 export type PostAnswer =
-  | { readonly kind: "unknown-cluster" }
+  | { readonly kind: "unknown-cluster"; readonly successor: Place | undefined }
   | { readonly kind: "answered"; readonly answers: readonly DocumentAnswer[] }
 
 export type ConfigureAnswer =
@@ -176,7 +178,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
    */
   async post(documents: readonly VerifiedDocument[], replyKey?: string): Promise<PostAnswer> {
     const { known } = this.#store
-    if (known === undefined) return { kind: "unknown-cluster" }
+    if (known === undefined) return { kind: "unknown-cluster", successor: this.#store.successor }
     const revoked = this.#revokedKeys()
     const read = documents.map((document) =>
       revoked.includes(document.key)
@@ -190,7 +192,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
         summaries.map(({ node }) => node),
         replyKey,
       )
-    await this.#alarm.keep()
+    await (this.#store.known?.revision === known.revision ? this.#alarm.keepOrRefuse() : this.#alarm.keep())
     await this.#copyAccess("keepInBackground", revoked)
     // A keepalive changes nothing, and no answer waits for the registry.
     if (this.#store.known?.revision !== known.revision) void this.#copyDigest(undefined)
@@ -331,8 +333,8 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   }
 
   /** Deletes a sealed object's remaining data. The new object must already have adopted it. */
-  async forget(): Promise<void> {
-    this.#store.forget()
+  async forget(successor: Place): Promise<void> {
+    this.#store.forget(successor)
   }
 
   /**
@@ -362,7 +364,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       if (this.#store.known === undefined) return
       await this.#alerts.work(() => this.#expire(isInTime && isDeadMan(rangAt) ? rangAt : undefined))
     })
-    await this.#copyDigest(await this.#alarm.armed())
+    await waitAtMost(lingerMs, this.#copyDigest(await this.#alarm.armed()))
     this.#store.storeUsage(readClock())
   }
 

@@ -2,6 +2,8 @@
  * The data that a cluster's object hands over when the cluster moves (SPEC W18): all state that affects
  * decisions, and the most recent history. A response between objects is limited to 32 MB.
  */
+import { AlertTables } from "../alert-service/tables.ts"
+import type { Place } from "../common/place.ts"
 import type { CountedSql, Row } from "../storage/sql.ts"
 
 /** The rows of each table. */
@@ -29,8 +31,15 @@ export function readHandover(sql: CountedSql): Handover {
 }
 
 /** Deletes the data that was handed over. The seal stays, so the object never serves a cluster again. */
-export function clearHandover(sql: CountedSql): void {
+export function clearHandover(sql: CountedSql, successor: Place): void {
   for (const table of Object.keys(queries)) sql.run(`DELETE FROM ${table}`)
+  new AlertTables(sql).storeSetting("successor", JSON.stringify(successor))
+}
+
+/** Where the cluster of a sealed object has gone. `undefined` until the move is complete. */
+export function successorIn(sql: CountedSql): Place | undefined {
+  const text = new AlertTables(sql).setting("successor")
+  return text === undefined ? undefined : JSON.parse(text)
 }
 
 /** Runs in the caller's transaction. The tables must be empty. */

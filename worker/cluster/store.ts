@@ -17,12 +17,13 @@ import type { PlacedEvent } from "../alerts/incidents.ts"
 import { parseConfiguration, type WitnessConfiguration } from "../arbiter/configuration.ts"
 import { newRestore } from "../arbiter/restore.ts"
 import { readClock } from "../common/clock.ts"
+import type { Place } from "../common/place.ts"
 import { Counter } from "../storage/counters.ts"
 import { withTrimming } from "../storage/history.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import { type DeletedCluster, deletedCluster } from "./configuring.ts"
-import { clearHandover, type Handover, readHandover, storeHandover } from "./handover.ts"
+import { clearHandover, type Handover, readHandover, storeHandover, successorIn } from "./handover.ts"
 import { type Counts, emptyMeter, type Meter, metered, withKeepalives } from "./meter.ts"
 import { newRecord, type Receipt, type WitnessRecord } from "./record.ts"
 import { standingOf } from "./watch/evidence.ts"
@@ -80,6 +81,10 @@ export class ClusterStore {
     return tables.exist() && tables.isSealed()
   }
 
+  get successor(): Place | undefined {
+    return this.isSealed ? successorIn(this.#dependencies.sql) : undefined
+  }
+
   /** Set if the cluster was deleted, and none has been registered since. */
   get deleted(): DeletedCluster | undefined {
     const { tables } = this.#dependencies
@@ -112,9 +117,9 @@ export class ClusterStore {
   }
 
   /** Deletes the data that the new object has adopted. Only allowed on a sealed object. */
-  forget(): void {
+  forget(successor: Place): void {
     assert(this.isSealed, "the next object has everything that this one knew")
-    this.#transact(() => clearHandover(this.#dependencies.sql))
+    this.#transact(() => clearHandover(this.#dependencies.sql, successor))
   }
 
   /** Takes over another object's final state. Does nothing if this object already has a cluster. */

@@ -97,6 +97,12 @@ const requestErrors = {
     message: "the cluster's object is not in this jurisdiction",
   },
   "jurisdiction-invalid": { status: 500, message: "the variable JURISDICTION is not a valid jurisdiction" },
+  "quota-exceeded": {
+    status: 503,
+    message:
+      "the Cloudflare account has used up its quota for Durable Objects; the free plan's quota resets at " +
+      "00:00 UTC, and a spending cap must be raised",
+  },
   unavailable: { status: 503, message: "the witness is not available; try again" },
 } as const satisfies Readonly<Record<string, ErrorAnswer>>
 

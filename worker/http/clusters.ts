@@ -32,7 +32,7 @@ export function objectAt({ CLUSTER }: Deployment, { object, jurisdiction, locati
 }
 
 /** `undefined` if there is no such cluster. */
-export async function placeOf(deployment: Deployment, cluster: string): Promise<KnownPlace | undefined> {
+async function placeOf(deployment: Deployment, cluster: string): Promise<KnownPlace | undefined> {
   return known.get(cluster) ?? (await lookUp(deployment, cluster))
 }
 
@@ -44,16 +44,16 @@ export async function placeOf(deployment: Deployment, cluster: string): Promise<
 export async function askCluster<Answer>(
   deployment: Deployment,
   cluster: string,
-  ask: (object: ClusterStub) => Promise<Answer | undefined>,
+  ask: (object: ClusterStub, place: Place) => Promise<Answer | undefined>,
 ): Promise<Answer | undefined> {
   const place = await placeOf(deployment, cluster)
   if (place === undefined) return undefined
-  const answer = await ask(objectAt(deployment, place))
+  const answer = await ask(objectAt(deployment, place), place)
   if (answer !== undefined) return answer
   const current = await lookUp(deployment, cluster)
   if (current === undefined) return undefined
   if (current.next !== undefined) throw new Error("the cluster is being moved to another object")
-  return current.object === place.object ? undefined : await ask(objectAt(deployment, current))
+  return current.object === place.object ? undefined : await ask(objectAt(deployment, current), current)
 }
 
 /**

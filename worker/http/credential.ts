@@ -55,7 +55,8 @@ export async function isGenuine(environment: Environment, credential: string): P
   return expected.some((each) => isSameHash(each, tag))
 }
 
-async function tagOf(text: string, { privateKey }: WitnessKey): Promise<string> {
+/** A MAC under a key derived from the witness key. Each use begins its texts with a prefix of its own. */
+export async function tagOf(text: string, { privateKey }: WitnessKey): Promise<string> {
   const encode = (value: string): Uint8Array => new TextEncoder().encode(value)
   const { d } = await exportJWK(privateKey)
   assert(d !== undefined, "a witness key is a private key")

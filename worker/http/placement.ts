@@ -74,7 +74,7 @@ export async function moveCluster(
     return err({ reason: "unavailable", detail: "another request moved the cluster" })
   await lookUp(deployment, cluster)
   await objectAt(deployment, from)
-    .forget()
+    .forget(next)
     .catch((error) => {
       // The cluster has moved. The leftover data only costs storage.
       console.error({

@@ -13,7 +13,9 @@ import type { DocumentAnswer, VerifiedDocument } from "../cluster/documents.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import { type DocumentReason, errorAnswer, type RequestReason } from "../common/errors.ts"
-import { askCluster, checkAccess, lookUp } from "./clusters.ts"
+import type { Place } from "../common/place.ts"
+import { askCluster, type ClusterStub, checkAccess, lookUp, objectAt } from "./clusters.ts"
+import { issuePass, type Pass, readPass, withdrawPass } from "./passes.ts"
 import { limitOf, postLimit, RateLimiter } from "./rate-limit.ts"
 import {
   readHeader,
@@ -26,26 +28,45 @@ import {
 
 const posts = new RateLimiter()
 
-/** One reply per document. Returns an error if every document was refused. */
+export interface AnsweredPost {
+  /** One reply per document. */
+  readonly replies: readonly PostedReply[]
+  readonly place: Place
+  /** For the sender's next post. */
+  readonly pass: string
+}
+
+type Verified = readonly Result<VerifiedDocument, DocumentReason>[]
+
+/** The answers of the object at `place`. */
+interface Answers {
+  readonly answers: readonly DocumentAnswer[]
+  readonly place: Place
+}
+
+type Ask = (object: ClusterStub) => Promise<PostAnswer>
+
+/** Returns an error if every document was refused. A valid pass bypasses the registry (SPEC W28). */
 export async function answerPost(
   environment: Environment<ClusterWitness>,
   cluster: string,
-  { documents, witnessKey }: Post,
+  { documents, witnessKey, pass }: Post & { readonly pass: string },
   keys: WitnessKeys,
-): Promise<Result<readonly PostedReply[], RequestReason>> {
+): Promise<Result<AnsweredPost, RequestReason>> {
   const key = replyKey(keys, witnessKey)
-  const verified = await withRetry(() => verifyAll(environment, cluster, documents))
+  const passed = await verifyByPass(await readPass(cluster, pass, keys), cluster, documents)
+  const verified = passed?.verified ?? (await withRetry(() => verifyAll(environment, cluster, documents)))
   if (verified === undefined) return err("unknown-cluster")
   const genuine = verified.flatMap((each) => (each.kind === "ok" ? [each.value] : []))
+  if (genuine.length === 0 && verified[0]?.kind === "error") return verified[0]
   const limit = limitOf(environment.POSTS_PER_SECOND, postLimit)
-  if (genuine.length > 0 && !posts.allows(cluster, limit, readClock())) return err("rate-limited")
-  const noted = keys.length > 1 ? key.publicKey : undefined
-  const answered = genuine.length === 0 ? [] : await askObject(environment, cluster, genuine, noted)
+  if (!posts.allows(cluster, limit, readClock())) return err("rate-limited")
+  const ask: Ask = async (object) => await object.post(genuine, keys.length > 1 ? key.publicKey : undefined)
+  const direct = passed && (await withRetry(() => askAt(environment, passed.place, ask)))
+  if (passed !== undefined && !direct?.answers.some(provesKey)) withdrawPass(pass)
+  const answered = direct ?? (await withRetry(() => askListed(environment, cluster, ask)))
   if (answered === undefined) return err("unknown-cluster")
-  // The key was revoked or replaced since this isolate read it.
-  if (answered.some((each) => each.kind === "refused" && each.reason === "unknown-key"))
-    await lookUp(environment, cluster)
-  const next = answered.values()
+  const next = answered.answers.values()
   const answers = verified.map((each): DocumentAnswer => {
     if (each.kind === "error") return { kind: "refused", reason: each.error }
     const answer = next.next().value
@@ -54,7 +75,27 @@ export async function answerPost(
   })
   const [first] = answers
   if (first?.kind === "refused" && answers.every(({ kind }) => kind === "refused")) return err(first.reason)
-  return ok(await Promise.all(answers.map((answer) => postedReply(answer, cluster, key))))
+  const sender = genuine.find((_, index) => answered.answers[index]?.kind === "reply")
+  assert(sender !== undefined, "a reply answers a genuine document")
+  const { place } = answered
+  const replies = await Promise.all(answers.map((answer) => postedReply(answer, cluster, key)))
+  return ok({ replies, place, pass: await issuePass(cluster, { ...sender, place }, key) })
+}
+
+/** `undefined` unless the holder of the pass has signed all documents. */
+async function verifyByPass(
+  pass: Pass | undefined,
+  cluster: string,
+  documents: readonly string[],
+): Promise<{ readonly verified: Verified; readonly place: Place } | undefined> {
+  if (pass === undefined) return undefined
+  const verified = await Promise.all(documents.map((document) => verify([pass], cluster, document)))
+  return verified.every(({ kind }) => kind === "ok") ? { verified, place: pass.place } : undefined
+}
+
+/** Whether the object has accepted the document's key. Anybody can replay a document with an old counter. */
+function provesKey(answer: DocumentAnswer): boolean {
+  return answer.kind === "reply" || answer.reason === "counter-not-rising"
 }
 
 /** `undefined` if there is no such cluster. */
@@ -62,7 +103,7 @@ function verifyAll(
   environment: Environment<ClusterWitness>,
   cluster: string,
   documents: readonly string[],
-): Promise<readonly Result<VerifiedDocument, DocumentReason>[] | undefined> {
+): Promise<Verified | undefined> {
   return checkAccess(
     environment,
     cluster,
@@ -107,18 +148,30 @@ async function verify(
   return payload.kind === "ok" ? ok({ payload: payload.value, node, key }) : payload
 }
 
-async function askObject(
+/** Follows the cluster's moves. They form no cycle, because each move creates a new object. */
+async function askAt(
+  environment: Environment<ClusterWitness>,
+  place: Place,
+  ask: Ask,
+): Promise<Answers | undefined> {
+  const answer = await ask(objectAt(environment, place))
+  if (answer.kind === "answered") return { answers: answer.answers, place }
+  return answer.successor && (await askAt(environment, answer.successor, ask))
+}
+
+async function askListed(
   environment: Environment<ClusterWitness>,
   cluster: string,
-  documents: readonly VerifiedDocument[],
-  key: string | undefined,
-): Promise<readonly DocumentAnswer[] | undefined> {
-  return withRetry(() =>
-    askCluster(environment, cluster, async (object) => {
-      const answer: PostAnswer = await object.post(documents, key)
-      return answer.kind === "answered" ? answer.answers : undefined
-    }),
-  )
+  ask: Ask,
+): Promise<Answers | undefined> {
+  const answered = await askCluster(environment, cluster, async (object, place) => {
+    const answer = await ask(object)
+    return answer.kind === "answered" ? { answers: answer.answers, place } : undefined
+  })
+  // The key was revoked or replaced since this isolate read it.
+  if (answered?.answers.some((each) => each.kind === "refused" && each.reason === "unknown-key"))
+    await lookUp(environment, cluster)
+  return answered
 }
 
 /** Retries once if the platform marks the error as retryable. Counters make posts idempotent. */

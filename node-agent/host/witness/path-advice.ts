@@ -30,9 +30,9 @@ const variable = `\`https_proxy\` (in the environment or in ${unitEnvironmentFil
 
 export const pathAdvice: Readonly<Record<EdgeFault | ProxyFault, { means: string; advice: string }>> = {
   "cloudflare-quota": {
-    means: "The Cloudflare account has used up its requests for today.",
+    means: "The Cloudflare account has used up its quota, so the witness gives no vote.",
     advice:
-      "The daily quota of the free plan resets at 00:00 UTC; switch the account to Workers Paid to end error 1027 sooner.",
+      "The daily quota of the free plan resets at 00:00 UTC; switch the account to Workers Paid to end this sooner, or raise its spending cap.",
   },
   "cloudflare-access": {
     means: "Cloudflare Access asks for a login in front of the witness's API.",

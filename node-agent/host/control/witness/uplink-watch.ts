@@ -21,6 +21,7 @@ export class UplinkWatch {
   #failures = 0
   /** `unknown`: the next result is reported in any case. */
   #reported: "unknown" | "reached" | "lost" = "unknown"
+  #hasPostFailed = false
   #isClosed = false
 
   constructor(options: UplinkWatchOptions) {
@@ -34,13 +35,16 @@ export class UplinkWatch {
   /** A post was answered, which proves more than a connection does. */
   answered(): void {
     this.#failures = 0
+    this.#hasPostFailed = false
     this.#reported = "reached"
     this.#next(every)
   }
 
   /** A post failed. The core knows that, and must be notified when the witness is reachable again. */
   failed(): void {
-    if (this.#reported !== "unknown") this.#next(pauseAfterFailure)
+    // Repeated posts test the path themselves, and each check may cost a request.
+    if (this.#reported !== "unknown" && !this.#hasPostFailed) this.#next(pauseAfterFailure)
+    this.#hasPostFailed = true
     this.#reported = "unknown"
   }
 

@@ -29,6 +29,7 @@ import type { Log } from "../log-writer.ts"
 import type { ControlEffect, ControlEvent } from "../messages.ts"
 import { AnswerTimes } from "./answer-times.ts"
 import { Documents, type ReplyFault } from "./documents.ts"
+import { PassKeeper } from "./pass.ts"
 import { onDifferentInterfaces } from "./route.ts"
 import { UplinkWatch } from "./uplink-watch.ts"
 
@@ -41,7 +42,7 @@ export interface WitnessClientOptions {
   readonly readKey?: () => NodeKey | undefined
   /** File with the certificates of a private CA. It need not exist yet. */
   readonly authorityFile: string | undefined
-  /** Where the witness's addresses are kept over a restart. */
+  /** Where the witness's addresses and the node's pass are kept over a restart. */
   readonly stateDirectory?: string
   readonly emit: (event: ControlEvent) => void
   readonly log: Log
@@ -78,10 +79,11 @@ export class WitnessClient {
   #url: URL | undefined
   readonly #authorityFile: string | undefined
   readonly #http: HttpClient
+  readonly #pass: PassKeeper
   #watch: UplinkWatch | undefined
   readonly #log: Log
   #posts = 0
-  /** The last answer came through Cloudflare, and was neither a server error nor the edge's refusal. */
+  /** The last answer came through Cloudflare, from the witness and not from the edge or a tunnel. */
   #isAtCloudflare = false
   /** Why the edge refused the last post, if it did. */
   #edgeFault: EdgeFault | undefined
@@ -109,6 +111,7 @@ export class WitnessClient {
       authorities: this.#readAuthorities(),
       addressFile: stateDirectory && join(stateDirectory, addressFileName),
     })
+    this.#pass = new PassKeeper(stateDirectory)
     this.#key = key
     this.#readKey = readKey
     this.#config = config
@@ -181,7 +184,8 @@ export class WitnessClient {
   }
 
   #noteHost(answer: HttpAnswer): void {
-    const isServed = answer.status < 500 && edgeFault(answer) === undefined
+    const isServed =
+      answer.status < 500 ? edgeFault(answer) === undefined : refusalIn(answer.body) !== undefined
     this.#isAtCloudflare = isServed && answer.headers["cf-ray"] !== undefined
   }
 
@@ -249,7 +253,9 @@ export class WitnessClient {
     const body = encodePost([await documents.sign(summary)], documents.witnessKey)
     const read = async (answer: HttpAnswer): Promise<Result<Reply, WitnessFault>> => {
       const document = this.#documentIn(answer)
-      return document.kind === "ok" ? await documents.verify(document.value, summary) : document
+      const reply = document.kind === "ok" ? await documents.verify(document.value, summary) : document
+      if (reply.kind === "ok") this.#pass.answered(answer.headers)
+      return reply
     }
     const answer = await this.#post(body, timeout, async (late) => {
       const reply = await read(late)
@@ -281,7 +287,7 @@ export class WitnessClient {
   ): Promise<Result<HttpAnswer, WitnessFault>> {
     if (this.#url === undefined) return err(this.#unable)
     if (this.#posts >= postsMax) return err("busy")
-    const headers = { "content-type": "application/json" }
+    const headers = { "content-type": "application/json", ...this.#pass.next() }
     const question = { method: "POST", url: this.#url.href, headers, body, onLateAnswer }
     this.#posts += 1
     const answer = await this.#http.ask(question, timeout)
@@ -312,11 +318,11 @@ export class WitnessClient {
   /**
    * The core uses the reason's word. The message may name a wrong field, so it is logged whenever it changes.
    */
-  #refused({ reason, message }: Refusal): `refused:${string}` {
+  #refused({ reason, message }: Refusal): WitnessFault {
     if (message !== this.#lastRefusal) this.#log("warn", "witness-refused", { reason, message })
     this.#lastRefusal = message
     if (keyRefusals.includes(reason)) this.#renewKey()
-    return `refused:${reason}`
+    return reason === "quota-exceeded" ? "cloudflare-quota" : `refused:${reason}`
   }
 
   /** Reloads the key file, so that the next post is signed with the current key. */

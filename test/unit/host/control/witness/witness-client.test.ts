@@ -1,5 +1,5 @@
 import { generateKeyPairSync, type KeyObject } from "node:crypto"
-import { copyFileSync, rmSync } from "node:fs"
+import { copyFileSync, existsSync, rmSync } from "node:fs"
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http"
 import { createServer as createHttpsServer } from "node:https"
 import { createServer as createTcpServer, type Server, type Socket } from "node:net"
@@ -45,6 +45,7 @@ describe("a summary posted to the witness", () => {
     ],
     ["http-503", (_, send) => send(503, "<html>busy</html>")],
     ["cloudflare-quota", (_, send) => send(429, "error code: 1027")],
+    ["cloudflare-quota", (_, send) => send(503, '{"error":{"reason":"quota-exceeded","message":"no"}}')],
     ["http-302", (_, send) => send(302, "")],
     ["garbage", (_, send) => send(200, "<html>a captive portal</html>")],
     ["garbage", (_, send) => send(200, '{"replies":[]}')],
@@ -90,6 +91,22 @@ describe("a summary posted to the witness", () => {
     await client.post(postSummary(3))
     const second = () => events.filter((event) => "post" in event && event.post === 2)
     await expect.poll(() => second().map(({ kind }) => kind)).toEqual(kinds)
+  })
+
+  it("[W28] carries the pass of the last verified answer, also after a restart, except every fourth retry", async () => {
+    const seen: unknown[] = []
+    const { port } = await witness((response, send) => {
+      seen.push(response.req.headers["witness-pass"])
+      response.setHeader("witness-pass", ["first", "not a pass"][seen.length - 1] ?? "unverified")
+      send(200, replies(signed({}, seen.length > 2 ? { key: strangerKey } : {})))
+    })
+    const directory = temporaryDirectory()
+    const started = () => clientFor(`http://127.0.0.1:${port}`, undefined, directory).client
+    await started().post(postSummary(1))
+    await eventually(() => existsSync(join(directory, "witness-pass")))
+    const client = started()
+    for (let post = 0; post < 6; post += 1) await client.post(postSummary(1))
+    expect(seen).toEqual([undefined, "first", "first", "first", "first", undefined, "first"])
   })
 
   it("fails with timeout when the answer trickles in too slowly", async () => {
@@ -289,7 +306,7 @@ async function witness(answering: Answering) {
   return { ...clientFor(`http://127.0.0.1:${port}/w`), posts, port }
 }
 
-function clientFor(url: string, authorityFile?: string) {
+function clientFor(url: string, authorityFile?: string, stateDirectory?: string) {
   const path = join(temporaryDirectory(), "node.key")
   createNodeKey(path)
   const key = readNodeKey(path)
@@ -302,6 +319,7 @@ function clientFor(url: string, authorityFile?: string) {
   const events: ControlEvent[] = []
   const client = new WitnessClient({
     ...{ config, self, key: key.value, authorityFile, log },
+    ...(stateDirectory && { stateDirectory }),
     readKey: () => {
       const read = readNodeKey(path)
       return read.kind === "ok" ? read.value : undefined
