@@ -6,6 +6,7 @@ import { urlAt } from "../../../protocol/configuration/change/change.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { invitePort } from "../../../protocol/configuration/ports.ts"
+import { oneLine } from "../../../protocol/printable.ts"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
 import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
@@ -37,11 +38,14 @@ import { hasSite, nextSteps, planLines, refusalOfNewSite, similarSite, wantedWan
 
 export const inviteDefaults = { port: invitePort, minutes: 30 } as const
 
+const tokenWarning = "keep the token secret: it admits one machine, which then has root on all nodes"
+
 export const invite = command("invite", {
   summary: "let one more node join this cluster",
   changes: true,
   about: `Lets one more node join this cluster: prints the command to run there, and waits until the node has joined. The command
-contains a single-use token. The nodes authenticate each other with it, and the ring key is sent encrypted.
+contains a single-use token. The nodes authenticate each other with it, and the ring key is sent encrypted. Whoever
+uses the token first becomes a node, and so has root on all nodes.
 
 If nothing can be copied to the new machine, run \`quorumbeat join\` there without a token, and pass its CODE here. The
 machines then find each other if they are on the same network.
@@ -222,6 +226,7 @@ export async function admitOne(invite: Invite): Promise<number> {
         (await fetchWitnessKeys(urlAt(config, self.site), config.witness?.publicKey)).kind === "ok",
       arrived: () => cluster.arrived(),
       testPath: (index, to) => paths.test(config, index, to),
+      bound: (name, address) => print(`${oneLine(name).slice(0, 63)} at ${address} is using the invitation`),
       plan: (node) => cluster.plan(node, paths.wans),
       admit: async (node: NewNode) => {
         if (node.site !== site && replaced === undefined)
@@ -260,10 +265,12 @@ export async function admitOne(invite: Invite): Promise<number> {
           const written = writeTokenFile(tokenFile, token)
           if (written.kind === "error") return end(() => reject(failure(written.error)))
           isWritten = true
+          print(tokenWarning)
           return print(`${tokenFile}: has the token for ${place}; waiting for up to ${minutes} minutes`)
         }
         const words = invite.joinOptions === undefined ? token : `${token} ${invite.joinOptions}`
         print(`\nrun this on ${place}, within ${minutes} minutes:\n\n  quorumbeat join ${words}\n`)
+        print(`${tokenWarning}\n`)
         if (canType()) print("or run `quorumbeat join` there, and enter the code that it shows here\n")
         print(`waiting for it; press Ctrl-C to cancel, and run \`${again}\` for another token`)
       },

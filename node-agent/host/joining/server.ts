@@ -1,7 +1,7 @@
 /**
  * The join server: HTTPS on a cluster node for the lifetime of one invitation. Both sides prove with TLS-PSK
  * that they know the invitation's secret, so neither needs a certificate, and no third party can read the
- * ring key in transit. The first node that joins consumes the invitation.
+ * ring key in transit. The invitation is bound to the first machine that asks for the file (SPEC LC29).
  */
 import { generateKeyPairSync } from "node:crypto"
 import type { Server, ServerResponse } from "node:http"
@@ -99,6 +99,8 @@ export interface Host {
   /** Tests the path with this index. An error means that it cannot be tested. */
   readonly testPath: (index: number, to: Place) => Promise<Result<FarEnd, string>>
   readonly reachesWitness: () => Promise<boolean>
+  /** The invitation is now bound to this machine, which is about to get the file. */
+  readonly bound?: (name: string, address: string) => void
   /** Changes nothing. */
   readonly plan: (node: NewNode) => Promise<JoinPlan>
   readonly admit: (node: NewNode) => Promise<Result<Admission, string>>
@@ -125,8 +127,9 @@ export class JoinServer {
   readonly #secrets = new Map<string, Uint8Array>()
   readonly #server: Server
   readonly #host: Host
-  /** The node that was admitted. It may ask again, because the response can be lost. */
-  #admitted: { readonly publicKey: string; readonly admission: Admission } | undefined
+  #machine: { readonly name: string; readonly address: string } | undefined
+  /** The node that is being or was admitted. It may ask again, because the response can be lost. */
+  #admitted: { readonly publicKey: string; readonly admission: Promise<Admission> } | undefined
   readonly #joined: (name: string) => void
 
   constructor(host: Host, joined: (name: string) => void) {
@@ -167,7 +170,8 @@ export class JoinServer {
     this.#server.closeAllConnections()
   }
 
-  async #serve({ method, path, body, remoteAddress }: ReceivedRequest): Promise<object> {
+  async #serve({ method, path, body, remoteAddress = "" }: ReceivedRequest): Promise<object> {
+    this.#refuseOthers(remoteAddress)
     switch (`${method} ${path}`) {
       case "GET /welcome":
         return { ...this.#host.welcome(), now: wallNow(), versions: protocolVersions, hasPlans: true }
@@ -176,7 +180,7 @@ export class JoinServer {
       case "GET /witness":
         return { isReached: await this.#host.reachesWitness() }
       case "POST /probe":
-        await this.#probe(v.parse(probe, JSON.parse(body)), remoteAddress ?? "")
+        await this.#probe(v.parse(probe, JSON.parse(body)), remoteAddress)
         return {}
       case "POST /path": {
         const { index, to } = v.parse(pathTest, JSON.parse(body))
@@ -186,18 +190,38 @@ export class JoinServer {
         const { wan, ...node } = v.parse(v.omit(newNode, ["publicKey"]), JSON.parse(body))
         // The machine creates its key only when it joins.
         const publicKey = String(generateKeyPairSync("ed25519").publicKey.export({ format: "jwk" }).x)
-        return this.#host.plan({ ...node, wan, publicKey, acceptsWatchdog: true })
+        const plan = await this.#host.plan({ ...node, wan, publicKey, acceptsWatchdog: true })
+        this.#bind(node.name, remoteAddress)
+        return plan
       }
-      case "POST /node":
-        return this.#admit(v.parse(newNode, JSON.parse(body)))
+      case "POST /node": {
+        const node = v.parse(newNode, JSON.parse(body))
+        this.#bind(node.name, remoteAddress)
+        return this.#admit(node)
+      }
       case "POST /joined": {
         const name = v.parse(v.string(), JSON.parse(body))
+        if ((await this.#admitted?.admission) === undefined) throw new Error("no node has been admitted")
         setImmediate(() => this.#joined(name))
         return {}
       }
       default:
         throw new Error("no such request: both nodes need the same version of quorumbeat")
     }
+  }
+
+  /** The machine may change its name, for example after a typo. */
+  #bind(name: string, address: string): void {
+    this.#refuseOthers(address)
+    if (this.#machine?.name !== name) this.#host.bound?.(name, address)
+    this.#machine = { name, address }
+  }
+
+  #refuseOthers(address: string): void {
+    if (this.#machine === undefined || this.#machine.address === address) return
+    throw new Error(
+      `this invitation has already been used, from ${this.#machine.address}; create a new one with \`quorumbeat invite\``,
+    )
   }
 
   /** Before 0.3.0 a machine sends only the port, and means the source address of its request. */
@@ -214,10 +238,18 @@ export class JoinServer {
     if (this.#admitted?.publicKey === node.publicKey) return this.#admitted.admission
     if (this.#admitted !== undefined)
       throw new Error("this invitation has already been used; create a new one with `quorumbeat invite`")
-    const admission = await this.#host.admit({ ...node, wan })
-    if (admission.kind === "error") throw new Error(admission.error)
-    this.#admitted = { publicKey: node.publicKey, admission: admission.value }
-    return admission.value
+    const admission = this.#host.admit({ ...node, wan }).then((result) => {
+      if (result.kind === "error") throw new Error(result.error)
+      return result.value
+    })
+    // The change takes seconds, in which a second request must not start another one.
+    this.#admitted = { publicKey: node.publicKey, admission }
+    try {
+      return await admission
+    } catch (cause) {
+      this.#admitted = undefined
+      throw cause
+    }
   }
 }
 
