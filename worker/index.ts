@@ -202,7 +202,8 @@ app.put("/v1/clusters/:cluster", async (context) => {
   if (claim?.kind === "error") return refusal(claim.error.reason, claim.error.detail)
   const place = await placeForRegistration(context.env, cluster, context.req.query(), nearOf(context))
   if (place.kind === "error") return refusal(place.error.reason, place.error.detail)
-  const answer = await register(context.env, { cluster, place: place.value, text: body.value }, claim?.value)
+  const by = claim?.value ?? context.get("name")
+  const answer = await register(context.env, { cluster, place: place.value, text: body.value }, by)
   if (answer.kind === "refused") return refusal(answer.reason, answer.detail)
   await lookUp(context.env, cluster)
   const { witness, created } = answer

@@ -402,6 +402,11 @@ export const clusterKeys = {
     "standard",
     "Predefined timings between sites. `metro` replaces a lost site sooner, and needs a short, reliable WAN.",
   ).with(live),
+  salt: optional(
+    "salt",
+    pattern(/^[0-9a-f]{32,64}$/, "32 to 64 hexadecimal digits, from `openssl rand -hex 16`"),
+    "Random secret that keeps the witness from testing guessed passwords against the checksum. `init` writes one.",
+  ).with({ since: 5, liveSince: 5, isSecret: true }),
   timings: optional(
     "timings",
     table("[timings]", shape(timingKeys)),

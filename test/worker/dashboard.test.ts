@@ -93,6 +93,7 @@ describe("the dashboard of the witness", () => {
     expect(changes.map(({ by, what }) => `${by} ${what}`)).toEqual([
       "Ada silence",
       "operator create-credential",
+      "operator register",
     ])
     await cluster.ask("DELETE", `/credentials/${made.id}`)
     expect((await browse(`/dashboard/${cluster.name}/`, { headers: { cookie } })).status).toBe(401)

@@ -1,8 +1,11 @@
-/** The witness's audit log: acknowledgements, silences, rules, credentials and keys. */
+/** The witness's audit log: registrations, acknowledgements, silences, rules, credentials and keys. */
+
 import type { WallTime } from "../../protocol/units.ts"
 import { wallTime } from "../../protocol/units.ts"
+import type { Summary } from "../../protocol/witness/summaries.ts"
 import type { AlertCommand } from "../alert-service/commands.ts"
 import { formatMatcher } from "../alerts/rules/matchers.ts"
+import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { AdminCommand } from "../common/admin-commands.ts"
 import { formatTimeCursor, nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
 import type { CountedSql } from "../storage/sql.ts"
@@ -27,9 +30,31 @@ export class Changes {
 
   note(by: string, command: AlertCommand | AdminCommand, now: WallTime): void {
     const subject = subjectOf(command)
-    if (subject === undefined) return
+    if (subject !== undefined) this.#append({ by, what: command.kind, subject, at: now })
+  }
+
+  noteRegistration(by: string, { version, checksum }: WitnessConfiguration, now: WallTime): void {
+    this.#append({
+      by,
+      what: "register",
+      subject: `version ${version}, checksum ${checksum.slice(0, 8)}`,
+      at: now,
+    })
+  }
+
+  /** Notes a version that these posts have registered. Never throws, because they may carry a claim. */
+  notePosted(summaries: readonly Summary[], next: WitnessConfiguration, now: WallTime): void {
+    const id = summaries.find(({ registration }) => registration?.text.includes(next.checksum))?.node
+    try {
+      this.noteRegistration(`node ${next.nodes.find(({ node }) => node === id)?.name ?? id}`, next, now)
+    } catch (cause) {
+      console.error({ message: "a registration is missing from the audit log", error: String(cause) })
+    }
+  }
+
+  #append({ by, what, subject, at }: Omit<Change, "id">): void {
     const insert = "INSERT INTO changes (at_ms, id, person, what, subject) VALUES (?, ?, ?, ?, ?)"
-    this.#sql.run(insert, now, crypto.randomUUID(), by, command.kind, subject)
+    this.#sql.run(insert, at, crypto.randomUUID(), by, what, subject)
     const old = "SELECT at_ms FROM changes ORDER BY at_ms DESC LIMIT 1 OFFSET ?"
     const [surplus] = this.#sql.rows(old, kept)
     if (surplus !== undefined) this.#sql.run("DELETE FROM changes WHERE at_ms <= ?", Number(surplus.at_ms))

@@ -138,7 +138,12 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   }
 
   /** Creates the cluster or replaces its configuration, unless the stored one is newer. Leases are kept. */
-  async configure(cluster: string, text: string, invitation?: Invitation): Promise<ConfigureAnswer> {
+  async configure(
+    cluster: string,
+    text: string,
+    by: string | Invitation = "operator",
+  ): Promise<ConfigureAnswer> {
+    const [name, invitation] = typeof by === "string" ? [by] : [`invitation-${by.id}`, by]
     const parsed = parseConfiguration(text)
     if (parsed.kind === "error") {
       return { kind: "refused", reason: "configuration-malformed", detail: parsed.error.detail }
@@ -157,6 +162,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     // No `await` separates the two writes, so the platform commits both or neither.
     if (invitation !== undefined) this.#credentials.acceptInvitation(invitation, readClock())
     if (invitation !== undefined && stored === undefined) this.#changes.clear()
+    this.#changes.noteRegistration(name, parsed.value, readClock())
     this.#accessCopy.forget()
     this.#digestCopy.forget()
     await this.#copyAccess("keep")
@@ -401,10 +407,13 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   #decide(posts: readonly PendingPost[]): void {
     const now = readClock()
     const summaries = posts.flatMap((post) => post.summaries)
+    const version = this.#store.known?.configuration.version
     const receipt = this.#store.commit(now, ({ configuration, record }) => {
       const meter = metered(record.meter, now, { posts: posts.length })
       return receive(configuration, { ...record, meter }, summaries, now)
     })
+    const { configuration: next } = receipt
+    if (next !== undefined && next.version !== version) this.#changes.notePosted(summaries, next, now)
     this.#rivals = this.#rivals.filter((each) => !posts.includes(each))
     let start = 0
     for (const post of posts) {

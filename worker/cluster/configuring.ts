@@ -1,17 +1,29 @@
 /** Whether a registration replaces the stored configuration, and with what. Pure. */
+import type { Summary } from "../../protocol/witness/summaries.ts"
 import type { WitnessConfiguration } from "../arbiter/configuration.ts"
 import type { RequestReason } from "../common/errors.ts"
 
 /**
  * The configuration to store. If an operator registers the same version again, the document of the live
- * change that created this version is kept.
+ * change that created this version is kept. Only a node can store a document (SPEC W27.4).
  */
 export function keepingDocument(
   stored: WitnessConfiguration | undefined,
   next: WitnessConfiguration,
 ): string {
-  const document = stored?.version === next.version ? stored.document : undefined
-  return JSON.stringify({ ...next, document: next.document ?? document })
+  const same = stored?.version === next.version ? stored : undefined
+  return JSON.stringify({ ...next, document: same?.document, simulated: next.simulated || same?.simulated })
+}
+
+/** The configuration with the outline that a node has posted for it; `undefined` if nothing changes. */
+export function withPostedOutline(
+  configuration: WitnessConfiguration,
+  summaries: readonly Summary[],
+): WitnessConfiguration | undefined {
+  const text = summaries.find(({ outline }) => outline?.checksum === configuration.checksum)?.outline?.text
+  return text === undefined || text === configuration.simulated
+    ? undefined
+    : { ...configuration, simulated: text }
 }
 
 export function refuseConfiguration(

@@ -6,6 +6,8 @@
  *   claimed -- the cluster has the credential --> used     (the cluster's object alone decides about access)
  *   claimed -- another client took the name ----> unused
  *
+ * Redeeming an unused invitation replaces its secret with one that only the redeemer has (SPEC W22.4).
+ *
  * An interrupted registration can be repeated, because it leaves the invitation claimed. A used invitation
  * registers nothing, so revoking the credential or deleting the cluster is final.
  */
@@ -25,6 +27,8 @@ export interface Invitation {
   readonly cluster?: string | undefined
   /** The operator chose `cluster`, so the invitation may take it even if it exists. */
   readonly isNamed: boolean
+  /** `required`: the secret is good for nothing else. Clients before 0.4.0 issue invitations without it. */
+  readonly redemption?: "required" | "done"
   readonly createdAt: WallTime
   /** Has no effect once the invitation is used. */
   readonly expiresAt: WallTime
@@ -35,6 +39,7 @@ type Holder = Pick<Invitation, "id" | "hash">
 export type InvitationCommand =
   | { readonly kind: "issue"; readonly invitation: Invitation }
   | { readonly kind: "revoke"; readonly id: string }
+  | ({ readonly kind: "redeem"; readonly nextHash: string } & Holder)
   | ({ readonly kind: "show" } & Holder)
   | ({ readonly kind: "claim" | "use" | "release"; readonly cluster: string } & Holder)
 
@@ -59,8 +64,12 @@ export class Invitations {
     if (command.kind === "issue") return this.#issue(command.invitation, now)
     const found = this.#find(command.id)
     if (command.kind === "revoke") return this.#revoke(found)
-    if (found?.hash !== command.hash) return err({ reason: "invitation-invalid" })
+    if (command.kind === "redeem" && found?.hash === command.nextHash) return ok(found)
+    if (found?.hash !== command.hash)
+      return err({ reason: found?.redemption === "done" ? "invitation-used" : "invitation-invalid" })
     switch (command.kind) {
+      case "redeem":
+        return this.#redeem(found, command.nextHash, now)
       case "show":
         return isExpired(found, now) ? err({ reason: "invitation-invalid" }) : ok(found)
       case "claim":
@@ -92,7 +101,15 @@ export class Invitations {
     return this.#find(invitation.id) === undefined ? this.#store(invitation) : err({ reason: "unavailable" })
   }
 
+  #redeem(found: Invitation, hash: string, now: WallTime): InvitationAnswer {
+    if (isExpired(found, now)) return err({ reason: "invitation-invalid" })
+    // A cluster may have this secret as its credential, and its nodes would be locked out.
+    if (found.state !== "unused") return ok(found)
+    return this.#store({ ...found, hash, redemption: "done" })
+  }
+
   #claim(found: Invitation, cluster: string, now: WallTime): InvitationAnswer {
+    if (found.redemption === "required") return err({ reason: "invitation-not-redeemed" })
     if (isExpired(found, now)) return err({ reason: "invitation-invalid" })
     if (found.cluster !== undefined && found.cluster !== cluster)
       return err({ reason: "credential-invalid", detail: `it belongs to cluster ${found.cluster}` })

@@ -30,6 +30,7 @@ import type { LeaseEntry } from "../arbiter/lease-rules.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, type Restore } from "../arbiter/restore.ts"
 import type { DeletedCluster } from "./configuring.ts"
+import { withPostedOutline } from "./configuring.ts"
 import {
   emptyMeter,
   type Meter,
@@ -112,7 +113,8 @@ export function receive(
   const screened = screenAll(stored, record, summaries, now)
   const { copies, submissions } = screened
   const admitted = summaries.filter((_, index) => submissions[index]?.barred === undefined)
-  const changed = registration(stored, record, admitted)
+  const newer = registration(stored, record, admitted)
+  const changed = withPostedOutline(newer ?? stored, admitted) ?? newer
   const configuration = changed ?? stored
   const before = arbiterState(configuration, { ...record, lastDocuments: screened.lastDocuments })
   const arbitration = arbitrate(before, submissions)

@@ -20,6 +20,10 @@ export const invitationSchema = v.strictObject({
   expires_in_days: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(365)), 7),
 })
 
+export const redemptionSchema = v.strictObject({
+  nonce: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, "expected 64 random hexadecimal digits")),
+})
+
 export type AdminCommand =
   | ({ readonly kind: "list-credentials" | "list-changes" } & PageQuery)
   | { readonly kind: "create-credential"; readonly credential: v.InferOutput<typeof credentialSchema> }

@@ -76,6 +76,15 @@ const requestErrors = {
     status: 403,
     message: "the invitation has expired or was revoked; `quorumbeat witness invite` prints a new one",
   },
+  "invitation-used": {
+    status: 403,
+    message:
+      "the invitation was already used, and works only once; `quorumbeat witness invite` prints a new one",
+  },
+  "invitation-not-redeemed": {
+    status: 403,
+    message: "the invitation must first be exchanged for a credential, which needs Quorumbeat 0.4.0 or later",
+  },
   "unknown-invitation": { status: 404, message: "no such invitation" },
   "cluster-exists": {
     status: 409,

@@ -1,7 +1,7 @@
 /** Extracts the parts of a configuration that the browser's simulator needs. */
 import { kinds } from "../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { forSimulation } from "../../protocol/configuration/registration.ts"
+import { outlineOf } from "../../protocol/witness/outline.ts"
 import type { Page } from "./pages/index.ts"
 
 export function whatIfOf(config: ClusterConfig): Page {
@@ -10,5 +10,5 @@ export function whatIfOf(config: ClusterConfig): Page {
     nodes: config.nodes.map(({ id, name, site }) => ({ id, name, site })),
     hasWitness: config.witness !== undefined,
   }
-  return { kind: "what-if", layout, configuration: forSimulation(config, kinds) }
+  return { kind: "what-if", layout, configuration: outlineOf(config, kinds) }
 }

@@ -37,9 +37,11 @@ const nonceBytes = 20
 const tagBytes = 16
 
 /** A new cluster credential whose last bytes are a MAC of the others, under the newest witness key. */
-export async function mintCredential(keys: WitnessKeys): Promise<string> {
-  const nonce = hex(crypto.getRandomValues(new Uint8Array(nonceBytes)))
-  const start = `qb_${nonce.slice(0, 8)}_${nonce.slice(8)}`
+export async function mintCredential(
+  keys: WitnessKeys,
+  nonce = hex(crypto.getRandomValues(new Uint8Array(nonceBytes))),
+): Promise<string> {
+  const start = `qb_${nonce.slice(0, 8)}_${nonce.slice(8, 2 * nonceBytes)}`
   return start + (await tagOf(start, keys.at(-1) ?? keys[0]))
 }
 

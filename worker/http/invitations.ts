@@ -6,7 +6,7 @@ import { wallTime } from "../../protocol/units.ts"
 import type { ClusterWitness, ConfigureAnswer } from "../cluster/cluster.ts"
 import { hashOf, idOf } from "../cluster/credentials.ts"
 import type { Invitation, InvitationAnswer, InvitationCommand } from "../cluster/invitations.ts"
-import { invitationSchema } from "../common/admin-commands.ts"
+import { invitationSchema, redemptionSchema } from "../common/admin-commands.ts"
 import { readClock } from "../common/clock.ts"
 import type { Environment } from "../common/environment.ts"
 import type { RequestReason } from "../common/errors.ts"
@@ -49,6 +49,27 @@ export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings:
     return refused === undefined ? describeReach(env, credential) : refusal(refused)
   })
 
+  app.post("/v1/invitation/redeem", async ({ req, env }) => {
+    const secret = bearerOf(req.header("authorization")) ?? ""
+    const doubt = await doubtInvitation(
+      env,
+      secret === "" ? "credential-missing" : "credential-invalid",
+      secret,
+    )
+    if (doubt !== undefined) return refusal(doubt)
+    const body = await readApiBody(req.raw, { kind: "json", schema: redemptionSchema })
+    if (body.kind === "error") return refusal(body.error.reason, body.error.detail)
+    const keys = await readWitnessKeys(env)
+    if (keys.kind === "error") return refusal(keys.error)
+    const holder = await holderOf(secret)
+    // The same request gives the same credential, so a client can repeat it if the answer was lost.
+    const seed = await hashOf(secret + v.parse(redemptionSchema, body.value).nonce)
+    const credential = await mintCredential(keys.value, holder.id + seed)
+    const redeemed = await run(env, { kind: "redeem", ...holder, nextHash: await hashOf(credential) })
+    if (redeemed.kind === "error") return refusal(redeemed.error.reason)
+    return answer({ credential: redeemed.value.hash === holder.hash ? secret : credential })
+  })
+
   app.use("/v1/invitations/*", async ({ req, env }, next) => {
     const operator = await authorize(env, bearerOf(req.header("authorization")))
     if (operator.kind === "ok") return next()
@@ -67,6 +88,7 @@ export function invitationRoutes(authorize: AuthorizeOperator): Hono<{ Bindings:
     const invitation: Invitation = {
       ...(await holderOf(credential)),
       ...{ state: "unused", cluster, isNamed: cluster !== undefined },
+      ...(req.query("once") === "true" && { redemption: "required" }),
       ...{ createdAt, expiresAt: wallTime(createdAt + days * 86_400_000) },
     }
     const issued = await run(env, { kind: "issue", invitation })
@@ -114,16 +136,16 @@ export async function claimInvitation(
   return run(deployment, { kind: "claim", cluster, ...(await holderOf(credential)) })
 }
 
-/** Configures the cluster and lists it in the registry. A claimed `invitation` becomes its credential. */
+/** Configures and lists the cluster. `by` names a credential, or is a claimed invitation that becomes one. */
 export async function register(
   deployment: Deployment,
   { cluster, place, text }: { readonly cluster: string; readonly place: Place; readonly text: string },
-  invitation: Invitation | undefined,
+  by: Invitation | string,
 ): Promise<ConfigureAnswer> {
-  const configured: ConfigureAnswer = await objectAt(deployment, place).configure(cluster, text, invitation)
+  const configured: ConfigureAnswer = await objectAt(deployment, place).configure(cluster, text, by)
   if (configured.kind === "configured") await registryOf(deployment).registerCluster(cluster)
-  if (invitation === undefined) return configured
-  const holder = { id: invitation.id, hash: invitation.hash, cluster }
+  if (typeof by === "string") return configured
+  const holder = { id: by.id, hash: by.hash, cluster }
   if (configured.kind === "configured") await run(deployment, { kind: "use", ...holder })
   else if (configured.reason === "cluster-exists") await run(deployment, { kind: "release", ...holder })
   return configured
@@ -134,7 +156,8 @@ async function accept(deployment: Deployment, credential: string): Promise<Reque
   const holder = await holderOf(credential)
   const shown = await run(deployment, { kind: "show", ...holder })
   if (shown.kind === "error") return shown.error.reason
-  const { cluster, isNamed, state } = shown.value
+  const { cluster, isNamed, state, redemption } = shown.value
+  if (redemption === "required") return "invitation-not-redeemed"
   if (cluster === undefined || !isNamed || state === "used") return undefined
   const outcome = await askCluster(deployment, cluster, async (object) => await object.admit(shown.value))
   if (outcome !== "accepted") return outcome

@@ -15,8 +15,10 @@ import type {
 import { gatedOf, withPointers } from "../../../protocol/configuration/kind.ts"
 import { appliesTo, serviceOn } from "../../../protocol/configuration/scope.ts"
 import type { Storage } from "../../../protocol/configuration/storage.ts"
+import { secretFields } from "../../../protocol/witness/outline.ts"
 import { checksOf } from "../../core/step/check.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
+import { looksSecret } from "../import/pacemaker/values.ts"
 import { siteLossWarnings } from "./site-loss.ts"
 import { overriddenMetro } from "./wan-profile.ts"
 
@@ -24,6 +26,7 @@ export function warningsOf(config: ClusterConfig): readonly string[] {
   const { services, clones = [], fences = [] } = config
   return [
     ...hazardWarnings(config, kinds),
+    ...saltWarnings(config),
     ...overriddenMetro(config),
     ...services.flatMap((service) =>
       [
@@ -180,4 +183,22 @@ function ownWarnings(service: ServiceConfig, config: ClusterConfig): readonly st
 
 function storageOf(resource: ResourceConfig): Storage {
   return kindOf(resource).storage(resource)
+}
+
+/** SPEC W27.3. */
+function saltWarnings(config: ClusterConfig): readonly string[] {
+  if (config.witness === undefined || config.salt !== undefined) return []
+  const secret = secretFields(kinds)
+  const hasPassword = (value: unknown, field: string): boolean => {
+    if (typeof value !== "object" || value === null) return false
+    if (secret.has(field) && Array.isArray(value)) return looksSecret(field, value.join(" "))
+    return Object.entries(value).some(([name, each]) =>
+      secret.has(field) ? looksSecret(name, String(each)) : hasPassword(each, name),
+    )
+  }
+  if (!hasPassword(config, "")) return []
+  return [
+    "the file seems to contain a password, and the witness could test guesses against its checksum. " +
+      'Add salt = "..." below version, with the output of `openssl rand -hex 16`',
+  ]
 }

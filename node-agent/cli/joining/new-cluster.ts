@@ -3,6 +3,7 @@
  * the cluster before `cluster.toml` is written, so a cluster that has the file is registered.
  */
 
+import { randomBytes } from "node:crypto"
 import { mkdirSync } from "node:fs"
 import { dirname } from "node:path"
 import * as v from "valibot"
@@ -25,6 +26,7 @@ import { readSecretInput } from "../input.ts"
 import { onTerminal } from "../interruption.ts"
 import { authorityText, storeAuthority, trustAuthority } from "../witness/authority.ts"
 import { warnOfPlace } from "../witness/place.ts"
+import { redeemed } from "../witness/redemption.ts"
 import { isOperator, isSameUrl, nodeFile, readSaved, savedOnNode, saveWitness } from "../witness/saved.ts"
 import { prepareNodeKey } from "./node-files.ts"
 import {
@@ -66,7 +68,7 @@ class RegistrationFailure extends WitnessFailure {}
 export async function createCluster(options: Given, node: FirstNode): Promise<Register> {
   const own = ownAddresses()
   checkGiven(options, own)
-  const given = await withInvitedName(withSavedWitness(options, node))
+  const given = await withInvitedName(withSavedWitness(options, node), node.configFile)
   if (!node.mayAsk) return create(withDefaults(given, own), node)
   const first = await onTerminal((ask) => askFor(ask, own, given))
   let answers: Answers = {
@@ -104,7 +106,8 @@ export function resumeCluster(given: Given, configFile: string): Register {
   if (witness === undefined) throw differs("has no witness, which `quorumbeat witness add INVITATION` adds")
   const access = accessOf(wanted)
   if (!isSameUrl(witness.url, access.url)) throw differs(`has the witness ${witness.url}`)
-  return async (config) => void succeeded(await registerCluster({ ...access, ...witness }, config))
+  return async (config) =>
+    void succeeded(await registerCluster({ ...(await usable(wanted, configFile)), ...witness }, config))
 }
 
 /** Registers with the credential that this node keeps. Without one, the agents do it once they run. */
@@ -144,9 +147,9 @@ async function invited(witness: WitnessAnswers, cluster: string): Promise<Witnes
 }
 
 /** Checks an invitation before any question is asked. It may already belong to a cluster. */
-async function withInvitedName(given: Given): Promise<Given> {
+async function withInvitedName(given: Given, configFile: string): Promise<Given> {
   if (given.witness === undefined || !("invitation" in given.witness)) return given
-  const { clusters, invitation } = succeeded(await fetchReach(accessOf(given.witness)))
+  const { clusters, invitation } = succeeded(await fetchReach(await usable(given.witness, configFile)))
   const cluster = clusters[0] ?? invitation?.cluster
   if (cluster === undefined) return given
   if ((given.cluster ?? cluster) !== cluster)
@@ -163,7 +166,7 @@ async function create(
   const { name, configFile, location } = first
   const publicKey = prepareNodeKey(first.keyFile)
   const witness = named && (await failingAs(WitnessFailure, () => invited(named, cluster)))
-  const access = witness && (await failingAs(WitnessFailure, () => reach(witness)))
+  const access = witness && (await failingAs(WitnessFailure, () => reach(witness, configFile)))
   const node = { name, site, links: first.draft?.links ?? [link], wan: undefined, publicKey }
   const version =
     access === undefined
@@ -171,7 +174,14 @@ async function create(
       : await failingAs(RegistrationFailure, () => freeVersion({ ...access, cluster }, publicKey))
   const profile = first.draft?.profile
   const text = withVersion(
-    newClusterText({ name: cluster, node, address, witness: access, profile }),
+    newClusterText({
+      name: cluster,
+      node,
+      address,
+      witness: access,
+      profile,
+      salt: randomBytes(16).toString("hex"),
+    }),
     version,
   )
   const config = succeeded(readEditedText(text))
@@ -204,8 +214,17 @@ function accessOf(witness: WitnessAnswers): WitnessAccess {
   return { url: witness.url, credential: readSecretInput(witness.credentialFile) }
 }
 
-async function reach(witness: WitnessAnswers): Promise<WitnessAccess & { readonly publicKey: string }> {
+/** Uses an invitation up. */
+async function usable(witness: WitnessAnswers, configFile: string): Promise<WitnessAccess> {
   const access = accessOf(witness)
+  return "invitation" in witness ? redeemed(witness.invitation, configFile) : access
+}
+
+async function reach(
+  witness: WitnessAnswers,
+  configFile: string,
+): Promise<WitnessAccess & { readonly publicKey: string }> {
+  const access = await usable(witness, configFile)
   return { ...access, publicKey: succeeded(await fetchWitnessKeys(access.url, access.publicKey)).newest }
 }
 

@@ -1,4 +1,5 @@
 /** `quorumbeat witness add`: gives a running cluster the witness of an invitation (SPEC LC14, LC26). */
+
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { firstContact } from "../../core/quorum/pin.ts"
@@ -22,6 +23,7 @@ import { authorityOption, trustAuthority } from "./authority.ts"
 import { invitationNote, readInvitation } from "./invitation-input.ts"
 import { deletionAdvice, leaveOldWitness } from "./leave.ts"
 import { locationOption, warnOfPlace } from "./place.ts"
+import { redeemed } from "./redemption.ts"
 import { isSameUrl, nodeFile, readSaved, saveWitness } from "./saved.ts"
 
 export const add = action({
@@ -50,7 +52,7 @@ That one need not answer if the cluster has one site and all its nodes are up.`,
     refuseUnfinished(active)
     trustAuthority(values["witness-ca"])
     const { all, newest: publicKey } = succeeded(await fetchWitnessKeys(url, invitation.publicKey))
-    const witness = { ...invitation, publicKey, cluster: active.name }
+    let witness = { ...invitation, publicKey, cluster: active.name }
     const old = active.witness
     const isSame = old !== undefined && isSameUrl(old.url, url) && all.includes(old.publicKey)
     if (old !== undefined && !isSame && !replace)
@@ -60,6 +62,8 @@ That one need not answer if the cluster has one site and all its nodes are up.`,
           `not ${url} with the key ${publicKey}. To replace it, add --replace`,
       )
     const register = async (config: ClusterConfig): Promise<void> => {
+      // Not earlier, because a preview must not use the invitation up.
+      witness = { ...witness, credential: (await redeemed(invitation, file)).credential }
       warnOfPlace(succeeded(await registerCluster(witness, config, { location })), { location })
       print(`${saveWitness(witness, nodeFile(file))}: written`)
     }

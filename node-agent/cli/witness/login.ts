@@ -1,4 +1,5 @@
 /** `quorumbeat witness login` and `logout`: save a credential for later commands, and delete it. */
+
 import { dirname } from "node:path"
 import { callWitness } from "../../host/witness/api.ts"
 import { acceptInvitation, type Invitation } from "../../host/witness/invitation.ts"
@@ -10,6 +11,7 @@ import { configOption } from "../paths.ts"
 import { authorityOption, trustAuthority } from "./authority.ts"
 import { clusterHere, readCredential } from "./client.ts"
 import { invitationNote, readInvitation } from "./invitation-input.ts"
+import { redeemed } from "./redemption.ts"
 import {
   isOperator,
   isSameUrl,
@@ -57,7 +59,10 @@ its own cluster is saved next to cluster.toml instead, and \`quorumbeat join\` p
       const witness =
         word === undefined
           ? await checked(fromOptions(values))
-          : await accepted(await readInvitation(word), values.cluster)
+          : await accepted(
+              await redeemed(await readInvitation(word), userFile(), values.config),
+              values.cluster,
+            )
       const opens =
         witness.cluster === undefined
           ? "the cluster that this invitation will create"

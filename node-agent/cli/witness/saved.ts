@@ -9,7 +9,7 @@ import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { readSecret } from "../../host/files/key.ts"
-import { replaceFileNow } from "../../host/files/replace.ts"
+import { removeQuietly, replaceFileNow } from "../../host/files/replace.ts"
 import { credentialId } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
@@ -52,6 +52,11 @@ export function userFile(): string {
 
 export function nodeFile(configFile: string = defaultPaths.config): string {
   return join(dirname(configFile), fileName)
+}
+
+/** Next to `file`, from the redemption of an invitation until its credential is saved. */
+export function nonceFile({ credential }: SavedWitness, file: string): string {
+  return join(dirname(file), `invitation-${credentialId(credential)}.nonce`)
 }
 
 /** The most recently saved comes first. */
@@ -101,6 +106,7 @@ export function saveWitness(witness: SavedWitness, file: string = userFile()): s
     isSameUrl(other.url, witness.url) &&
     (other.credential === witness.credential || purposeOf(other) === purposeOf(witness))
   writeSaved([witness, ...readSaved(file).filter((other) => !isReplaced(other))], file)
+  for (const each of [file, userFile()]) removeQuietly(nonceFile(witness, each))
   return file
 }
 

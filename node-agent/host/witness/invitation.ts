@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "./api.ts"
+import { type ApiCall, askWitness, refusalOf, type WitnessAccess, type WitnessAnswer } from "./api.ts"
 import { fetchWitnessKeys } from "./keys.ts"
 
 export interface Invitation {
@@ -73,10 +73,32 @@ export async function requestInvitation(
   const advice = operator.localUrl === undefined ? "" : "; see `systemctl status quorumbeat-witness`"
   if (keys.kind === "error") return err(keys.error + advice)
   const body = { type: "json", value: { cluster, expires_in_days: days } } as const
-  const issued = await read(issuedSchema, operator, { method: "POST", path: "/v1/invitations", body })
+  const issued = await read(issuedSchema, operator, {
+    method: "POST",
+    path: "/v1/invitations?once=true",
+    body,
+  })
   if (issued.kind === "error") return issued
   const url = new URL(operator.url).href.replace(/\/+$/, "")
   return ok(formatInvitation({ url, publicKey: keys.value.newest, ...issued.value, cluster }))
+}
+
+/**
+ * Exchanges the invitation's secret for a credential (SPEC W22.4). Returns the secret itself if the witness
+ * cannot do that: it is older than 0.4.0, or an older client has made the secret a cluster's credential.
+ */
+export async function redeemInvitation(
+  invitation: Invitation,
+  nonce: string,
+): Promise<Result<string, string>> {
+  const body = { type: "json", value: { nonce } } as const
+  const answer = await askWitness(invitation, { method: "POST", path: "/v1/invitation/redeem", body })
+  if (answer.kind === "error") return answer
+  // After a rotation of the witness key, only its cluster recognises such a credential.
+  if (answer.value.status === 404 || answer.value.text.includes('"credential-invalid"'))
+    return ok(invitation.credential)
+  const redeemed = contentOf(issuedSchema, invitation, answer.value)
+  return redeemed.kind === "ok" ? ok(redeemed.value.credential) : redeemed
 }
 
 const reachSchema = v.object({
@@ -103,8 +125,14 @@ async function read<T>(
   call: ApiCall,
 ): Promise<Result<T, string>> {
   const answer = await askWitness(access, call)
-  if (answer.kind === "error") return answer
-  const { isOk, status, text } = answer.value
+  return answer.kind === "error" ? answer : contentOf(schema, access, answer.value)
+}
+
+function contentOf<T>(
+  schema: v.GenericSchema<unknown, T>,
+  access: WitnessAccess,
+  { isOk, status, text }: WitnessAnswer,
+): Result<T, string> {
   if (status === 404)
     return err(`${access.url} is no witness, or one before 0.3.0 that must be upgraded first`)
   if (!isOk) return err(refusalOf(status, text))

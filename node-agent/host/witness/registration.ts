@@ -2,14 +2,12 @@
  * Registers a cluster with the witness: `PUT /v1/clusters/<name>`. Each call replaces the previous
  * registration. Also moves the cluster's Durable Object, which otherwise stays where it was created.
  */
-import { deflateRawSync } from "node:zlib"
 import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { forSimulation, registrationOf } from "../../../protocol/configuration/registration.ts"
+import { registrationOf } from "../../../protocol/configuration/registration.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import { simulatedCharactersMax } from "../../../protocol/witness/schemas.ts"
-import { kinds } from "../../resources/kinds.ts"
 import { askWitness, callWitness, refusalOf, type WitnessAccess, type WitnessApi } from "./api.ts"
+import { packedOutline } from "./outline.ts"
 
 /** The requested placement of the cluster's Durable Object, in the witness's terms. */
 export interface RequestedPlace {
@@ -23,14 +21,8 @@ export function registerCluster(
   config: ClusterConfig,
   place: RequestedPlace = {},
 ): Promise<Result<string, string>> {
-  const registration = { ...registrationOf(config), simulated: simulatedOf(config) }
+  const registration = { ...registrationOf(config), simulated: packedOutline(config) }
   return putRegistration({ ...access, cluster: config.name }, registration, place)
-}
-
-/** For the witness's What if page. A configuration that is too large registers without it. */
-function simulatedOf(config: ClusterConfig): string | undefined {
-  const text = deflateRawSync(JSON.stringify(forSimulation(config, kinds))).toString("base64")
-  return text.length <= simulatedCharactersMax ? text : undefined
 }
 
 /** The registration has the form of `registrationOf`. */

@@ -71,19 +71,20 @@ async function refused(name: MachineName, command: string, status: number, text:
 it("init takes an invitation from standard input, and can be repeated after an interruption", async () => {
   await refused("a1", `quorumbeat init ${office.slice(0, -9)}`, 2, "truncated or mistyped")
   const init = (options: string): string => `echo ${office} | quorumbeat init - --no-wait ${options}`
-  await machines.must("a1", init("--cluster office --site first"))
-  // As if the command had died after the witness registered the cluster.
-  await machines.must(
-    "a1",
-    `rm -r /etc/quorumbeat/cluster.toml /etc/quorumbeat/ring.key ${saved} /var/lib/quorumbeat`,
-  )
+  // The command fails after the witness has registered the cluster.
+  await machines.must("a1", `mkdir -p ${saved}.new`)
+  await refused("a1", init("--cluster office --site first"), 1, "cannot be written")
+  await machines.must("a1", `rmdir ${saved}.new`)
   await refused("a1", init("--cluster other"), 2, "the invitation belongs to cluster office")
   for (const _ of [1, 2])
     expect(await machines.must("a1", init("--site berlin --ip 10.0.0.50/24"))).toContain(
       "of cluster office is ready",
     )
   await refused("a1", init("--site bonn"), 2, "has no site bonn")
-  await refused("a3", init(""), 1, "with other nodes")
+  await refused("a3", init(""), 1, "works only once")
+  await refused("a3", `quorumbeat witness login ${office}`, 1, "works only once")
+  await refused("a3", `quorumbeat init ${await invite("office")} --no-wait`, 1, "with other nodes")
+  expect(await machines.must("a1", "cat /etc/quorumbeat/cluster.toml")).toMatch(/^salt = "[0-9a-f]{32}"$/m)
   expect(await machines.must("a1", `stat -c %a ${saved}`)).toBe("600\n")
 })
 

@@ -45,6 +45,10 @@ async function newWitness(port: number): Promise<string> {
   const [, key = ""] = await until("own", `curl -sk ${url}/v1/witness`, /"public_key":"([\w-]+)"/)
   const login = `--url ${url} --credential-file witness/operator.credential --public-key=${key}`
   await machines.must("own", `quorumbeat witness login ${login}`)
+  return invitationOf(url)
+}
+
+async function invitationOf(url: string): Promise<string> {
   return (await machines.must("own", `quorumbeat witness invite main --url ${url} 2>/dev/null`)).trim()
 }
 
@@ -84,9 +88,9 @@ it("a witness that was set up again at the same URL is named, and replaced by on
   for (const name of ["a1", "a2"] as const)
     await until(name, "quorumbeat status", /certificate-other-witness/)
   await refused("a2", `quorumbeat witness add ${invitation} --yes`, "add --replace")
-  expect(await machines.must("a1", `quorumbeat witness login ${invitation} 2>&1`)).toMatch(
-    /warning: this witness has the key/,
-  )
+  expect(
+    await machines.must("a1", `quorumbeat witness login ${await invitationOf(urlAt(8787))} 2>&1`),
+  ).toMatch(/warning: this witness has the key/)
   await refused("a1", "quorumbeat witness register", "another witness answers at this address")
   await machines.must("a1", `curl -sk -w '%{certs}' -o /dev/null ${urlAt(8787)} | openssl x509 >other.crt`)
   await refused("a1", "quorumbeat witness register --witness-ca other.crt", "expected the key")

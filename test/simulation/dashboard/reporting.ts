@@ -1,10 +1,12 @@
 /** Gives the posts of a simulated cluster their verdicts, as its agents would, and shows them to a witness. */
+
 import { expect } from "vitest"
 import { overviewOf } from "../../../node-agent/cli/dashboard/overview.ts"
 import { reportedOverview } from "../../../node-agent/cli/dashboard/reported.ts"
 import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
+import { redactedStatus } from "../../../node-agent/host/control/witness/redaction.ts"
 import { withOverview, withVerdict } from "../../../node-agent/host/control/witness/with-verdict.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import { registrationOf } from "../../../protocol/configuration/registration.ts"
@@ -62,7 +64,7 @@ class Reporting {
   #note(posted: Summary): void {
     const { now, world } = this
     if (world.host(posted.node).node === undefined) return
-    const answer = this.answerOf(posted.node)
+    const answer = redactedStatus(this.answerOf(posted.node), world.config)
     const overview = () => reportedOverview(overviewOf(answer, world.config, now))
     const read = parseSummary(
       encodeSummary(withOverview(withVerdict({ ...posted, events: [] }, answer, judge, now), overview)),

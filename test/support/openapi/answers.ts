@@ -259,6 +259,7 @@ export const answers: Readonly<Record<string, v.GenericSchema>> = {
     next,
   }),
   listClusters: reach,
+  redeemInvitation: v.strictObject({ credential: text }),
   acceptInvitation: reach,
   createInvitation: v.strictObject({
     ...invitationEntries,

@@ -91,6 +91,12 @@ export const operations: readonly Operation[] = [
     path: "/v1/invitations",
     scope: "operator",
     summary: "Issues the secret of an invitation: quorumbeat witness invite",
+    query: {
+      once: {
+        description: "The secret must be redeemed before it opens anything",
+        schema: { type: "string", enum: ["true"] },
+      },
+    },
     body: json(schemaOf(invitationSchema)),
     successes: [201],
   },
@@ -108,6 +114,19 @@ export const operations: readonly Operation[] = [
     path: "/v1/invitations/{invitation}",
     scope: "operator",
     summary: "Revokes an invitation, and the credential that it has become",
+    successes: [200],
+  },
+  {
+    id: "redeemInvitation",
+    method: "post",
+    path: "/v1/invitation/redeem",
+    scope: "admin",
+    summary: "Exchanges the secret of an invitation for a new one, once. The same nonce gets the same answer",
+    body: json({
+      type: "object",
+      properties: { nonce: { type: "string", pattern: "^[0-9a-f]{64}$" } },
+      required: ["nonce"],
+    }),
     successes: [200],
   },
   {

@@ -50,8 +50,11 @@ class Invited {
 
 const pathOf = ({ name }: TestCluster): string => `/v1/clusters/${name}`
 
-async function invite(wanted: object = {}): Promise<Invited> {
-  const response = await sendAsOperator("/v1/invitations", { method: "POST", body: JSON.stringify(wanted) })
+async function invite(wanted: object = {}, query = ""): Promise<Invited> {
+  const response = await sendAsOperator(`/v1/invitations${query}`, {
+    method: "POST",
+    body: JSON.stringify(wanted),
+  })
   expect(response.status).toBe(201)
   return new Invited(await response.json())
 }
@@ -232,7 +235,9 @@ it("moves with its cluster and ends with it, and the next cluster of that name i
   const next = await invite()
   expect(await next.register(cluster)).toBe(201)
   expect(await invited.ask("GET", pathOf(cluster))).toBe("credential-invalid")
-  expect(await (await next.send("GET", `${pathOf(cluster)}/changes`)).json()).toEqual({ changes: [] })
+  expect(await (await next.send("GET", `${pathOf(cluster)}/changes`)).json()).toMatchObject({
+    changes: [{ by: `invitation-${next.id}`, what: "register" }],
+  })
   await next.ask("DELETE", pathOf(cluster))
 })
 
@@ -262,4 +267,43 @@ it("[W22] is told from a made-up secret without any object", async () => {
     const madeUp = new Invited({ id: "", credential: changed })
     expect(await madeUp.register(await TestCluster.unregistered())).toBe("credential-invalid")
   }
+})
+
+const redeem = "/v1/invitation/redeem"
+const nonce = (digit: string) => ({ nonce: digit.repeat(64) })
+
+async function redeemed(word: Invited): Promise<Invited> {
+  const answer = await word.send("POST", redeem, nonce("a"))
+  return new Invited({ id: word.id, ...(await answer.json<{ credential: string }>()) })
+}
+
+it("[W22.4] works once, and only its first user can repeat that", async () => {
+  const cluster = await TestCluster.unregistered()
+  const word = await invite({ cluster: cluster.name }, "?once=true")
+  expect(await word.register(cluster)).toBe("invitation-not-redeemed")
+  expect(await word.ask("POST", "/v1/invitation/accept")).toBe("invitation-not-redeemed")
+  const own = await redeemed(word)
+  for (const status of [201, 200]) {
+    expect(await word.ask("POST", redeem, nonce("b"))).toBe("invitation-used")
+    expect(await word.register(cluster)).toBe("invitation-used")
+    expect(await word.ask("GET", pathOf(cluster))).toBe("credential-invalid")
+    expect((await redeemed(word)).credential).toBe(own.credential)
+    expect(await own.register(cluster)).toBe(status)
+  }
+  await sendAsOperator(`/v1/invitations/${word.id}`, { method: "DELETE" })
+  expect(await (await redeemed(word)).ask("GET", pathOf(cluster))).toBe("credential-invalid")
+})
+
+it("[W22.4] is redeemed by one of several clients, and by none after it has expired", async () => {
+  const [word, late] = [await invite({}, "?once=true"), await invite({}, "?once=true")]
+  const outcomes = await Promise.all(["a", "b", "c"].map((digit) => word.ask("POST", redeem, nonce(digit))))
+  expect(outcomes.toSorted()).toEqual([200, "invitation-used", "invitation-used"])
+  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 7 * 86_400_000 })
+  expect(await late.ask("POST", redeem, nonce("a"))).toBe("invitation-invalid")
+})
+
+it("stays the credential of a cluster that a client of 0.3.0 has registered with it", async () => {
+  const [word, cluster] = await invitedCluster()
+  expect((await redeemed(word)).credential).toBe(word.credential)
+  expect(await word.register(cluster)).toBe(200)
 })

@@ -10,7 +10,6 @@ export interface Described {
   readonly verdict?: ShownVerdict
   readonly configuration: {
     readonly dead_man_ms: number
-    readonly document?: string | undefined
     readonly simulated?: string | undefined
     readonly nodes: readonly { readonly node: number; readonly name?: string | undefined }[]
   }

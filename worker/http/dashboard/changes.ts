@@ -43,6 +43,8 @@ function wordsOf(kind: string, subject: string): Pick<ChangeRow, "what" | "href"
       return { what: `Created credential ${subject}` }
     case "revoke-credential":
       return { what: `Revoked credential ${subject}` }
+    case "register":
+      return { what: `Registered configuration ${subject}` }
     case "revoke-node":
       return { what: `Revoked the key of ${subject}` }
     default:

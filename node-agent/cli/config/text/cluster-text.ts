@@ -30,14 +30,17 @@ export interface NewCluster {
   /** Virtual IP with its prefix length. */
   readonly address: string | undefined
   readonly profile?: string | undefined
+  readonly salt?: string
 }
 
 export const referenceComment = `# \`man 5 quorumbeat\` and ${docsDirectory}/configuration.md describe every key.`
 
-export function newClusterText({ name, node, witness, address, profile }: NewCluster): string {
+export function newClusterText({ name, node, witness, address, profile, salt }: NewCluster): string {
   const parts = [
     `# Quorumbeat cluster configuration, the same file on every node.\n${referenceComment}`,
     `cluster = ${inline(name)}\nversion = 1${profile === undefined ? "" : `\nprofile = ${inline(profile)}`}`,
+    salt &&
+      `# Keeps the witness from testing guessed passwords against the checksum.\nsalt = ${inline(salt)}`,
     profile === "relaxed" ? timingsTable.replace(/= \d+ +#.*/, "= 6000") : timingsTable,
     witness && witnessTable(witness),
     `[[site]]\nname = ${inline(node.site)}`,

@@ -3,6 +3,7 @@
  * quorum device last. Corosync is unchanged until then. Progress is not stored: a repeated command finds out
  * from the nodes what is left to do.
  */
+
 import { fetchReach, type Invitation, parseInvitation } from "../../../host/witness/invitation.ts"
 import type { CorosyncConfiguration, DeviceSection } from "../../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/enrolment.ts"
@@ -11,6 +12,7 @@ import { noteFields } from "../../command-line/outcome.ts"
 import { requireWritable } from "../../command-line/system-errors.ts"
 import { defaultPaths } from "../../paths.ts"
 import { authorityText, trustAuthority } from "../../witness/authority.ts"
+import { redeemed } from "../../witness/redemption.ts"
 import {
   isOperator,
   isSameUrl,
@@ -141,7 +143,7 @@ async function registered({ path, corosync, checked, invitation, name }: Situati
   const earlier = checked
     .flatMap(({ enrolment }) => enrolment ?? [])
     .toSorted((a, b) => b.version - a.version)[0]
-  const access = invitation ?? savedFor(earlier)
+  const access = invitation === undefined ? savedFor(earlier) : await redeemed(invitation, nodeFile())
   if (access === undefined && earlier !== undefined) return earlier
   if (access === undefined)
     throw usageFailure("INVITATION is missing; `quorumbeat witness invite` prints one")

@@ -1,4 +1,5 @@
 /** Adds this node's verdict to a post that is made anyway. Pure. */
+
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { linksOf } from "../../../../protocol/configuration/spare-links.ts"
 import type { WallTime } from "../../../../protocol/units.ts"
@@ -11,7 +12,9 @@ import {
 } from "../../../../protocol/witness/reported-overview.ts"
 import type { ReportedVerdict } from "../../../../protocol/witness/reported-verdict.ts"
 import { encodeSummary, postBytesMax, type Summary } from "../../../../protocol/witness/summaries.ts"
+import { packedOutline } from "../../witness/outline.ts"
 import type { StatusAnswer } from "../api/local-api.ts"
+import { redactedEvent } from "./redaction.ts"
 
 type Problems = readonly { readonly text: string; readonly fix: string | undefined }[]
 
@@ -36,6 +39,18 @@ export type Depict = (
 ) => ReportedOverview | undefined
 
 const fits = (summary: Summary): boolean => Buffer.byteLength(encodeSummary(summary)) <= documentBytesMax
+
+/** What leaves the node of a summary of the core (SPEC W27). After a change, it gains the outline. */
+export function disclosed(summary: Summary, config: ClusterConfig): Summary {
+  const posted = { ...summary, events: summary.events.map((event) => redactedEvent(event, config)) }
+  // Both are repeated until the witness has answered.
+  const isNew =
+    summary.registration !== undefined || summary.events.some(({ kind }) => kind === "configuration-active")
+  const text = isNew ? packedOutline(config) : undefined
+  if (text === undefined) return posted
+  const whole = { ...posted, outline: { checksum: config.checksum, text } }
+  return fits(whole) ? whole : posted
+}
 
 export function withVerdict(summary: Summary, answer: StatusAnswer, judge: Judge, now: WallTime): Summary {
   if (!describesSameState(answer, summary, now)) return summary

@@ -1,8 +1,8 @@
 import { createServer, type RequestListener } from "node:http"
 import type { AddressInfo } from "node:net"
 import { json } from "node:stream/consumers"
-import { deflateRawSync } from "node:zlib"
 import { expect, test } from "vitest"
+import { packedOutline } from "../../../../node-agent/host/witness/outline.ts"
 import { placeNote, registerCluster } from "../../../../node-agent/host/witness/registration.ts"
 import { registrationOf } from "../../../../protocol/configuration/registration.ts"
 import { parseConfiguration } from "../../../../worker/arbiter/configuration.ts"
@@ -44,8 +44,8 @@ test("a registration lets the witness simulate the cluster, without its commands
 })
 
 test("the simulated witness accepts the configuration of a live change", async () => {
-  const document = deflateRawSync(JSON.stringify({ plain: { ...oneSite(2), witness } })).toString("base64")
-  const read = await readRegistered({ document } as never)
+  const simulated = packedOutline(accepted(parse({ ...oneSite(2), witness })))
+  const read = await readRegistered({ simulated } as never)
   const registration = JSON.stringify(read && { ...registrationOf(read), preferred_nodes: [] })
   expect(parseConfiguration(registration)).toMatchObject({ kind: "ok" })
 })
