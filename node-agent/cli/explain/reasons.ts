@@ -205,6 +205,7 @@ export const witness: Readonly<
     | Words<WitnessFault>
     | Words<QuarantineReason>
     | "restored"
+    | "implausible"
     | "set-back"
     | "first-contact"
     | "http-status"
@@ -294,6 +295,10 @@ export const witness: Readonly<
   malformed: {
     means: "This version cannot read the witness's answer.",
     advice: "Upgrade the older of the two: deploy the witness first, then the agents.",
+  },
+  implausible: {
+    means: "The witness's answer has values that no correct witness sends, so the node ignores it.",
+    advice: "Check who controls the witness. If this lasts, delete the cluster there and register it again.",
   },
   "other-cluster": {
     means: "The answer was meant for another cluster.",

@@ -13,6 +13,7 @@ import { misplacedByChecks, upsetChecks, withChecks } from "./checks.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
+import { deceivedIn, liarIn, liesWithHonestVotes } from "./liar.ts"
 import { decideIfAsked, moveSharedTicket, takesWrites } from "./replicas.ts"
 import { dataFaults, type FaultKind, type FaultTable, quotaFaults, replicaFaults } from "./tables.ts"
 import { describeTopology, drawTopology, type Ledger, withMetro } from "./topology.ts"
@@ -36,6 +37,8 @@ export interface RunOptions {
   readonly hasChecks?: boolean
   /** Whether the cluster has the profile `fast`, and the network that it requires; false by default. */
   readonly isFast?: boolean
+  /** Whether the witness lies for 5 s in every 15, though not about its votes; false by default. */
+  readonly hasLiar?: boolean
   /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
 }
@@ -71,6 +74,9 @@ export const hasChecksIn = (seed: number): boolean => seed % 5 < 2
 /** One of 29 fresh seeds has the profile `fast`, whose heartbeats make a run twenty times as long. */
 export const isFastIn = (seed: number): boolean => seed % 29 === 0
 
+/** One of seven fresh seeds has a lying witness. */
+export const hasLiarIn = (seed: number): boolean => seed % 7 === 4
+
 export function runSeed(options: RunOptions): RunResult {
   const { seed, duration, ledger = "plain", hasChecks = false } = options
   const random = createRandom(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b)
@@ -86,6 +92,7 @@ export function runSeed(options: RunOptions): RunResult {
   const usual = ledger === "plain" ? quotaFaults : pick<FaultTable>(random, [replicaFaults, dataFaults])
   const faults = new Faults(world, random, options.table ?? usual, changes, edits)
   const pace = pick(random, [300, 1000, 4000])
+  const liar = options.hasLiar ? liarIn(world, tables, seed) : undefined
   const broken = whatBreaks(() => {
     world.start()
     // Most faults should hit replicas that are in sync, and some the first start.
@@ -93,9 +100,12 @@ export function runSeed(options: RunOptions): RunResult {
     while (world.now < duration && world.violations.length === 0) {
       world.run(Math.min(duration, 20 + 2 * pace * draw(random)))
       faults.next()
+      if (liar) liar.lies = world.now % 15_000 < 5000 ? liesWithHonestVotes : []
       if (hasChecks && draw(ofChecks) < 0.4) upsetChecks(world, ofChecks)
     }
   })
+  if (liar) liar.lies = []
+  const deceived = liar ? deceivedIn(world) : []
   const bound = Math.max(...[...changes.offered, ...edits.written].map(recoveryBound))
   const files = [config, ...edits.written]
   let recovered =
@@ -116,7 +126,7 @@ export function runSeed(options: RunOptions): RunResult {
   return {
     seed,
     topology: describeTopology(config),
-    violations: [...world.violations, ...broken],
+    violations: [...world.violations, ...broken, ...deceived],
     ...recovered,
     bound,
     simulated: world.now,

@@ -1,0 +1,54 @@
+/**
+ * Checks a reply of the witness against what this node knows, before any part of it is used (SPEC W26). The
+ * signature only shows who sent it, and the schema only that each field has its form.
+ */
+import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import {
+  type LeaseName,
+  type LeaseSummary,
+  quorumLease,
+  ticketLease,
+} from "../../../protocol/witness/lease.ts"
+import type { Reply } from "../../../protocol/witness/summaries.ts"
+
+/** Why a post failed whose reply no correct witness would send. */
+export const implausible = "implausible"
+
+/** A node may have missed any number of grants up to here: one each second for 136 years. */
+const epochUnseenMax = 2 ** 32
+
+/**
+ * Sites count on from the highest epoch that a witness has shown, so a fixed limit would lock out the next
+ * witness. At 1,000 replies a second, steps of this size take 69 years to reach `counterMax`.
+ */
+export const epochStepMax = 64
+
+/**
+ * The reply without the leases and nodes of other configurations; undefined if none of it may be used.
+ * `known` has the highest epoch of each ticket's lease that this node has heard of.
+ */
+export function usablePart(
+  reply: Reply,
+  config: ClusterConfig,
+  known: ReadonlyMap<LeaseName, number>,
+): Reply | undefined {
+  const leases = reply.leases.filter(({ name }) => isLeaseOf(config, name))
+  const answers = reply.answers.filter(({ name }) => isLeaseOf(config, name))
+  const isInRange = ({ name, epoch }: Pick<LeaseSummary, "name" | "epoch">): boolean =>
+    epoch <= Math.max(epochUnseenMax, (known.get(name) ?? 0) + epochStepMax)
+  const isPlausible =
+    // The token carries these digits as a number.
+    /^[0-9a-f]{8}/.test(reply.witness) &&
+    leases.every((lease) => isInRange(lease) && lease.releasedEpoch <= lease.epoch) &&
+    answers.every((answer) => answer.kind === "refused" || isInRange(answer))
+  if (!isPlausible) return undefined
+  const copies = [...new Set(reply.copies)].filter((copy) => config.nodes.some(({ id }) => id === copy))
+  return { ...reply, leases, answers, copies }
+}
+
+export function isLeaseOf({ sites, tickets }: ClusterConfig, lease: LeaseName): boolean {
+  return (
+    sites.some(({ name }) => quorumLease(name) === lease) ||
+    tickets.some(({ name }) => ticketLease(name) === lease)
+  )
+}
