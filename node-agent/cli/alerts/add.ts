@@ -2,10 +2,13 @@
  * `quorumbeat alerts add` makes a receiver from one URL or key, stores it at the witness and tests it.
  * `quorumbeat alerts remove` undoes that.
  */
+
 import { readFileSync } from "node:fs"
+import type { GenericSchema, InferOutput } from "valibot"
 import { printable, withOneLineTexts } from "../../../protocol/printable.ts"
+import { answers, checkAnswer } from "../../host/witness/answers.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess } from "../../host/witness/api.ts"
-import { CommandFailure, exitStatus, usageFailure } from "../command.ts"
+import { CommandFailure, exitStatus, succeeded, usageFailure } from "../command.ts"
 import { action } from "../command-line/description.ts"
 import { noteChange } from "../command-line/outcome.ts"
 import { readSecretInput } from "../input.ts"
@@ -30,17 +33,7 @@ const readers: Readonly<Record<string, (text: string) => Settings>> = {
 }
 const kinds = Object.keys(readers).join(", ")
 
-interface Added {
-  readonly name: string
-  readonly kind: string
-  readonly change: "added" | "updated" | "unchanged"
-  readonly routed: boolean
-  readonly warnings: readonly string[]
-}
-
-interface Tested {
-  readonly attempts: readonly { readonly action: string; readonly outcome: string }[]
-}
+type Added = InferOutput<typeof answers.added>
 
 export const add = action({
   summary: "add a receiver to the alert rules, and send it a test",
@@ -64,7 +57,7 @@ export const add = action({
     const api = await findWitnessHere(values)
     const text = target === "-" ? readFileSync(0, "utf8").trim() : target
     const value = { ...read(text), ...Object.fromEntries(more.map(readSetting)), kind, name: values.name }
-    const added = await ask<Added>(api, {
+    const added = await ask(answers.added, api, {
       method: "POST",
       path: "/alerts/receivers",
       body: { type: "json", value },
@@ -72,7 +65,12 @@ export const add = action({
     noteChange(added.change !== "unchanged")
     const path = `/alerts/receivers/${encodeURIComponent(added.name)}/test`
     const stored = `receiver ${printable(added.name)} is stored, but`
-    const test = await ask<Tested>(api, { method: "POST", path }, `${stored} it could not be tested: `)
+    const test = await ask(
+      answers.tested,
+      api,
+      { method: "POST", path },
+      `${stored} it could not be tested: `,
+    )
     show({ ...added, attempts: test.attempts }, () => [
       ...linesOf(withOneLineTexts(added)),
       screen.tested(withOneLineTexts(test)),
@@ -83,13 +81,6 @@ export const add = action({
   },
 })
 
-interface Removed {
-  readonly name: string
-  readonly changed: boolean
-  readonly receivers: readonly string[]
-  readonly warnings: readonly string[]
-}
-
 export const remove = action({
   summary: "remove a receiver from the alert rules, and resolve its open alerts",
   words: ["RECEIVER"],
@@ -98,7 +89,7 @@ export const remove = action({
   changes: true,
   async run({ words: [word], values, show }) {
     const path = `/alerts/receivers/${encodeURIComponent(word)}`
-    const removed = await ask<Removed>(await findWitnessHere(values), { method: "DELETE", path })
+    const removed = await ask(answers.removed, await findWitnessHere(values), { method: "DELETE", path })
     noteChange(removed.changed)
     const { name, changed, receivers, warnings } = withOneLineTexts(removed)
     const remaining = receivers.join(", ") || "none"
@@ -115,13 +106,18 @@ export const remove = action({
   },
 })
 
-async function ask<Answer>(api: WitnessAccess, call: ApiCall, prefix = ""): Promise<Answer> {
+async function ask<Answer>(
+  schema: GenericSchema<unknown, Answer>,
+  api: WitnessAccess,
+  call: ApiCall,
+  prefix = "",
+): Promise<Answer> {
   const failure = (reason: string) => new CommandFailure(exitStatus.failed, prefix + reason)
   const answer = await askWitness(api, call)
   if (answer.kind === "error") throw failure(answer.error)
   const { isOk, status, text } = answer.value
   const body = parsed(text)
-  if (isOk && body !== undefined) return body as Answer
+  if (isOk && body !== undefined) return succeeded(checkAnswer(schema, body))
   if (body?.error?.reason !== "not-found") throw failure(refusalOf(status, text))
   throw failure("the witness is older than 0.3.0; upgrade it, or apply a file with the rules")
 }

@@ -204,7 +204,7 @@ async function applyRules(api: WitnessApi, text: string, { yes }: { readonly yes
   if (yes) return putRules(api, text)
   const checked = await checkRules(api, text)
   if (checked.kind === "error") return checked
-  if ((checked.value as screen.TakenAnswer).receivers.length > 0) return putRules(api, text)
+  if (checked.value.receivers.length > 0) return putRules(api, text)
   throw new CommandFailure(
     exitStatus.failed,
     "the file has no [[receiver]], so nobody would be notified of anything; nothing was changed. " +

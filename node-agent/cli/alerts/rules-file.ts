@@ -1,6 +1,9 @@
 /** Reads a file of alert rules and sends it to the witness. */
+
+import type { InferOutput } from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
-import { askWitness, callWitness, type WitnessApi } from "../../host/witness/api.ts"
+import { answers } from "../../host/witness/answers.ts"
+import { askWitness, callWitness, readWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { readAlertFile, rulesBytesMax } from "../../paging/page.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
@@ -17,8 +20,15 @@ export function readRulesFile(path: string): string {
 }
 
 /** Asks whether the witness would accept the rules. */
-export function checkRules(api: WitnessApi, text: string): Promise<Result<unknown, string>> {
-  return callWitness(api, { method: "POST", path: "/alerts/rules/check", body: { type: "toml", text } })
+export function checkRules(
+  api: WitnessApi,
+  text: string,
+): Promise<Result<InferOutput<typeof answers.rules>, string>> {
+  return readWitness(
+    api,
+    { method: "POST", path: "/alerts/rules/check", body: { type: "toml", text } },
+    answers.rules,
+  )
 }
 
 /** Without an answer from the witness, checks the rules as a node does for its own pages. */

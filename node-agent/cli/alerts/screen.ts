@@ -1,79 +1,30 @@
 /** Formats the witness's answers for `quorumbeat alerts`. */
+import {
+  answers,
+  checkAnswer,
+  type DeliveryAnswer,
+  type IncidentAnswer,
+  type SilenceAnswer,
+} from "../../host/witness/answers.ts"
+import { succeeded } from "../command.ts"
 import type { Rehearsal } from "./dry-run.ts"
 
-interface IncidentAnswer {
-  readonly id: string
-  readonly state: string
-  readonly severity: string
-  readonly title: string
-  readonly detail: string
-  readonly count: number
-  readonly since_ms: number
-  readonly opened_at_ms?: number
-  readonly acknowledged_by?: string
-}
+type NotificationAnswer = Pick<
+  DeliveryAnswer,
+  "receiver" | "action" | "at_ms" | "repeat" | "escalation" | "incidents"
+>
 
-interface StoryAnswer extends IncidentAnswer {
-  readonly flapping: boolean
-  readonly now: readonly {
-    readonly receiver?: string
-    readonly text: string
-    readonly look_again_at_ms?: number
-  }[]
-  readonly history: readonly { readonly at_ms: number; readonly receiver?: string; readonly text: string }[]
-  readonly deliveries: readonly DeliveryAnswer[]
-}
-
-interface NotificationAnswer {
-  readonly receiver: string
-  readonly action: string
-  readonly at_ms: number
-  readonly repeat: number
-  readonly escalation: number
-  readonly incidents: readonly { readonly title: string }[]
-}
-
-interface DeliveryAnswer extends NotificationAnswer {
-  readonly id: string
-  readonly state: string
-  readonly attempts: number
-  readonly reason: string
-  readonly next_at_ms?: number
-  readonly log: readonly { readonly at_ms: number; readonly ms: number; readonly reason: string }[]
-}
-
-interface SilenceAnswer {
-  readonly id: string
-  readonly kind: string
-  readonly state: string
-  readonly match: readonly string[]
-  readonly author: string
-  readonly reason: string
-  readonly starts_at_ms: number
-  readonly ends_at_ms: number
-}
-
-/** Missing from older witnesses. */
 interface Warned {
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly string[] | undefined
 }
-
-export interface TakenAnswer extends Warned {
-  readonly receivers: readonly { readonly name: string; readonly kind: string }[]
-  readonly routes: number
-  readonly stored: boolean
-}
-
-// The witness has the same release, and its tests check the shape of its answers.
-const as = <Answer>(answer: unknown): Answer => answer as Answer
 
 export function incidents(answer: unknown): string {
-  const { incidents: found } = as<{ readonly incidents: readonly IncidentAnswer[] }>(answer)
+  const { incidents: found } = succeeded(checkAnswer(answers.incidents, answer))
   return found.length === 0 ? "no incidents" : found.map(line).join("\n")
 }
 
 export function standing(answer: unknown): string {
-  const story = as<StoryAnswer>(answer)
+  const story = succeeded(checkAnswer(answers.story, answer))
   const now = story.now.map(({ receiver, text, look_again_at_ms: next }) => {
     const until = next === undefined ? "" : ` (until ${time(next)})`
     return `  ${(receiver ?? "").padEnd(16)} ${text}${until}`
@@ -83,7 +34,7 @@ export function standing(answer: unknown): string {
 }
 
 export function story(answer: unknown): string {
-  const incident = as<StoryAnswer>(answer)
+  const incident = succeeded(checkAnswer(answers.story, answer))
   const history = incident.history.map(({ at_ms: at, receiver, text }) => {
     return `  ${time(at)}  ${(receiver ?? "").padEnd(16)} ${text}`
   })
@@ -97,30 +48,27 @@ export function story(answer: unknown): string {
 }
 
 export function silences(answer: unknown): string {
-  const { silences: found } = as<{ readonly silences: readonly SilenceAnswer[] }>(answer)
+  const { silences: found } = succeeded(checkAnswer(answers.silences, answer))
   return found.length === 0 ? "no silences" : found.map(silenceLine).join("\n")
 }
 
 export function silence(answer: unknown): string {
-  const set = as<SilenceAnswer & Warned>(answer)
+  const set = succeeded(checkAnswer(answers.silence, answer))
   return [silenceLine(set), ...warningLines(set)].join("\n")
 }
 
 export function deliveries(answer: unknown): string {
-  const { deliveries: found } = as<{ readonly deliveries: readonly DeliveryAnswer[] }>(answer)
+  const { deliveries: found } = succeeded(checkAnswer(answers.deliveries, answer))
   return found.length === 0 ? "no deliveries" : found.map(deliveryLine).join("\n")
 }
 
 export function replayed(answer: unknown): string {
-  const { replayed: ids } = as<{ readonly replayed: readonly string[] }>(answer)
+  const { replayed: ids } = succeeded(checkAnswer(answers.replayed, answer))
   return ids.length === 0 ? "nothing to send again" : `sent again: ${ids.join(", ")}`
 }
 
 export function tested(answer: unknown): string {
-  const { receiver, attempts } = as<{
-    readonly receiver: string
-    readonly attempts: readonly { action: string; outcome: string; reason: string; ms: number }[]
-  }>(answer)
+  const { receiver, attempts } = succeeded(checkAnswer(answers.tested, answer))
   return attempts
     .map(
       ({ action, outcome, reason, ms }) => `${receiver}  ${action.padEnd(8)} ${outcome}  ${reason}  ${ms} ms`,
@@ -129,7 +77,7 @@ export function tested(answer: unknown): string {
 }
 
 export function taken(answer: unknown): string {
-  const checked = as<TakenAnswer>(answer)
+  const checked = succeeded(checkAnswer(answers.rules, answer))
   const { receivers, routes, stored } = checked
   const named = receivers.map(({ name, kind }) => `${name} (${kind})`).join(", ")
   const summary = `${receivers.length} receivers${named === "" ? "" : `: ${named}`}; ${routes} routes`

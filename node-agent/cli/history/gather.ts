@@ -1,11 +1,13 @@
 /** Collects the history of a cluster: from this node, the others that answer, and the witness. */
+
 import type { WallTime } from "../../../protocol/units.ts"
 import { wallTime } from "../../../protocol/units.ts"
 import type { NodeStatus } from "../../core/status.ts"
 import type { HistoryAnswer, Question } from "../../host/control/history/answers.ts"
 import { type HistoryEntry, withStatesAt } from "../../host/control/history/history.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
+import { answers } from "../../host/witness/answers.ts"
+import { readWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { fetchHistory, fetchStatus } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { askNode } from "../questions.ts"
@@ -94,27 +96,12 @@ async function askPeer(
 /** In ms. The history is often read while the witness is unreachable. */
 const witnessTimeout = 10_000
 
-interface WitnessEvent {
-  readonly id: string
-  readonly kind: string
-  readonly subject: string
-  readonly severity: "info" | "warning" | "critical"
-  readonly detail: string
-  readonly at_ms: number
-}
-
 async function askWitness(api: WitnessApi, since: WallTime): Promise<Found> {
-  const answer = await callWitness(api, {
-    method: "GET",
-    path: "/events?limit=1000",
-    timeout: witnessTimeout,
-  })
+  const call = { method: "GET", path: "/events?limit=1000", timeout: witnessTimeout } as const
+  const answer = await readWitness(api, call, answers.events)
   if (answer.kind === "error")
     return { name: "witness", entries: [], gap: `the witness: ${answer.error}`, hasFailed: true }
-  const { events, next } = answer.value as {
-    readonly events: readonly WitnessEvent[]
-    readonly next?: string
-  }
+  const { events, next } = answer.value
   const entries = events
     .filter(({ at_ms }) => at_ms >= since)
     .map(({ at_ms, id, kind, subject, severity, detail }): HistoryEntry => {

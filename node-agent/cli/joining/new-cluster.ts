@@ -7,8 +7,10 @@ import { randomBytes } from "node:crypto"
 import { mkdirSync } from "node:fs"
 import { dirname } from "node:path"
 import * as v from "valibot"
+import { bounds } from "../../../protocol/configuration/bounds.ts"
 import { virtualIpsAt } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { wholeSchema } from "../../../protocol/witness/schemas.ts"
 import { createFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { ownAddresses } from "../../host/kernel/machine-addresses.ts"
@@ -228,8 +230,10 @@ async function reach(
   return { ...access, publicKey: succeeded(await fetchWitnessKeys(access.url, access.publicKey)).newest }
 }
 
+/** The new file gets the next version, and must have room for changes. */
+const versionSchema = v.pipe(wholeSchema, v.maxValue(bounds.version / 2))
 const registeredSchema = v.object({
-  configuration: v.object({ version: v.number(), nodes: v.array(v.object({ public_key: v.string() })) }),
+  configuration: v.object({ version: versionSchema, nodes: v.array(v.object({ public_key: v.string() })) }),
 })
 
 /** An interrupted run may have registered other answers, which only a higher version replaces. */

@@ -2,11 +2,12 @@
 
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { wallTime } from "../../../protocol/units.ts"
-import { type DescribedPast, witnessedIn } from "../../../worker/dashboard/timeline/described.ts"
+import { witnessedIn } from "../../../worker/dashboard/timeline/described.ts"
 import { pastOfEvents } from "../../../worker/dashboard/timeline/from-events.ts"
 import type { Layout, Past } from "../../../worker/dashboard/timeline/model.ts"
 import { wallNow } from "../../host/kernel/clock.ts"
-import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
+import { answers } from "../../host/witness/answers.ts"
+import { readWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { fetchConfiguration } from "../agent-client.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
 import { command } from "../command-line/parse.ts"
@@ -14,7 +15,7 @@ import { gatherHistory, type Source } from "../history/gather.ts"
 import { mergeHistories } from "../history/merge.ts"
 import { layoutOf, pastOfNodes } from "../history/past.ts"
 import { findSources, sourceOptions } from "../history/sources.ts"
-import { type ReportedIncident, reportText } from "./markdown.ts"
+import { reportText } from "./markdown.ts"
 import { leadMaxMs, relatedTo } from "./related.ts"
 
 export const report = command("report", {
@@ -29,9 +30,9 @@ which alerts were sent, and why others were not. INCIDENT is its id, as \`quorum
     const { runtimeDirectory, findWitness } = await findSources(values)
     const api = await findWitness()
     const path = `/alerts/incidents/${encodeURIComponent(id)}`
-    const answer = await callWitness(api, { method: "GET", path })
+    const answer = await readWitness(api, { method: "GET", path }, answers.story)
     if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)
-    const incident = answer.value as ReportedIncident
+    const incident = answer.value
     const from = wallTime(incident.since_ms - leadMaxMs)
     const { sources, gaps, clocks } = await gatherHistory(runtimeDirectory, from, api, true)
     const range = { from, until: wallNow() }
@@ -60,8 +61,8 @@ function knownToNodes(sources: readonly Source[], config: ClusterConfig, range: 
 }
 
 async function knownToWitness(api: WitnessApi, range: Range): Promise<Known> {
-  const answer = await callWitness(api, { method: "GET", path: "" })
+  const answer = await readWitness(api, { method: "GET", path: "" }, answers.cluster)
   if (answer.kind === "error") throw new CommandFailure(exitStatus.failed, answer.error)
-  const witnessed = witnessedIn(answer.value as DescribedPast)
+  const witnessed = witnessedIn(answer.value)
   return { past: pastOfEvents(witnessed, range), layout: witnessed.layout }
 }

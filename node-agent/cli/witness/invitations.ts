@@ -1,5 +1,6 @@
 /** The actions of `quorumbeat witness` with which its operator issues, lists and revokes invitations. */
-import { callWitness } from "../../host/witness/api.ts"
+import { answers } from "../../host/witness/answers.ts"
+import { callWitness, readWitness } from "../../host/witness/api.ts"
 import { credentialId, requestInvitation } from "../../host/witness/invitation.ts"
 import { exitStatus, succeeded } from "../command.ts"
 import { action } from "../command-line/description.ts"
@@ -9,12 +10,6 @@ import { timeText } from "../time.ts"
 import { accessOptions, findOperator } from "./client.ts"
 import { invitationNote, readInvitation } from "./invitation-input.ts"
 import { withPublicUrl } from "./own.ts"
-
-interface Listed {
-  readonly id: string
-  readonly cluster?: string
-  readonly expires_at_ms: number
-}
 
 export const invitationActions = {
   invite: action({
@@ -55,9 +50,8 @@ for that name, and also if the cluster exists.`,
     json: "document",
     async run({ values, show }) {
       const call = { method: "GET", path: "/v1/invitations" } as const
-      const answer = succeeded(await callWitness(findOperator(values), call))
-      const { invitations } = answer as { readonly invitations: readonly Listed[] }
-      const rows = invitations.map(({ id, cluster, expires_at_ms: at }) => [
+      const answer = succeeded(await readWitness(findOperator(values), call, answers.invitations))
+      const rows = answer.invitations.map(({ id, cluster, expires_at_ms: at }) => [
         id,
         cluster ?? "(any new one)",
         timeText(at),

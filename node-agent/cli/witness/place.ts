@@ -1,4 +1,5 @@
 /** The region of a cluster's witness, for the commands that register a cluster. */
+import { oneLine } from "../../../protocol/printable.ts"
 import { locations } from "../../../protocol/witness/place.ts"
 import { placeNote, type RequestedPlace } from "../../host/witness/registration.ts"
 import { CommandFailure, exitStatus } from "../command.ts"
@@ -17,5 +18,5 @@ export const locationOption = {
 export function warnOfPlace(answer: string, requested: RequestedPlace): void {
   const note = placeNote(answer, requested)
   if (note?.kind === "failed") throw new CommandFailure(exitStatus.failed, note.text)
-  if (note !== undefined) process.stderr.write(`${note.text}\n`)
+  if (note !== undefined) process.stderr.write(`${oneLine(note.text)}\n`)
 }

@@ -7,56 +7,42 @@ import { type Epoch, epoch } from "../../../protocol/units.ts"
 import { counterMax } from "../../../protocol/witness/lease.ts"
 import { epochStepMax, isLeaseOf } from "../quorum/reply-check.ts"
 import type { DurableState, DurableTicket } from "../step/durable.ts"
-import type { InSyncSet } from "../step/replica.ts"
+import type { Memo } from "../ticket/memo-text.ts"
 import { firstNumberMax } from "../ticket/ticket-lease.ts"
 
 /** Returns `state` itself if it needs no repair. Votes stay bound to their sites, and the pin stays. */
 export function repairRecord(state: DurableState, config: ClusterConfig): DurableState {
-  const { witness, configuration, inSync } = state
-  const { prepared, agreed } = configuration ?? {}
-  const repaired: DurableState = {
+  const { witness } = state
+  const repaired = repairNumbers({
     ...state,
-    ringSequence: inRange(state.ringSequence),
-    voiceEpoch: inRange(state.voiceEpoch),
-    tickets: state.tickets.map(repairTicket),
-    pledges: state.pledges.map((vote) => ({
-      ...vote,
-      epoch: inRange(vote.epoch),
-      number: voteNumberInRange(vote.number),
-    })),
+    tickets: state.tickets.map(withoutDoubtfulRelease),
     witness: witness && {
       ...witness,
       highest: witness.highest.filter((tag) => tag.epoch <= counterMax && isLeaseOf(config, tag.name)),
     },
-    configuration: configuration && {
-      ...configuration,
-      ...(prepared && { prepared: repairPosition(prepared) }),
-      ...(agreed && { agreed: repairPosition(agreed) }),
-    },
-    inSync: inSync?.map(repairSet),
-  }
+  })
   return JSON.stringify(repaired) === JSON.stringify(state) ? state : repaired
 }
 
-function repairTicket(ticket: DurableTicket): DurableTicket {
-  const { givenUp, releasedEpoch } = ticket
-  const plausible = Math.min(Math.max(ticket.epoch, givenUp ?? 0) + epochStepMax, counterMax)
-  return {
-    ...ticket,
-    epoch: inRange(ticket.epoch),
-    pledgeNumber: voteNumberInRange(ticket.pledgeNumber),
-    // A release replaces fencing, so a doubtful one is forgotten.
-    releasedEpoch: releasedEpoch <= plausible ? releasedEpoch : epoch(0),
-    givenUp: givenUp && inRange(givenUp),
-  }
+/** A release replaces fencing, so one that is far ahead of the site's votes is forgotten. */
+function withoutDoubtfulRelease(ticket: DurableTicket): DurableTicket {
+  const plausible = Math.max(ticket.epoch, ticket.givenUp ?? 0) + epochStepMax
+  return ticket.releasedEpoch <= plausible ? ticket : { ...ticket, releasedEpoch: epoch(0) }
 }
 
-function repairPosition<T extends { readonly voice: number; readonly ring: number }>(position: T): T {
-  return { ...position, voice: inRange(position.voice), ring: inRange(position.ring) }
-}
+const counters = ["epoch", "knownEpoch", "givenUp", "provenAt", "voiceEpoch", "voice", "ringSequence", "ring"]
 
-function repairSet(set: InSyncSet): InSyncSet {
-  return { ...set, number: set.number.replace(/\d+/g, (part) => String(inRange(Number(part)))) }
+/** A copy of a record, or of a memo that such an agent wrote, with all numbers in range. */
+export function repairNumbers<T extends DurableState | Memo>(stored: T): T {
+  return JSON.parse(JSON.stringify(stored), (key, value: unknown) => {
+    // The epochs of activations and the numbers of in-sync sets have several parts.
+    if (typeof value === "string" && (key === "epoch" || key === "number"))
+      return value.replace(/\d+/g, (part) => String(inRange(Number(part))))
+    if (typeof value !== "number" || value <= counterMax) return value
+    if (key === "releasedEpoch") return 0
+    if (key === "number" || key === "pledgeNumber") return voteNumberInRange(value)
+    return counters.includes(key) ? inRange(value) : value
+  })
 }
 
 /** Above every number that a cluster reaches by counting, and far below `counterMax`. */

@@ -1,4 +1,5 @@
 /** The command line's client for the witness's operator API. Each error is one line that says what to do. */
+import type { GenericSchema } from "valibot"
 import { err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
 import { after, millis } from "../../../protocol/units.ts"
 import { addressFileName, storedLookup } from "../http/addresses.ts"
@@ -8,6 +9,7 @@ import type { PostFault } from "../http/faults.ts"
 import { type HttpAnswer, HttpClient } from "../http/http-post.ts"
 import { monotonicNow } from "../kernel/clock.ts"
 import { waitingFor } from "../kernel/progress.ts"
+import { checkAnswer } from "./answers.ts"
 import { isPinned } from "./certificate-pin.ts"
 import { edgeFault, pathAdvice } from "./path-advice.ts"
 
@@ -57,6 +59,16 @@ export async function callWitness(api: WitnessAccess, call: ApiCall): Promise<Re
   } catch {
     return err(`${url}: expected JSON from the witness, found ${text.trim().slice(0, 100)}`)
   }
+}
+
+/** Like `callWitness`, for a command that uses fields of the response. */
+export async function readWitness<T>(
+  api: WitnessAccess,
+  call: ApiCall,
+  schema: GenericSchema<unknown, T>,
+): Promise<Result<T, string>> {
+  const answer = await callWitness(api, call)
+  return answer.kind === "ok" ? checkAnswer(schema, answer.value) : answer
 }
 
 export interface WitnessAnswer {
@@ -178,11 +190,14 @@ function isKeyOf<Table extends object>(table: Table, key: PropertyKey): key is k
   return key in table
 }
 
+/** Room for all errors of a rules file. */
+const messageCharactersMax = 16_384
+
 /** The witness's error message, as one line. */
 export function refusalOf(status: number, text: string): string {
   try {
     const { error } = JSON.parse(text) as { error?: { message?: string } }
-    if (typeof error?.message === "string") return error.message
+    if (typeof error?.message === "string") return error.message.slice(0, messageCharactersMax)
   } catch {
     // Not JSON from the witness, for example an error page of a proxy.
   }

@@ -4,9 +4,11 @@
  *
  *   public key (32 bytes) | credential (36) | cluster name, or nothing | space | URL | checksum (4)
  */
+
 import { createHash } from "node:crypto"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
+import { nameSchema } from "../../../protocol/witness/schemas.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess, type WitnessAnswer } from "./api.ts"
 import { fetchWitnessKeys } from "./keys.ts"
 
@@ -102,9 +104,9 @@ export async function redeemInvitation(
 }
 
 const reachSchema = v.object({
-  clusters: v.array(v.string()),
+  clusters: v.array(nameSchema),
   /** Only for an invitation that has not been used. */
-  invitation: v.optional(v.object({ cluster: v.optional(v.string()), expires_at_ms: v.number() })),
+  invitation: v.optional(v.object({ cluster: v.optional(nameSchema), expires_at_ms: v.number() })),
 })
 
 /** The clusters that the operator's credential or an invitation opens. */

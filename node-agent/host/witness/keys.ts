@@ -2,15 +2,22 @@
  * Fetches the witness's public keys. During a key rotation (SPEC W20) the witness has two, and signs the key
  * list with each of them. A cluster that knows one key can therefore trust the other.
  */
+
 import { compactVerify, importJWK } from "jose"
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
+import { nameSchema } from "../../../protocol/witness/schemas.ts"
 import { keysType, signatureAlgorithm } from "../../../protocol/witness/summaries.ts"
 import { bearer, fetchWitness, refusalOf } from "./api.ts"
 
-const keySchema = v.pipe(v.string(), v.regex(/^[\w-]{43}$/))
+/** A witness has two during a rotation. Each costs a signature check. */
+const keysMax = 8
+export const keySchema = v.pipe(v.string(), v.regex(/^[\w-]{43}$/))
 /** `keys` is missing from older versions. */
-const answerSchema = v.object({ public_key: keySchema, keys: v.optional(v.array(v.string())) })
+const answerSchema = v.object({
+  public_key: keySchema,
+  keys: v.optional(v.pipe(v.array(v.string()), v.maxLength(keysMax))),
+})
 const listSchema = v.object({ public_keys: v.pipe(v.array(keySchema), v.minLength(1)) })
 
 export interface KeysOfWitness {
@@ -58,7 +65,7 @@ export async function otherKeyAt(url: string, wanted: string, known: string): Pr
 
 const useSchema = v.object({
   public_keys: v.array(keySchema),
-  clusters: v.array(v.object({ cluster: v.string(), nodes: v.array(v.string()), receivers: v.boolean() })),
+  clusters: v.array(v.object({ cluster: nameSchema, nodes: v.array(v.string()), receivers: v.boolean() })),
   next: v.optional(v.string()),
 })
 
@@ -68,12 +75,16 @@ export interface KeyUse {
   readonly clusters: v.InferOutput<typeof useSchema>["clusters"]
 }
 
+/** Enough for thousands of clusters. */
+const pagesMax = 1000
+
 /** Queries all clusters of the witness. Requires the witness operator's credential. */
 export async function fetchKeyUse(
   url: string,
   credential: string,
   publicKey?: string,
   after = "",
+  pagesLeft = pagesMax,
 ): Promise<Result<KeyUse, string>> {
   const path = `${url.replace(/\/+$/, "")}/v1/witness/clusters?${new URLSearchParams({ after })}`
   const headers = { authorization: bearer(credential) }
@@ -84,7 +95,8 @@ export async function fetchKeyUse(
   if (page === undefined) return err(`${url}: refused: ${refusalOf(status, text)}`)
   const { public_keys: keys, clusters, next } = page
   if (next === undefined) return ok({ keys, clusters })
-  const rest = await fetchKeyUse(url, credential, publicKey, next)
+  if (pagesLeft === 0 || next === after) return err(`${url}: the witness's list of clusters does not end`)
+  const rest = await fetchKeyUse(url, credential, publicKey, next, pagesLeft - 1)
   return rest.kind === "ok" ? ok({ keys, clusters: [...clusters, ...rest.value.clusters] }) : rest
 }
 

@@ -11,7 +11,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import { codeOf, err, ok, type Result, reasonOf } from "../../../protocol/result.ts"
-import { nameSchema, wholeSchema } from "../../../protocol/witness/schemas.ts"
+import { nameSchema, wholeSchema, witnessIdSchema } from "../../../protocol/witness/schemas.ts"
 import { type NodeKey, readSecret } from "../../host/files/key.ts"
 import { replaceFileNow } from "../../host/files/replace.ts"
 
@@ -25,7 +25,7 @@ export const enrolmentSchema = v.object({
   /** Ed25519 key that signs the witness's replies, 32 bytes in base64url. */
   public_key: v.pipe(v.string(), v.regex(/^[\w-]{43}$/)),
   /** Incarnation of the witness's object. Another object would not know who has the vote. */
-  witness: v.pipe(v.string(), v.minLength(1), v.maxLength(128)),
+  witness: witnessIdSchema,
   /** The configuration that the witness knew when the file was created. Replies report newer ones. */
   version: wholeSchema,
   checksum: v.pipe(v.string(), v.minLength(1), v.maxLength(128)),

@@ -2,10 +2,16 @@
 import * as v from "valibot"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { siteId } from "../../../protocol/units.ts"
-import { nameSchema } from "../../../protocol/witness/schemas.ts"
+import {
+  checksumSchema,
+  configurationVersionSchema,
+  nameSchema,
+  nodeSchema,
+  witnessIdSchema,
+} from "../../../protocol/witness/schemas.ts"
 import type { Registration } from "../../../protocol/witness/summaries.ts"
 import { askWitness, refusalOf, type WitnessApi } from "../../host/witness/api.ts"
-import { fetchWitnessKeys } from "../../host/witness/keys.ts"
+import { fetchWitnessKeys, keySchema } from "../../host/witness/keys.ts"
 import { putRegistration } from "../../host/witness/registration.ts"
 import { checksumOf, nodelistIn, nodelistOf, type Proposal } from "../vote/nodelist.ts"
 import { registeredSettings } from "../vote/state.ts"
@@ -28,7 +34,8 @@ export interface CorosyncRegistration {
   readonly secret: string
 }
 
-const answerSchema = v.object({ witness: v.string(), public_key: v.string() })
+/** The id is written into corosync.conf, where a line can name a program. */
+const answerSchema = v.object({ witness: witnessIdSchema, public_key: keySchema })
 
 /** The error is one line that says what to do. After an error, nothing is registered. */
 export async function registerCorosync(
@@ -66,11 +73,11 @@ export async function registerCorosync(
 }
 
 const registeredSchema = v.object({
-  witness: v.string(),
+  witness: witnessIdSchema,
   configuration: v.object({
-    version: v.number(),
-    checksum: v.string(),
-    nodes: v.array(v.object({ node: v.number(), public_key: v.optional(v.string()) })),
+    version: configurationVersionSchema,
+    checksum: checksumSchema,
+    nodes: v.array(v.object({ node: nodeSchema, public_key: v.optional(v.string()) })),
     nodelist_changed: v.optional(v.boolean()),
   }),
 })

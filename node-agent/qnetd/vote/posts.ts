@@ -197,7 +197,7 @@ function noteAnswer(state: VoteState, document: SentDocument, answer: LeaseAnswe
 /** Time from an answered post to the next one. */
 function intervalOf(state: VoteState, now: Instant): Millis {
   const { partition, options, seen, quiet, leaseUntil } = state
-  if (partition === undefined || !needsLease(state, partition)) return quiet
+  if (partition === undefined || !needsLease(state, partition)) return millis(Math.max(quiet, renewalGapMin))
   if (leaseUntil !== undefined && isHolding(state, now)) {
     const term = ttlOf(partition.members.length, options.unheard) - options.unheard
     return millis(Math.max(elapsed(now, leaseUntil) - (2 * term) / 3, renewalGapMin))

@@ -2,11 +2,7 @@
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
 import { epoch, millis, nodeId, siteId } from "../../../protocol/units.ts"
-import {
-  type LeaseAnswer,
-  type LeaseSummary,
-  quorumLease,
-} from "../../../protocol/witness/lease.ts"
+import { type LeaseAnswer, type LeaseSummary, quorumLease } from "../../../protocol/witness/lease.ts"
 import type { Reply } from "../../../protocol/witness/summaries.ts"
 import { service } from "../../support/config-builder.ts"
 import { selfLease } from "../../support/layouts.ts"

@@ -8,6 +8,7 @@ import { existsSync } from "node:fs"
 import { join } from "node:path"
 import * as v from "valibot"
 import type { ClusterConfig, NodeConfig } from "../../../../protocol/configuration/cluster.ts"
+import { oneLine } from "../../../../protocol/printable.ts"
 import { err, ok, type Result } from "../../../../protocol/result.ts"
 import { type AdjustedInstant, after, type Millis } from "../../../../protocol/units.ts"
 import {
@@ -301,7 +302,8 @@ export class WitnessClient {
     this.#noteHost(answer)
     this.#edgeFault = edgeFault(answer)
     const { status, headers, body: text } = answer
-    this.location = headers["witness-location"]?.slice(0, locationCharactersMax) ?? this.location
+    const location = headers["witness-location"]
+    if (location !== undefined) this.location = oneLine(location).slice(0, locationCharactersMax)
     if (status !== 200) {
       const refusal = refusalIn(text)
       return err<WitnessFault>(
@@ -368,6 +370,6 @@ function refusalIn(body: string): Refusal | undefined {
 const refusalSchema = v.object({
   error: v.object({
     reason: v.pipe(v.string(), v.regex(/^[a-z0-9-]{1,64}$/)),
-    message: v.pipe(v.string(), v.maxLength(1_000)),
+    message: v.pipe(v.string(), v.maxLength(1_000), v.transform(oneLine)),
   }),
 })

@@ -28,6 +28,7 @@ import type { NodeState } from "../../../../node-agent/core/state.ts"
 import { type Host, trueTime } from "../../../../node-agent/simulation/machine.ts"
 import type { ConfigurationMark } from "../../../../protocol/frames/frame.ts"
 import { type Instant, type NodeId, type RingId, ringKey, sameRing } from "../../../../protocol/units.ts"
+import { counterMax } from "../../../../protocol/witness/lease.ts"
 import type { ArbiterState } from "../../../../worker/arbiter/arbiter.ts"
 import { AcknowledgedCommands } from "./commands.ts"
 import { earlyWithoutMajority, forgottenOwner, mayBeAssignedEarly } from "./early.ts"
@@ -293,6 +294,8 @@ export class Oracle {
     ])
     const fell = [...seen.durable].find(([name, before]) => (numbers.get(name) ?? 0) < before)
     if (fell !== undefined) this.#violated(now, "D1", `node ${host.id}: ${fell} then ${numbers.get(fell[0])}`)
-    seen.durable = numbers
+    // A start lowers the numbers that no correct agent stores (SPEC W26.6).
+    const maxOf = (name: string) => (name.endsWith("pledgeNumber") ? Number.MAX_SAFE_INTEGER : counterMax)
+    seen.durable = new Map([...numbers].filter(([name, value]) => value <= maxOf(name)))
   }
 }
