@@ -66,6 +66,7 @@ const table: readonly Row[] = [
   serviceDue.pointers,
   serviceDue.checks,
   serviceDue.savedGate,
+  quorumDue.sealing,
   { run: coordinate, next: nextCoordination },
   { run: postAsMember, next: nextMemberPost },
   recoveryDue.recordComplete,

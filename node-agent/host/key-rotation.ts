@@ -1,15 +1,20 @@
 /**
  * Executes the core's ring key decisions (SPEC KR): generates keys, seals copies for other nodes and updates
- * the key files. A key is installed for datagrams before it is reported to the core.
+ * the key files. A key is installed for datagrams before it is reported to the core. Posts to the witness
+ * and its replies pass through here, so that they use the same keys (SPEC KR10).
  */
+
 import { randomBytes } from "node:crypto"
 import { assert } from "../../protocol/assert.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
 import { reasonOf } from "../../protocol/result.ts"
 import type { NodeId } from "../../protocol/units.ts"
+import { type EnvelopeKeys, openReply, sealSummary } from "../core/quorum/envelopes.ts"
+import type { NodeState } from "../core/state.ts"
 import type { LogFields, LogLevel, NodeEffect } from "../core/step/effects.ts"
 import type { NodeEvent } from "../core/step/events.ts"
 import { type RingKeyChange, type RingKeyLetter, type RingKeys, ringKeyId } from "../core/step/ring-keys.ts"
+import { envelopeKeys } from "./envelope-keys.ts"
 import { fastestCipher } from "./files/cipher.ts"
 import {
   createCryptography,
@@ -56,13 +61,25 @@ export class KeyRotation {
   readonly cryptography: HostCryptography
   readonly #options: KeyRotationOptions
   #stored: StoredRingKeys
+  #envelopeKeys: EnvelopeKeys
   /** This node's requests for the newest key that it knows of, indexed by the node that was asked. */
   readonly #requests = new Map<NodeId, OpenRequest>()
 
   constructor(options: KeyRotationOptions) {
     this.#options = options
     this.#stored = options.stored
+    this.#envelopeKeys = envelopeKeys(options.stored.keys)
     this.cryptography = createCryptography(options.stored.keys, fastestCipher(options.native))
+  }
+
+  sealed(node: NodeState, effect: NodeEffect): NodeEffect {
+    if (effect.kind !== "post-summary") return effect
+    return { ...effect, summary: sealSummary(node, this.#envelopeKeys, effect.summary) }
+  }
+
+  opened(node: NodeState, event: NodeEvent): NodeEvent {
+    if (event.kind !== "witness-replied") return event
+    return { ...event, reply: openReply(node, this.#envelopeKeys, event.reply) }
   }
 
   async carryOut(effect: RingKeyEffect): Promise<void> {
@@ -110,6 +127,7 @@ export class KeyRotation {
     const { keys, rotating } = stored.value
     assert(rotating !== undefined, "a single key file can be rotated")
     this.#stored = stored.value
+    this.#envelopeKeys = envelopeKeys(keys)
     this.cryptography.replaceRingKeys(keys)
     this.#options.replicationPasswords(keys.map(replicationPassword))
     return rotating.keys

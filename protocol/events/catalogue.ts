@@ -364,6 +364,14 @@ export const catalogue = catalogueOf({
     advice: acceptWitness,
     despiteSilentSite: true,
   }),
+  "witness-document-refused": happens("critical", "node", "refused a configuration from the witness", {
+    advice:
+      "Reconnect the node to its peers, and compare `quorumbeat key status` on them. If no node has that version, replace the witness's key and credentials.",
+  }),
+  "witness-memo-refused": happens("critical", "node", "cannot open its site's memo at the witness", {
+    advice:
+      "Give the node the current ring key, or start the site's other nodes. If they are lost, `quorumbeat witness accept` on this node discards what they decided without it, which can lose acknowledged writes.",
+  }),
   "witness-alarm-lost": happens("warning", "witness", "lost its Durable Object alarm and set it again", {
     advice: "No action is needed.",
   }),

@@ -5,6 +5,7 @@
  */
 
 import { sameRing } from "../../protocol/units.ts"
+import { parseEnvelope } from "../../protocol/witness/envelope.ts"
 import { quorumLease } from "../../protocol/witness/lease.ts"
 import type { Registration, Reply, Summary } from "../../protocol/witness/summaries.ts"
 import { isOtherProposal, submissionOf } from "./arbiter.ts"
@@ -23,7 +24,23 @@ export function registered(
   const { registration } = summary
   if (registration === undefined || !mayRegister(leases, summary, registration)) return undefined
   const next = merged(stored, registration)
-  return next !== undefined && next.version > stored.version ? next : undefined
+  if (next === undefined || next.version > stored.version) return next
+  const isSame = next.version === stored.version && next.checksum === stored.checksum
+  const { document } = registration
+  return isSame && replacesDocument(stored, document) ? { ...stored, document } : undefined
+}
+
+/** A document gives way to an envelope under another key (SPEC KR10), or to none. */
+function replacesDocument({ document: stored }: WitnessConfiguration, offered: string): boolean {
+  if (!stored) return false
+  if (offered === "") return true
+  return labelOf(offered) !== clear && labelOf(offered) !== labelOf(stored)
+}
+
+const clear = "clear"
+
+function labelOf(document: string): string {
+  return parseEnvelope(document)?.label ?? clear
 }
 
 /**
@@ -71,6 +88,6 @@ export function configurationInReply(
   const isOutdated =
     summary.configuration.version < version || isOtherProposal({ version, checksum }, submissionOf(summary))
   // A file that the nodes registered has no document (W19).
-  const isThere = document !== undefined && document !== ""
-  return isOutdated && isThere ? { version, checksum, document } : { version, checksum }
+  if (!document) return { version, checksum }
+  return isOutdated ? { version, checksum, document } : { version, checksum, label: labelOf(document) }
 }

@@ -207,6 +207,14 @@ function witnessFaults({ witness, peers, node }: Status): readonly Problem[] {
   const there = "Run quorumbeat status there."
   const held = "the witness was restored or copied, and gives no vote until its state is confirmed"
   return [
+    ...(witness.memo_refused
+      ? [
+          problem(
+            "this node cannot open its site's memo, so it does not use the witness's vote",
+            "quorumbeat explain witness-memo-refused",
+          ),
+        ]
+      : []),
     ...(reason === restored ? [problem(held, advice)] : []),
     ...copies.map((name) =>
       problem(

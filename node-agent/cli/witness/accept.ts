@@ -11,6 +11,10 @@ the same configuration version. Otherwise services may run twice.`,
   options: confirmation,
   async command(_, status, { yes }) {
     const { peers, witness, configuration } = await status()
+    if (witness.memo_refused && !yes)
+      await confirmed(
+        "this discards what other nodes decided without this one: commands and acknowledged writes may be lost",
+      )
     const absent = downNodes({ peers })
     if (absent.length > 0 && !yes) {
       const risk =

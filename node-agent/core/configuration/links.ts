@@ -6,9 +6,10 @@
 import type { ConfigChange } from "../../../protocol/configuration/change/change.ts"
 import { linksBetween } from "../../../protocol/configuration/change/paths.ts"
 import type { ClusterConfig, NodeConfig } from "../../../protocol/configuration/cluster.ts"
-import { documentCharactersMax } from "../../../protocol/frames/frame.ts"
 import type { NodeId, SiteId } from "../../../protocol/units.ts"
+import { relayedCharactersMax } from "../../../protocol/witness/envelope.ts"
 import type { Link } from "../link/state.ts"
+import { olderAgents } from "../quorum/sealing.ts"
 import type { View } from "../quorum/state.ts"
 import type { CommandResult } from "../step/effects.ts"
 import { refused } from "../step/effects.ts"
@@ -40,20 +41,31 @@ export function refusalOfLinks(
   )
 }
 
-/** Isolated nodes get a change from the witness, which does not store long documents (SPEC LC1). */
+/** Isolated nodes get a change from the witness, unless it is long or their agent is old (SPEC LC1, N5). */
 export function refusalOfLength(
-  { config, self, sites }: ChangeState,
+  node: ChangeState,
   { losesPaths, movesSites }: ConfigChange,
   { document, destroyed }: { readonly document: string; readonly destroyed: readonly SiteId[] },
   view: View,
 ): CommandResult | undefined {
-  if (config.witness === undefined || document.length <= documentCharactersMax) return undefined
+  const { config, self, sites } = node
+  const older = config.nodes.filter(
+    ({ id, site }) =>
+      olderAgents(node).includes(id) && !view.members.includes(id) && !destroyed.includes(site),
+  )
+  const fits = document.length <= relayedCharactersMax
+  if (config.witness === undefined || (fits && older.length === 0)) return undefined
   const isAway = config.nodes.some(({ id, site }) => site === self.site && !view.members.includes(id))
   const isCutOff = [...sites.values()].some(({ site, silent }) => silent && !destroyed.includes(site))
   if (!movesSites && !isCutOff && !(losesPaths && isAway)) return undefined
+  if (fits)
+    return refused(
+      "older-agent",
+      `not all nodes would receive this change: agents before 0.4.0 cannot read it from the witness; upgrade and start ${older.map(({ name }) => name).join(", ")} first`,
+    )
   return refused(
     "too-long",
-    `not all nodes would receive this change: the witness relays at most ${documentCharactersMax} characters of a compressed file, and this one has ${document.length}; shorten its comments, or wait until all nodes are online`,
+    `not all nodes would receive this change: the witness relays at most ${relayedCharactersMax} characters of a compressed file, and this one has ${document.length}; shorten its comments, or wait until all nodes are online`,
   )
 }
 

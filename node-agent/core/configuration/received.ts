@@ -5,13 +5,17 @@
  * before adopting it, so that all leave the ring together. Otherwise it would form a ring without them,
  * because nodes with different versions never share one.
  */
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { ConfigurationMark } from "../../../protocol/frames/frame.ts"
 import { after, type NodeId } from "../../../protocol/units.ts"
+import type { RegisteredConfiguration } from "../../../protocol/witness/summaries.ts"
 import { type SiteMessage, sendSiteMessage } from "../link/site-messages.ts"
 import { hasQuorum } from "../quorum/rights.ts"
+import { postSoon } from "../quorum/witness-state.ts"
 import { piecesMax, piecesOf } from "../replicated/messages.ts"
 import { enterGather } from "../ring/membership.ts"
+import { report } from "../step/notices.ts"
 import { log } from "../step/step.ts"
 import { mayHaveLeftWitness } from "./lost-witness.ts"
 import { needsOwnRing, orderHere } from "./other-sites.ts"
@@ -40,14 +44,18 @@ function takeUpReceived(step: ChangeStep, document: string, sameSite: boolean): 
   log(step, "error", "configuration-conflict", { version: config.version })
 }
 
-/** A configuration that the witness has registered is also known to be active. */
-export function onRegistered(
-  step: ChangeStep,
-  registered: { readonly version: number; readonly checksum: string; readonly document?: string | undefined },
-): void {
+/** A configuration that the witness has registered is known to be active. Its document has opened (LC28). */
+export function onRegistered(step: ChangeStep, registered: RegisteredConfiguration): void {
   const { node } = step
   const { version, checksum } = registered
-  node.configuration = { ...node.configuration, registered: { version, checksum } }
+  const { document: _, ...noted } = registered
+  const before = node.configuration.registered
+  node.configuration = { ...node.configuration, registered: noted }
+  if (noted.isStale && !before?.isStale) postSoon(node)
+  if (noted.isRefused && !before?.isRefused && version > node.config.version) {
+    const detail = `version ${version} is not sealed with a ring key of this node`
+    report(step, "witness-document-refused", node.self.name, detail)
+  }
   if (mayHaveLeftWitness(node, checksum)) return
   const document = registered.document ?? proposalWithoutQuorum(step, registered)
   const config =

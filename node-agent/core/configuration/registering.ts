@@ -3,8 +3,10 @@
  * applies to a configuration from a file, and to a live change that became active without this witness. Other
  * live changes are registered before they become active (`change.ts`).
  */
+
 import type { Instant } from "../../../protocol/units.ts"
 import { hasQuorum } from "../quorum/rights.ts"
+import { isOpenToWitness } from "../quorum/sealing.ts"
 import type { View } from "../quorum/state.ts"
 import { beginAct } from "../quorum/view.ts"
 import { postSoon } from "../quorum/witness-state.ts"
@@ -35,4 +37,11 @@ export function isFileDue(node: ChangeState, view: View, now: Instant): boolean 
 /** All other sites are reachable, and a majority of each has the configuration of this node. */
 export function haveOtherSites(node: ChangeState): boolean {
   return siteWithout(node) === undefined
+}
+
+/** Whether the witness has the active configuration in clear, or under a dropped ring key (SPEC KR10). */
+export function isEnvelopeDue(node: ChangeState, now: Instant): boolean {
+  const { registered, prepared } = node.configuration
+  if (!registered?.isStale || registered.checksum !== node.config.checksum) return false
+  return prepared === undefined && !isOpenToWitness(node) && hasQuorum(node, now)
 }

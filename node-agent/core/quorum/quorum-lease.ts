@@ -9,7 +9,7 @@ import { type LeaseAnswer, type LeaseClaim, quorumLease } from "../../../protoco
 import { enterGather } from "../ring/membership.ts"
 import { order } from "../ring/token.ts"
 import { log, markWrite, persist } from "../step/step.ts"
-import { noteStoredMemo } from "./memo.ts"
+import { admitMemo, noteStoredMemo } from "./memo.ts"
 import { hasQuorum } from "./rights.ts"
 import type { QuorumState, QuorumStep, View } from "./state.ts"
 import { beginAct, updateView } from "./view.ts"
@@ -33,6 +33,7 @@ export function storeQuorumEpoch(step: QuorumStep, voice: Epoch): number | undef
 export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseClaim | undefined {
   const { node, now } = step
   if (view.standing.kind !== "needs-witness") return undefined
+  if (view.memo.missing !== undefined && view.memo.missing.retryAt > now) return undefined
   const name = quorumLease(node.self.site)
   const seen = node.witness.watches.get(name)
   const base = view.memo.stored?.version ?? node.memoVersion
@@ -46,7 +47,7 @@ export function quorumClaim(step: QuorumStep, view: View, text: string): LeaseCl
     ttl: node.config.timings.voiceTtl,
     seen: seen === undefined ? undefined : { epoch: seen.epoch, seq: seen.seq },
     waited: waitedOut(node, name, now),
-    memo: view.memo.stored?.text === text ? undefined : { base, text },
+    memo: view.memo.stored?.text === text && !view.memo.stored.isStale ? undefined : { base, text },
   }
 }
 
@@ -75,6 +76,7 @@ export function onQuorumLease(
   const { node, now } = step
   const { view } = node
   if (view === undefined || sent.ring === undefined || !sameRing(sent.ring, view.ring)) return
+  if (!admitMemo(step, answer.memo)) return
   // An accepted object may repeat the number of an earlier grant that is announced already. Then only
   // the next view can announce the new one.
   if (view.renumbered === true && [view.quorateAt, view.voice.epoch].includes(answer.epoch)) {

@@ -42,7 +42,9 @@ export function noteTicketMemo(node: TicketsState, lease: LeaseSummary): void {
   const ticket = ticketOf(node, lease)
   if (ticket === undefined || replicatedOn(node, ticket).length === 0) return
   if (node.witness.watches.get(lease.name)?.lease !== lease) return
-  const memo = lease.memo === undefined ? "older" : { version: lease.memo.version, sets: setsIn(lease) }
+  const stale = lease.memo?.isStale && { isStale: lease.memo.isStale }
+  const memo =
+    lease.memo === undefined ? "older" : { version: lease.memo.version, sets: setsIn(lease), ...stale }
   updateTicket(node, ticket, () => ({ memo }))
 }
 
@@ -65,6 +67,7 @@ export function memoDue(
     const set = storedSet(node, name)
     if (set === undefined || !isAtVoters(node, set)) return []
     if (!hasWordOn(node, state, name)) return isCertain(node, service) ? [set] : []
+    if (memo.isStale && isCertain(node, service)) return [set]
     // The claim is repeated while writes wait, because the vote that brought the report may have expired.
     return set.leaving !== undefined && isOfThisGrant(node, state, set) ? [set] : []
   })

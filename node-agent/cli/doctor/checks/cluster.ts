@@ -81,6 +81,19 @@ export const clusterChecks: readonly Check[] = [
     },
   },
   {
+    id: "witness-sealing",
+    why: "A witness can forge whatever the nodes accept from it unsealed.",
+    find: (machine) => {
+      if (machine.node?.config.witness === undefined) return []
+      return withAgent(machine, ({ status }) => {
+        const older = status.witness.unsealed_for ?? [status.node.name]
+        if (older.length === 0) return [pass("this node accepts only sealed configurations and memos")]
+        const found = `the cluster is still open to its witness: ${older.join(", ")} may run an agent before 0.4.0`
+        return [warn(found, "upgrade and start the agents of all nodes")]
+      })
+    },
+  },
+  {
     id: "alert-receivers",
     why: "A witness without receivers notifies nobody of a failure.",
     find: async ({ node, receivers }) => {

@@ -14,6 +14,7 @@ import { hasQuorum } from "../../../../node-agent/core/quorum/rights.ts"
 import { isDriving } from "../../../../node-agent/core/quorum/view.ts"
 import type { OrderedState } from "../../../../node-agent/core/replicated/state.ts"
 import type { NodeState } from "../../../../node-agent/core/state.ts"
+import { unsealed } from "../../../../node-agent/simulation/cryptography.ts"
 import type { Host } from "../../../../node-agent/simulation/machine.ts"
 import { siteLayout } from "../../../../protocol/configuration/votes.ts"
 import { type Epoch, type RingId, type SiteId, sameRing, siteId } from "../../../../protocol/units.ts"
@@ -149,7 +150,7 @@ export class AcknowledgedCommands {
 }
 
 function commandsIn(text: string): readonly Entry[] {
-  const memo = JSON.parse(text) as { readonly state: OrderedState }
+  const memo = JSON.parse(unsealed(text)) as { readonly state: OrderedState }
   return memo.state.commands
 }
 

@@ -6,6 +6,7 @@
 import { compareSetNumbers, noSet, withSets } from "../../../../node-agent/core/replicated/in-sync.ts"
 import type { InSyncSet } from "../../../../node-agent/core/step/replica.ts"
 import { witnessVoter } from "../../../../node-agent/core/ticket/votes.ts"
+import { unsealed } from "../../../../node-agent/simulation/cryptography.ts"
 import type { Host } from "../../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { ticketVoters } from "../../../../protocol/configuration/votes.ts"
@@ -100,7 +101,7 @@ export class Voters {
 
   #memoOf(ticket: Ticket, service: ServiceName): InSyncSet | undefined {
     const text = this.#stores.witness().leases[ticketLease(ticket)]?.memo?.text ?? ""
-    if (text !== this.#memo.text) this.#memo = { text, sets: JSON.parse(text || "[]") }
+    if (text !== this.#memo.text) this.#memo = { text, sets: JSON.parse(unsealed(text) || "[]") }
     return this.#memo.sets.find((set) => set.service === service)
   }
 }

@@ -1,0 +1,158 @@
+/**
+ * Seals what a node leaves at the witness, and opens what comes back (SPEC K12, LC28, VL9).
+ *
+ * The host and the simulator pass each post and each reply through here, outside `step`. So the core and its
+ * flight records see only content that a node has written.
+ */
+import { type Envelope, formatEnvelope, parseEnvelope } from "../../../protocol/witness/envelope.ts"
+import {
+  type LeaseClaim,
+  type LeaseName,
+  type Memo,
+  type MemoOrigin,
+  memoBytesMax,
+} from "../../../protocol/witness/lease.ts"
+import type { RegisteredConfiguration, Reply, Summary } from "../../../protocol/witness/summaries.ts"
+import type { RingKeyName } from "../step/ring-keys.ts"
+import { isOpenToWitness } from "./sealing.ts"
+import type { QuorumState } from "./state.ts"
+
+/** Each purpose has its own key. `context` is authenticated, and is not part of the result. */
+export interface Binding {
+  readonly purpose: "document" | "memo"
+  readonly context: string
+}
+
+/** Authenticated encryption under one ring key. */
+export interface EnvelopeKey {
+  readonly name: RingKeyName
+  seal(binding: Binding, text: string): string
+  /** Returns undefined unless `seal` returned this text for the same key and binding. Never throws. */
+  open(binding: Binding, sealed: string): string | undefined
+}
+
+/** The key that seals frames, and during a rotation the other one (SPEC KR10). */
+export type EnvelopeKeys = readonly [EnvelopeKey, ...EnvelopeKey[]]
+
+export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, summary: Summary): Summary {
+  const { registration } = summary
+  const claims = summary.claims.map((claim) => sealClaim(node, key, claim))
+  if (registration === undefined || registration.document === "") return { ...summary, claims }
+  const label = labelOf(key)
+  const sealed = key.seal(documentBinding(node, label), registration.document)
+  return {
+    ...summary,
+    claims,
+    registration: { ...registration, document: formatEnvelope({ label, sealed }) },
+  }
+}
+
+function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): LeaseClaim {
+  if (claim.kind === "release" || claim.memo === undefined) return claim
+  const { base, text } = claim.memo
+  const ring = claim.kind === "voice" ? claim.ring.sequence : 0
+  const label = [node.config.version, ring, node.self.id, node.incarnation].join("-")
+  const envelope = (content: string, signed: string): string => {
+    const binding = memoBinding(node, { name: claim.name, version: base + 1, label, signed })
+    return formatEnvelope({ label, sealed: key.seal(binding, content) })
+  }
+  if (!isOpenToWitness(node)) {
+    // The witness must refuse a memo that is too large for the ring, however well it compresses.
+    const length = text.length > memoBytesMax ? text.length : 0
+    return { ...claim, memo: { base, text: envelope(text, "").padEnd(length) } }
+  }
+  if (claim.kind !== "voice") return claim
+  // Older agents ignore the field, and a node that has switched already needs it (SPEC N5.3).
+  const signed = `${text.slice(0, -1)},"seal":"${envelope("", text)}"}`
+  return signed.length > memoBytesMax ? claim : { ...claim, memo: { base, text: signed } }
+}
+
+export function openReply(node: QuorumState, keys: EnvelopeKeys, reply: Reply): Reply {
+  const opened = <T extends { readonly name: LeaseName; readonly memo?: Memo | undefined }>(each: T): T =>
+    each.memo === undefined ? each : { ...each, memo: openMemo(node, keys, each.name, each.memo) }
+  return {
+    ...reply,
+    leases: reply.leases.map(opened),
+    answers: reply.answers.map((answer) => {
+      if (answer.kind !== "refused") return opened(answer)
+      return answer.current === undefined ? answer : { ...answer, current: opened(answer.current) }
+    }),
+    ...(reply.configuration && { configuration: openConfiguration(node, keys, reply.configuration) }),
+  }
+}
+
+function openConfiguration(
+  node: QuorumState,
+  keys: EnvelopeKeys,
+  { version, checksum, document: stored, label }: RegisteredConfiguration,
+): RegisteredConfiguration {
+  if (stored === undefined) {
+    const isStale = label !== undefined && keys.every((key) => labelOf(key) !== label)
+    return { version, checksum, ...(isStale && { isStale }) }
+  }
+  const envelope = parseEnvelope(stored)
+  const document = envelope && open(keys, documentBinding(node, envelope.label), envelope)?.text
+  return document === undefined ? { version, checksum, isRefused: true } : { version, checksum, document }
+}
+
+function openMemo(node: QuorumState, keys: EnvelopeKeys, name: LeaseName, { version, text }: Memo): Memo {
+  if (text === "") return { version, text }
+  const { clear, envelope } = partsOf(text)
+  const isOpen = isOpenToWitness(node)
+  if (isOpen && clear !== undefined) return { version, text: clear }
+  if (envelope === undefined) return { version, text: "", unopened: "clear" }
+  const { label } = envelope
+  const opened = open(keys, memoBinding(node, { name, version, label, signed: clear ?? "" }), envelope)
+  if (opened === undefined) return { version, text: "", unopened: originOf(label) }
+  const isStale = isOpen || clear !== undefined || opened.key !== keys[0]
+  return { version, text: clear ?? opened.text, ...(isStale && { isStale }) }
+}
+
+/** A memo is an envelope, clear text, or clear text with an empty envelope that authenticates it. */
+function partsOf(text: string): { readonly clear?: string; readonly envelope: Envelope | undefined } {
+  const envelope = parseEnvelope(text)
+  if (envelope !== undefined) return { envelope }
+  const [field, seal = ""] = /,"seal":"([^"]*)"\}$/.exec(text) ?? []
+  const clear = field === undefined ? text : `${text.slice(0, -field.length)}}`
+  return { clear, envelope: parseEnvelope(seal) }
+}
+
+function open(
+  keys: EnvelopeKeys,
+  binding: Binding,
+  { sealed }: Envelope,
+): { readonly key: EnvelopeKey; readonly text: string } | undefined {
+  for (const key of keys) {
+    const text = key.open(binding, sealed)
+    if (text !== undefined) return { key, text }
+  }
+  return undefined
+}
+
+function originOf(label: string): MemoOrigin {
+  const [configuration = 0, ring = 0, node = 0, incarnation = 0] = label
+    .split("-")
+    .map((part) => Number.parseInt(part, 10) || 0)
+  return { configuration, ring, node, incarnation }
+}
+
+function labelOf({ name }: EnvelopeKey): string {
+  return name.replace(".", "-")
+}
+
+/** Version and checksum follow from the content, and the core compares them with those of the reply. */
+function documentBinding({ config }: QuorumState, label: string): Binding {
+  return { purpose: "document", context: JSON.stringify([config.name, label]) }
+}
+
+interface MemoContext {
+  readonly name: LeaseName
+  readonly version: number
+  readonly label: string
+  /** The clear text that the envelope authenticates, or "". */
+  readonly signed: string
+}
+
+function memoBinding({ config }: QuorumState, { name, version, label, signed }: MemoContext): Binding {
+  return { purpose: "memo", context: JSON.stringify([config.name, name, version, label, signed]) }
+}
