@@ -30,10 +30,10 @@ export function registered(
   return isSame && replacesDocument(stored, document) ? { ...stored, document } : undefined
 }
 
-/** A document gives way to an envelope under another key (SPEC KR10), or to none. */
+/** A document gives way to an envelope under another key (SPEC KR10), and a clear one also to none. */
 function replacesDocument({ document: stored }: WitnessConfiguration, offered: string): boolean {
   if (!stored) return false
-  if (offered === "") return true
+  if (offered === "") return labelOf(stored) === clear
   return labelOf(offered) !== clear && labelOf(offered) !== labelOf(stored)
 }
 

@@ -7,7 +7,7 @@ import { afterAll } from "vitest"
 
 const root = resolve(import.meta.dirname, "../../..")
 
-export type Release = "0.1.0" | "0.2.0"
+export type Release = "0.1.0" | "0.2.0" | "0.3.0"
 
 /** Unpacks it for the current test file and returns the path of `quorumbeat.js`. */
 export function useRelease(version: Release): string {

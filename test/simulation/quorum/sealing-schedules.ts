@@ -9,7 +9,7 @@ import { apply, calmCluster, changeableWorld } from "../../support/configuration
 import { configOf } from "../../support/layouts.ts"
 import { rotate, settledOn } from "../configuration/rotations.ts"
 import { documentOf } from "../faults/documents.ts"
-import { replicated } from "../replicas/chaos.ts"
+import { everywhere, replicated } from "../replicas/chaos.ts"
 import { World } from "../world/world.ts"
 
 const ledger = serviceName("ledger")
@@ -153,7 +153,7 @@ export const schedules = {
     const host = world.host(1)
     host.disk = host.disk && { ...host.disk, sealing: undefined }
     world.start(1)
-    runsAt(world, 1)
+    world.run(20_000)
     stopService(world, 1)
     must(memoOf(world).startsWith("{"), "the memo is clear")
     world.kill(1)
@@ -175,7 +175,7 @@ export const schedules = {
     rejoin(world, 2)
     rotated(world)
     world.kill(2)
-    world.host(2).disk = undefined
+    world.loseDisk(2)
     rejoin(world, 2)
     until(world, "the record is complete", () => world.core(2).view?.recordLost.length === 0)
     world.run(1_000)
@@ -204,7 +204,7 @@ export const schedules = {
     return undefined
   },
   "[KR10] a database fails over to the other site right after a rotation"() {
-    const world = new World(replicated(configOf("2x1", { timings: calmRing })), { seed: 1 })
+    const world = new World(everywhere(replicated(configOf("2x1", { timings: calmRing }))), { seed: 1 })
     world.start()
     runsAt(world, 1)
     world.run(10_000)

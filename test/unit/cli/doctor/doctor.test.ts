@@ -786,6 +786,9 @@ const cases: readonly Case[] = [
       },
     }),
   ),
+  { id: "witness-sealing", finds: "pass", says: /only sealed/, more: unsealedFor([]) },
+  { id: "witness-sealing", finds: "warn", says: /open to its witness: n2/, more: unsealedFor(["n2"]) },
+  { id: "witness-sealing", finds: "warn", says: /open to its witness: n1/, more: unsealedFor(undefined) },
   { id: "witness-route", finds: "fail", says: /10.0.0.100/, more: withPathRisks(["witness"]) },
   { id: "witness-route", finds: "warn", says: /10.0.0.100/, more: withPathRisks(["name-servers"]) },
   { id: "witness-route", finds: "pass", says: /no route to a voter/, more: withPathRisks([]) },
@@ -834,6 +837,12 @@ function twoSites(
     probe: async () => pathsOf(node).map((path) => ({ ...path, sent: 1, small: 1, full: 1, roundTrip })),
     agent: { age_ms: 0, ...healthy, witness_answer_ms, witness_second_answer_ms } as unknown as StatusAnswer,
   }
+}
+
+function unsealedFor(unsealed_for: readonly string[] | undefined): Partial<Machine> {
+  const machine = twoSites("standard")
+  const status = { ...machine.agent?.status, node: { name: "n1" }, witness: { unsealed_for } }
+  return { ...machine, agent: { ...machine.agent, status } as unknown as StatusAnswer }
 }
 
 function withPathRisks(destinations: readonly string[] | undefined): Partial<Machine> {
