@@ -43,6 +43,13 @@ describe("[QD1] one partition at most has the vote, and a live one gets it", () 
       }
   })
 
+  test.each(clusters)("[QD20] with reused ids: $nodes nodes, $algorithm", (cluster) => {
+    for (let seed = first; seed < first + count; seed++) {
+      const { violations, stuck } = runCorosyncChaos({ ...cluster, seed, reusesIds: true })
+      expect({ seed, violations, stuck }).toEqual({ seed, violations: [], stuck: undefined })
+    }
+  })
+
   test("[QD8] after the witness was restored", () => {
     for (let seed = first; seed < first + count; seed++)
       expect(runRestoredWitness({ nodes: 2, algorithm: "ffsplit", seed })).toMatchObject({

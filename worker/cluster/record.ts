@@ -5,6 +5,8 @@
  * record must be stored before the replies are sent.
  */
 
+import { assert } from "../../protocol/assert.ts"
+import { isSameData } from "../../protocol/canonical.ts"
 import type { WallTime } from "../../protocol/units.ts"
 import { millis } from "../../protocol/units.ts"
 import { type ClaimId, restTtl } from "../../protocol/witness/lease.ts"
@@ -27,6 +29,7 @@ import {
 import { arbiterRules, type WitnessConfiguration } from "../arbiter/configuration.ts"
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../arbiter/copies.ts"
 import type { LeaseEntry } from "../arbiter/lease-rules.ts"
+import { type Bindings, identify, withNodelist } from "../arbiter/machines.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, type Restore } from "../arbiter/restore.ts"
 import type { DeletedCluster } from "./configuring.ts"
@@ -52,6 +55,8 @@ export interface WitnessRecord {
   readonly lastDocuments: Readonly<Record<string, LastDocument>>
   /** Missing in records from older versions. */
   readonly copies?: CopyWatch | undefined
+  /** Only for a Corosync cluster (QD20). */
+  readonly machines?: Bindings
   /** The last restore of the witness's data, if there has been one (W23). */
   readonly restore?: Restore | undefined
   /** Only after the cluster was deleted (W24). */
@@ -64,7 +69,7 @@ export interface WitnessRecord {
 /** The result of one document. A refused document changes nothing. */
 export type Outcome =
   | { readonly kind: "reply"; readonly reply: Reply }
-  | { readonly kind: "refused"; readonly reason: "counter-not-rising" }
+  | { readonly kind: "refused"; readonly reason: "counter-not-rising" | "unknown-key" }
 
 export interface Receipt {
   readonly record: WitnessRecord
@@ -100,11 +105,34 @@ export function mayMeetRivals(
   summaries: readonly Summary[],
 ): boolean {
   const state = arbiterState(configuration, record)
-  return summaries.some((summary) => wantsArbitration(state, submissionOf(summary)))
+  const { refused } = identify(state, record.machines, summaries)
+  return summaries.some((summary) => !refused.has(summary) && wantsArbitration(state, submissionOf(summary)))
 }
 
 /** Decides documents that arrived together. The caller has verified their signers and their cluster. */
 export function receive(
+  stored: WitnessConfiguration,
+  record: WitnessRecord,
+  summaries: readonly Summary[],
+  now: WallTime,
+): Receipt {
+  const { bindings, refused } = identify(arbiterState(stored, record), record.machines, summaries)
+  const identified = summaries.filter((summary) => !refused.has(summary))
+  const receipt = decide(stored, record, identified, now)
+  const machines = withNodelist(bindings, receipt.configuration ?? stored, identified)
+  if (machines === undefined) return receipt
+  const decided = receipt.outcomes.values()
+  const outcomes = summaries.map((summary): Outcome => {
+    if (refused.has(summary)) return { kind: "refused", reason: "unknown-key" }
+    const outcome = decided.next().value
+    assert(outcome !== undefined, "every identified document is decided")
+    return outcome
+  })
+  const storing = isSameData(machines, record.machines) ? receipt.storing : "required"
+  return { ...receipt, record: { ...receipt.record, machines }, outcomes, storing }
+}
+
+function decide(
   stored: WitnessConfiguration,
   record: WitnessRecord,
   summaries: readonly Summary[],

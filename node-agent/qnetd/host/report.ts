@@ -116,8 +116,9 @@ const problems = {
     "`quorumbeat qnetd register --url URL --credential-file FILE` if this one is right",
   "nodelist-not-registered": "the witness does not have this nodelist yet; keep absent and deleted nodes off",
   "node-not-registered":
-    "no vote: the witness does not know this node; if it was not deleted, run `quorumbeat qnetd register --url URL --credential-file FILE` " +
-    "on another node",
+    "no vote: the witness does not know this node, because it or a member of its ring was deleted or " +
+    "replaced; if it belongs to the cluster, let it join the other nodes, and if that does not help, run " +
+    "`quorumbeat qnetd register --url URL --credential-file FILE` and install the token on every node",
 } as const
 
 const mild: ReadonlySet<Problem["kind"]> = new Set([

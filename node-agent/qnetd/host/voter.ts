@@ -17,6 +17,7 @@ import type { CorosyncConfiguration } from "./corosync-conf.ts"
 import { effectiveSettings, effectiveUnheard, type Sources } from "./effective-settings.ts"
 import { type Enrolment, nodeKeyOf } from "./enrolment.ts"
 import { raiseIncarnation } from "./incarnation.ts"
+import { machineId } from "./machine-id.ts"
 import { registrationFor, rho, site } from "./registration.ts"
 
 export interface VoterOptions {
@@ -79,6 +80,7 @@ export class Voter {
         site,
         node: nodeId(node),
         incarnation: incarnation(raiseIncarnation(stateDirectory, enrolment.cluster, node)),
+        machine: machineId(options),
         witness: enrolment.witness,
         ...readAgreement(options),
         rho,

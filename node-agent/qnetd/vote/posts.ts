@@ -279,6 +279,7 @@ function summaryOf(state: VoteState, counter: number, { claim, proposal }: Conte
     node,
     incarnation,
     counter,
+    machine: options.machine,
     challenge: witness,
     site,
     configuration: { version, checksum, active: configuration.version },

@@ -17,6 +17,8 @@ export interface VoteOptions {
   readonly node: NodeId
   /** Increases with each start of the service. It must be stored before the first post. */
   readonly incarnation: Incarnation
+  /** Stays the same across starts (SPEC QD20). */
+  readonly machine?: string | undefined
   /** Incarnation of the witness object. No other object is trusted. */
   readonly witness: string
   readonly configuration: RegisteredConfiguration
@@ -89,7 +91,7 @@ export interface VoteState {
   readonly configuration: RegisteredConfiguration
   /** The last `nodelist` that this node and the witness both had (SPEC QD11). The host stores it. */
   readonly agreed: readonly number[] | undefined
-  /** The witness has refused the key of this node, as it does after the node was deleted. */
+  /** The witness has refused this machine, as it does after the node was deleted or replaced. */
   readonly isUnregistered: boolean
   /** When the witness last answered this incarnation. */
   readonly answeredAt: Instant | undefined

@@ -19,7 +19,7 @@ export function runCorosyncChaos(options: ClusterOptions, duration = 600_000): O
   world.run(10_000)
   const end = world.now + duration
   while (world.now < end && world.violations.length === 0) {
-    strike(world)
+    strike(world, options.reusesIds ? [...faults, reuseId, restartReplaced] : faults)
     world.run(100 + 25_000 * world.chance() ** 3)
   }
   if (world.violations.length > 0) return { violations: world.violations, stuck: undefined, log: world.log }
@@ -121,7 +121,24 @@ const faults: readonly Fault[] = [
   },
 ]
 
-function strike(world: CorosyncWorld): void {
+/** As the manual demands, the old machine stays off until its successor has joined and posted. */
+function reuseId(world: CorosyncWorld, machine: Machine): void {
+  world.replace(machine)
+  repair(world)
+  world.divide([])
+  world.run(30_000)
+  restartReplaced(world)
+}
+
+function restartReplaced(world: CorosyncWorld): void {
+  for (const machine of world.replaced) {
+    world.powerOff(machine)
+    machine.reachesWitness = true
+    world.powerOn(machine)
+  }
+}
+
+function strike(world: CorosyncWorld, faults: readonly Fault[]): void {
   const fault = faults[Math.floor(faults.length * world.chance())]
   const machine = world.machines[Math.floor(world.machines.length * world.chance())]
   if (machine !== undefined) fault?.(world, machine)

@@ -88,6 +88,12 @@ export const corosyncMutations: readonly CorosyncMutation[] = [
     run: "runRestoredWitness",
   },
   {
+    rule: "[QD20] a node id belongs to one machine",
+    patches: [patch("worker/arbiter/machines.ts", "return own.machine === summary.machine", "return true")],
+    cluster: { ...pair, reusesIds: true },
+    from: 1,
+  },
+  {
     rule: "[QD16] all members of a partition claim the same duration",
     patches: [patch(timing, "members > 1 ? sharedTtl", "members > 9 ? sharedTtl")],
     cluster: { ...four, older: [1] },

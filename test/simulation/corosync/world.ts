@@ -21,6 +21,7 @@ import { localTime, trueTime } from "../../../node-agent/simulation/machine.ts"
 import { WorldWitness } from "../../../node-agent/simulation/witness.ts"
 import { millis, nodeId, siteId } from "../../../protocol/units.ts"
 import { encodeReply, encodeSummary, parseReply, parseSummary } from "../../../protocol/witness/summaries.ts"
+import { type Bindings, identify } from "../../../worker/arbiter/machines.ts"
 import { configOf } from "../../support/layouts.ts"
 
 export interface ClusterOptions {
@@ -33,6 +34,8 @@ export interface ClusterOptions {
   readonly older?: readonly number[]
   /** `quorum.device.timeout` of each node, if it is not 10 s. */
   readonly timeouts?: readonly number[]
+  /** The faults include machines that are replaced, and switched on again. */
+  readonly reusesIds?: boolean
 }
 
 /** Corosync notices a failure after its token timeout. Two parts of a ring notice it up to `skew` apart. */
@@ -46,6 +49,8 @@ const delivery = 5
 
 export interface Machine {
   readonly id: number
+  /** How many machines had the id before. */
+  generation: number
   readonly offset: number
   readonly rate: number
   readonly suspendedAt: undefined
@@ -75,6 +80,9 @@ export interface Machine {
 export class CorosyncWorld {
   now = 0
   readonly machines: readonly Machine[]
+  /** Machines whose id another one has taken. Each reaches only the witness. */
+  readonly replaced: Machine[] = []
+  #bindings: Bindings
   readonly witness: WorldWitness
   readonly violations: string[] = []
   /** Shares of posts. */
@@ -106,6 +114,7 @@ export class CorosyncWorld {
     const { rho } = this.#config.timings
     this.machines = this.#config.nodes.map(({ id }) => ({
       id,
+      generation: 0,
       offset: 1_000_000 * this.chance(),
       rate: 1 + rho * (options.clocks ?? 1) * (2 * this.chance() - 1),
       suspendedAt: undefined,
@@ -172,6 +181,13 @@ export class CorosyncWorld {
     this.#ringsChange()
   }
 
+  /** `machine` stands for the successor from now on. Both are off. */
+  replace(machine: Machine): void {
+    this.powerOff(machine)
+    this.replaced.push({ ...machine, cell: -1 - this.replaced.length, members: [], held: [] })
+    machine.generation += 1
+  }
+
   pause(machine: Machine): void {
     machine.pausedAt ??= this.now
     this.#ringsChange()
@@ -193,6 +209,7 @@ export class CorosyncWorld {
       site: siteId(sites[0]?.name ?? ""),
       node: nodeId(machine.id),
       incarnation: machine.life as VoteState["options"]["incarnation"],
+      machine: String(machine.generation),
       witness: this.witness.state.witness,
       configuration: { version, checksum },
       agreed: this.machines.map(({ id }) => id),
@@ -299,6 +316,9 @@ export class CorosyncWorld {
     if (parsed.kind === "error") throw new Error(`a summary does not parse: ${parsed.error.detail}`)
     const arrive = (): void => {
       if (!machine.reachesWitness || !this.witness.up) return
+      const { bindings, refused } = identify(this.witness.state, this.#bindings, [parsed.value])
+      this.#bindings = bindings
+      if (refused.size > 0) return tell({ kind: "witness-failed", post, reason: "refused:unknown-key" })
       this.witness.receive(
         parsed.value,
         (reply) => {
@@ -351,6 +371,7 @@ export class CorosyncWorld {
   }
 
   #report(machine: Machine): void {
+    if (machine.members.length === 0) return
     machine.vote = "waiting"
     this.event(machine, { kind: "partition-reported", partition: this.#partitionOf(machine) })
   }
@@ -371,12 +392,12 @@ export class CorosyncWorld {
 
   /** Each cell that notices a change forms a ring. */
   #ringsChange(): void {
-    for (const cell of new Set(this.machines.map((machine) => machine.cell)))
+    for (const cell of new Set([...this.machines, ...this.replaced].map((machine) => machine.cell)))
       this.after(detection + skew * this.chance(), () => this.#form(cell))
   }
 
   #form(cell: number): void {
-    const members = this.machines.filter(
+    const members = [...this.machines, ...this.replaced].filter(
       (each) => each.cell === cell && each.isOn && each.pausedAt === undefined,
     )
     const ids = members.map(({ id }) => id)
@@ -426,6 +447,7 @@ export class CorosyncWorld {
   }
 
   #check(): void {
+    if (this.replaced.some(({ vote }) => vote === "ack")) this.#violated("a replaced machine has the vote")
     const rings = new Set(this.holders().map(({ ring }) => `${ring.node}.${ring.sequence}`))
     if (rings.size > 1) this.#violated(`two partitions have the vote: ${[...rings].join(" and ")}`)
   }

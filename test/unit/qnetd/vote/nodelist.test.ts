@@ -20,6 +20,9 @@ const long = 120_000
 
 type File = Pick<Partition, "configured"> & Partial<Partition>
 
+/** The machine 102 has the node id 2. */
+const idOf = (machine: number): number => machine % 100
+
 /** A witness that answers at once, and the services of the nodes that are on. */
 class Cluster {
   configuration: WitnessConfiguration
@@ -28,6 +31,10 @@ class Cluster {
   readonly offline = new Set<number>()
   /** Nodes with a service of 0.2.0, which adopts each version of the witness and registers nothing. */
   readonly outdated = new Set<number>()
+  /** Machines with a service of 0.3.0, which sends no machine id. */
+  readonly anonymous = new Set<number>()
+  /** The names in corosync.conf. */
+  named: readonly { id: number; name: string }[] | undefined
   /** Every vote, as `node vote`. */
   votes: string[] = []
   /** How often two rings had the vote at the same time. */
@@ -50,11 +57,11 @@ class Cluster {
   /** These nodes form a ring. Those that were off start with what they had stored. */
   ring(members: readonly number[], file: File): this {
     this.#sequence += 4
-    const ring = { node: members[0] ?? 0, sequence: BigInt(this.#sequence) }
+    const ring = { node: idOf(members[0] ?? 0), sequence: BigInt(this.#sequence) }
     for (const node of members) {
       if (!this.#on.has(node)) this.#start(node)
       const usual = { algorithm: "ffsplit", tieBreaker: { kind: "lowest" }, heuristics: "undefined" } as const
-      this.#report({ cluster: "pve", node, ring, members, ...usual, ...file })
+      this.#report({ cluster: "pve", node, ring, members: members.map(idOf), ...usual, ...file })
     }
     return this.pass(3_000)
   }
@@ -63,7 +70,7 @@ class Cluster {
   reload(members: readonly number[], file: File): this {
     for (const node of members) {
       const partition = this.#states.get(node)?.partition
-      if (partition !== undefined) this.#report({ ...partition, ...file })
+      if (partition !== undefined) this.#report({ ...partition, ...file, node })
     }
     return this.pass(3_000)
   }
@@ -88,9 +95,10 @@ class Cluster {
 
   #start(node: number): void {
     const { configuration = this.#token, agreed } = this.#states.get(node) ?? {}
-    const ids = { cluster: "pve", site, node: nodeId(node), incarnation: incarnation(this.#sequence) }
+    const ids = { cluster: "pve", site, node: nodeId(idOf(node)), incarnation: incarnation(this.#sequence) }
     const options = {
       ...ids,
+      machine: this.anonymous.has(node) || this.outdated.has(node) ? undefined : `machine ${node}`,
       witness: enrolment.witness,
       configuration,
       agreed,
@@ -102,7 +110,10 @@ class Cluster {
   }
 
   #report(partition: Partition): void {
-    this.#tell(partition.node, { kind: "partition-reported", partition })
+    this.#tell(partition.node, {
+      kind: "partition-reported",
+      partition: { ...partition, node: idOf(partition.node) },
+    })
   }
 
   #tell(node: number, event: VoteEvent): void {
@@ -116,7 +127,7 @@ class Cluster {
         this.votes.push(`${node} ${effect.vote}`)
         continue
       }
-      const registration = effect.proposal && registrationFor(enrolment, effect.proposal, undefined)
+      const registration = effect.proposal && registrationFor(enrolment, effect.proposal, this.named)
       const adopted = { configuration: { version: state.configuration.version, checksum: "" } }
       const answer = this.#answer({ ...effect.summary, ...(isOutdated ? adopted : { registration }) })
       this.#tell(node, answer)
@@ -134,6 +145,8 @@ class Cluster {
     this.record = receipt.record
     this.configuration = receipt.configuration ?? this.configuration
     const [outcome] = receipt.outcomes
+    if (outcome?.kind === "refused" && outcome.reason === "unknown-key")
+      return { kind: "witness-failed", post, reason: "refused:unknown-key" }
     if (outcome?.kind !== "reply") throw new Error("the witness has refused a document")
     const unread = { configuration: { version: this.configuration.version, checksum: "" } }
     return {
@@ -173,6 +186,45 @@ describe.each([
     expect(cluster.votes).toEqual(["2 nack"])
     expect(cluster.holders).toEqual([1])
     expect(cluster.configuration.nodes.map(({ node }) => node)).toEqual([1])
+  })
+
+  const later = { ...two, version: second && second + 1n }
+
+  test.each([[[]], [[2]], [[102]], [[1, 2, 102]]])(
+    "[QD20] a deleted machine gets no vote once its id is reused, with 0.3.0 on %j",
+    (anonymous: number[]) => {
+      const cluster = new Cluster(two)
+      for (const machine of anonymous) cluster.anonymous.add(machine)
+      survivor(cluster)
+        .reload([1], { configured: [1], version: second })
+        .reload([1], later)
+      expect(cluster.off(1).ring([2], two).pass(long).holders).toEqual([])
+      cluster.off(2).ring([1, 102], later).ring([2], two)
+      expect(cluster.pass(long)).toMatchObject({ holders: [1, 102], overlaps: 0 })
+      expect(cluster.off(1, 102).ring([102], later).pass(long).holders).toEqual([102])
+    },
+  )
+
+  test("[QD20] a machine that was replaced without any edit gets no vote", () => {
+    const cluster = survivor().ring([1, 102], two).ring([2], two)
+    expect(cluster.pass(long)).toMatchObject({ holders: [1, 102], overlaps: 0 })
+  })
+
+  test("[QD20] a node that missed a replacement gets the vote with the new machine, not with the old one", () => {
+    const four = { configured: [1, 2, 3, 4], version: first }
+    const cluster = new Cluster(four).ring([1, 2, 3, 4], four).off(3, 4).ring([1, 2, 104], four)
+    cluster.ring([3], four).ring([3, 4], four)
+    expect(cluster.pass(long)).toMatchObject({ holders: [1, 104, 2], overlaps: 0 })
+    expect(cluster.off(1, 2, 4).ring([3, 104], four).pass(long).holders).toEqual([104, 3])
+  })
+
+  test("[QD20] a survivor keeps its vote through an upgrade, and after a rolling downgrade", () => {
+    const cluster = new Cluster(two)
+    cluster.anonymous.add(1)
+    survivor(cluster).anonymous.clear()
+    expect(cluster.off(1).ring([1], two).holders).toEqual([1])
+    cluster.anonymous.add(1)
+    expect(survivor(cluster.off(1)).holders).toEqual([1])
   })
 
   test("[QD11] a majority by a list that the witness does not have does not get the vote beside an absent node", () => {
@@ -228,6 +280,20 @@ describe.each([
     cluster.outdated.add(2)
     expect(cluster.ring([1, 2], two).off(1).ring([2], two).holders).toEqual([2])
   })
+})
+
+test.each([
+  { missed: "a setting", names: ["n2", "n2"], holders: [2] },
+  { missed: "its new address", names: ["192.0.2.2", "192.0.2.3"], holders: [2] },
+  { missed: "its replacement in one edit", names: ["n2", "n3"], holders: [] },
+])("[QD20] a node boots alone, and has missed $missed", ({ names, holders }) => {
+  const two = { configured: [1, 2], version: 2n }
+  const cluster = new Cluster(two).ring([1, 2], two).off(2).ring([1], two)
+  for (const [index, name] of names.entries()) {
+    cluster.named = [{ id: 2, name }]
+    cluster.reload([1], { ...two, version: BigInt(3 + index) })
+  }
+  expect(cluster.off(1).ring([2], two).pass(long).holders).toEqual(holders)
 })
 
 test("[QD10] a majority by a list that is known to be older gets no vote", () => {
