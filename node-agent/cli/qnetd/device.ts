@@ -3,6 +3,7 @@ import { err, type Result } from "../../../protocol/result.ts"
 import {
   type CorosyncConfiguration,
   type DeviceSection,
+  hasTwoNode,
   readCorosyncConf,
   withDevice,
   withoutDevice,
@@ -12,12 +13,13 @@ import { corosyncConfAt } from "../../qnetd/host/corosync-files.ts"
 import { timeoutFindings } from "../../qnetd/host/device-settings.ts"
 import { readEnrolments } from "../../qnetd/host/enrolment.ts"
 import { exitStatus, print, warn } from "../command.ts"
+import { readInput } from "../input.ts"
 import { checkOnline, checkRunningOptions, editCorosync, readCorosync } from "./corosync-edit.ts"
 import { absentNodes, type CorosyncFile, corosyncFileOf, runningValues } from "./corosync-file.ts"
 import { needed } from "./failure.ts"
 import { checkSbd } from "./sbd.ts"
-import { deviceService, ownService } from "./services.ts"
-import { removeEverywhere } from "./setup/removal.ts"
+import { deviceService, removalCommand } from "./services.ts"
+import { removeEverywhere, reportTwoNode } from "./setup/removal.ts"
 
 interface DeviceValues {
   readonly replace?: boolean | undefined
@@ -39,7 +41,7 @@ export async function addDevice(
   await editCorosync(file, (text) => added(text, algorithm, values["config-dir"]))
   report(file, "added")
   print(
-    `then, on every node: quorumbeat qnetd install TOKEN, or if that is done: systemctl enable --now ${services}`,
+    `then, on every node: quorumbeat qnetd install TOKEN, or if that is done: systemctl start ${deviceService}`,
   )
   return exitStatus.done
 }
@@ -66,12 +68,11 @@ export async function removeDevice(values: DeviceValues & { readonly "no-ssh": b
   }
   await editCorosync(file, withoutDevice)
   report(file, "removed")
-  print(`then, on every node: systemctl disable --now ${services}`)
+  print(`then, on every node: ${removalCommand()}`)
   print("and finally, on one node: corosync-cfgtool -R")
+  reportTwoNode(readCorosync(file.path), { ...file, isRestored: hasTwoNode(readInput(file.path)) })
   return exitStatus.done
 }
-
-const services = `${ownService} ${deviceService}`
 
 /** Undefined if Corosync does not run here for the file's cluster, as when a file is being prepared. */
 function runningCluster({ path }: CorosyncFile): CorosyncConfiguration | undefined {

@@ -14,7 +14,7 @@ import { authorityFile, trustAuthority } from "../witness/authority.ts"
 import { corosyncFileOf, ownNodeId, runningValues } from "./corosync-file.ts"
 import { failure, needed } from "./failure.ts"
 import { hopsTo, partsOf, routeWarnings } from "./route.ts"
-import { deviceService, hasSystemd, ownService, systemctl } from "./services.ts"
+import { deviceService, enableServices, hasSystemd, ownService, systemctl } from "./services.ts"
 import { askServiceToPost } from "./status.ts"
 import { registerAgain } from "./verdict.ts"
 
@@ -35,7 +35,7 @@ export async function install(token: string, values: InstallValues): Promise<num
     print(`the witness at ${enrolment.url} replaces ${previous.witness} at ${previous.url}`)
   const found = corosyncConfAt(path)
   const corosync = found?.cluster === enrolment.corosync_cluster ? found : undefined
-  startServices(corosync === undefined || corosync.device !== undefined)
+  startServices(enrolment.corosync_cluster, corosync === undefined || corosync.device !== undefined)
   const node = corosync && ownNodeId(corosync)
   if (corosync === undefined || node === undefined) {
     trustAuthority(undefined)
@@ -56,17 +56,22 @@ export function secretIn(word: string): string {
   return word === "-" ? readInput("/dev/stdin").trim() : word
 }
 
-function startServices(mayHaveDevice: boolean): void {
+function startServices(cluster: string, mayHaveDevice: boolean): void {
   if (!hasSystemd()) {
     print(`systemd is not running here; start ${ownService} and ${deviceService} manually`)
     return
   }
-  for (const service of [ownService, deviceService]) {
-    systemctl("enable", service)
-    const isStarted = service === ownService || mayHaveDevice
-    // A service that is already running must reread the new file, or Corosync's new configuration.
-    if (isStarted) systemctl("restart", service)
-    print(`${service}: ${isStarted ? "running" : "enabled; start it when the quorum device has been added"}`)
+  enableServices()
+  // A service that is already running must reread the new file, or Corosync's new configuration.
+  systemctl("restart", ownService)
+  print(`${ownService}: running`)
+  if (!mayHaveDevice) print(`${deviceService}: start it when the quorum device has been added`)
+  // Its unit would start a Corosync that was stopped for maintenance.
+  else if (runningValues(cluster).size === 0)
+    print(`${deviceService}: starts with Corosync, which is not running`)
+  else {
+    systemctl("restart", deviceService)
+    print(`${deviceService}: running`)
   }
 }
 

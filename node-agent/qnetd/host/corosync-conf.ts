@@ -10,6 +10,11 @@ export const ownPort = 5423
 export const stockPort = 5403
 /** Names the witness in `quorum.device.net` (SPEC QD13). Corosync ignores keys that it does not know. */
 export const witnessKey = "quorumbeat_witness"
+/** Records in the device that it has replaced `two_node`. pcs and Proxmox keep keys, but drop comments. */
+const replacesKey = "quorumbeat_replaces"
+/** Stands for `two_node` during a setup or removal, while the file has neither it nor the device. */
+const suspended = "# two_node: 1 (suspended by quorumbeat)"
+const suspendedLines = /^[ \t]*# two_node: 1 \(suspended by quorumbeat\)\r?\n/gm
 
 export interface CorosyncNode {
   readonly id: number
@@ -137,7 +142,7 @@ export interface DeviceSection {
 
 /**
  * Adds the quorum device, whose server is `quorumbeat qnetd` on each node, and raises `config_version`.
- * `two_node`, which corosync refuses together with a device, becomes a comment.
+ * `two_node`, which corosync refuses together with a device, is removed and recorded in the device.
  */
 export function withDevice(text: string, { algorithm, witness }: DeviceSection): Result<string, string> {
   const [quorum] = quorumSections(text)
@@ -156,10 +161,19 @@ export function withDevice(text: string, { algorithm, witness }: DeviceSection):
   // With lms, one node and the device have a majority, so the device has one vote less than the nodes.
   const votes = algorithm === "ffsplit" ? "    votes: 1\n" : ""
   const named = witness === undefined ? [] : [`${witnessKey}: ${witness}`]
-  const lines = ["host: 127.0.0.1", `port: ${ownPort}`, `algorithm: ${algorithm}`, "tls: off", ...named]
+  const replaced = twoNodeSuspended(text).includes(suspended) ? [`${replacesKey}: two_node`] : []
+  const lines = [
+    "host: 127.0.0.1",
+    `port: ${ownPort}`,
+    `algorithm: ${algorithm}`,
+    "tls: off",
+    ...named,
+    ...replaced,
+  ]
   const net = `    net {\n${lines.map((line) => `      ${line}\n`).join("")}    }\n`
   const device = `  device {\n    model: net\n${votes}${net}  }\n`.replaceAll("\n", lineEndOf(text))
-  return ok(raisedVersion(twoNodeCommented(`${text.slice(0, quorum.to)}${device}${text.slice(quorum.to)}`)))
+  const added = `${text.slice(0, quorum.to)}${device}${text.slice(quorum.to)}`
+  return ok(raisedVersion(twoNodeSuspended(added).replace(suspendedLines, "")))
 }
 
 function conflictIn(text: string, nodes: number, algorithm: DeviceSection["algorithm"]): string | undefined {
@@ -217,13 +231,14 @@ export function withUpdatedDevice(
 export function withoutDevice(text: string, { restoresTwoNode = true } = {}): Result<string, string> {
   const device = deviceIn(text)
   if (device === undefined) return err("quorum has no device")
-  const rest = text.slice(0, device.from) + text.slice(device.to)
+  const twoNode = hasReplacedTwoNode(text) ? `  ${suspended}${lineEndOf(text)}` : ""
+  const rest = text.slice(0, device.from) + twoNode + text.slice(device.to)
   return ok(raisedVersion(restoresTwoNode ? twoNodeRestored(rest) : rest))
 }
 
-/** Turns `two_node` into a comment, or back. `config_version` rises if something changes. */
+/** Suspends `two_node`, or restores a suspended one. `config_version` rises if something changes. */
 export function withTwoNode(text: string, isOn: boolean): string {
-  const changed = isOn ? twoNodeRestored(text) : twoNodeCommented(text)
+  const changed = isOn ? twoNodeRestored(text) : twoNodeSuspended(text)
   return changed === text ? text : raisedVersion(changed)
 }
 
@@ -231,13 +246,22 @@ export function hasTwoNode(text: string): boolean {
   return /^[ \t]*two_node[ \t]*:[ \t]*0*[1-9]/m.test(text)
 }
 
-function twoNodeCommented(text: string): string {
-  return text.replace(/^([ \t]*)(?=two_node[ \t]*:)/gm, "$1# ")
+/** Whether the file has `two_node` once the device is removed. */
+export function returnsToTwoNode(text: string): boolean {
+  return hasReplacedTwoNode(text) || (nodeCountOf(text) === 2 && hasTwoNode(twoNodeRestored(text)))
+}
+
+function hasReplacedTwoNode(text: string): boolean {
+  return nodeCountOf(text) === 2 && new RegExp(`^\\s*${replacesKey}\\s*:\\s*two_node\\s*$`, "m").test(text)
+}
+
+function twoNodeSuspended(text: string): string {
+  return text.replace(/^([ \t]*)two_node[ \t]*:[ \t]*0*[1-9].*/gm, `$1${suspended}`)
 }
 
 /** `two_node` returns only with two nodes. */
 function twoNodeRestored(text: string): string {
-  return nodeCountOf(text) === 2 ? text.replace(/^([ \t]*)# (?=two_node[ \t]*:)/gm, "$1") : text
+  return nodeCountOf(text) === 2 ? text.replaceAll(suspended, "two_node: 1") : text
 }
 
 function nodeCountOf(text: string): number {

@@ -120,7 +120,7 @@ describe("quorumbeat qnetd", () => {
     await expect(add("auto_tie_breaker: 1")).rejects.toThrow(/auto_tie_breaker/)
     await expect(add("device {\nmodel: net\n}")).rejects.toThrow(/has a device already/)
     await add("two_node : 1")
-    expect(readFileSync(file, "utf8")).toContain("# two_node : 1")
+    expect(readFileSync(file, "utf8")).toContain("quorumbeat_replaces: two_node")
   })
 
   it("adds no device if sbd would reset the node", () => {

@@ -2,12 +2,14 @@
 import { drawbacksOf } from "../../../qnetd/host/device-settings.ts"
 import { Forbidden } from "../../agent-client.ts"
 import { CommandFailure } from "../../command.ts"
+import { deviceService, ownService } from "../../qnetd/services.ts"
 import { NoDevice } from "../../qnetd/status.ts"
 import { judgeVote } from "../../qnetd/verdict.ts"
 import { asRoot, type Check, fail, faultsOr, pass, unknown, warn } from "../check.ts"
 import { witnessRouteCheck } from "./witness-route.ts"
 
-const units = ["quorumbeat-qnetd", "corosync-qdevice"]
+const bootLink = `/etc/systemd/system/multi-user.target.wants/${deviceService}.service`
+const addWants = `systemctl add-wants corosync ${deviceService}`
 
 export const corosyncChecks: readonly Check[] = [
   {
@@ -35,18 +37,24 @@ export const corosyncChecks: readonly Check[] = [
   witnessRouteCheck,
   {
     id: "third-vote-at-boot",
-    why: "A node that boots alone gets quorum only if both services start with it.",
-    find: async ({ corosync, ask }) => {
+    why: "A node that boots alone gets quorum only if both services start with Corosync.",
+    find: async ({ corosync, ask, resolve }) => {
       if (corosync === undefined || corosync instanceof NoDevice) return []
-      const findingOf = async (unit: string) => {
-        const state = (await ask("systemctl", "show", "--property=UnitFileState", "--value", unit))?.trim()
+      const stateOf = async (unit: string) =>
+        (await ask("systemctl", "show", "--property=UnitFileState", "--value", unit))?.trim()
+      const findingOf = async (unit: string, fix: string) => {
+        const state = await stateOf(unit)
         if (state === undefined)
-          return unknown(`systemd does not answer for ${unit}`, `make ${unit} start at boot`)
+          return unknown(`systemd does not answer for ${unit}`, `make ${unit} start with Corosync`)
         return state === "enabled"
           ? pass(`${unit} is enabled`)
-          : fail(`${unit} is ${state || "not installed"}`, `systemctl enable ${unit}`)
+          : fail(`${unit} is ${state || "not installed"}`, fix)
       }
-      return Promise.all(units.map(findingOf))
+      const own = await findingOf(ownService, `systemctl enable ${ownService}`)
+      if ((await stateOf("corosync")) !== "disabled") return [own, await findingOf(deviceService, addWants)]
+      if (resolve(bootLink) === undefined) return [own, pass("Corosync does not start at boot")]
+      const text = `Corosync is disabled, but ${deviceService} starts it at boot`
+      return [own, warn(text, `systemctl disable ${deviceService} && ${addWants}`)]
     },
   },
 ]

@@ -24,10 +24,25 @@ export async function removeEverywhere(
   const isHalfRestored = new Set(found.flatMap(({ twoNode }) => [twoNode.inFile, twoNode.running])).size > 1
   if (!found.some(({ hasDevice }) => hasDevice) && !isHalfRestored)
     throw failure("the cluster has no quorum device")
-  const restoresTwoNode = found.some(({ wantsTwoNode }) => wantsTwoNode)
-  await removeFromAll(nodes, restoresTwoNode)
+  const restored = found.map(({ returnsToTwoNode }) => returnsToTwoNode)
+  await removeFromAll(nodes, restored.includes(true))
   noteChange()
   print(`quorum device removed, and its services stopped on ${nodes.map(({ name }) => name).join(", ")}`)
-  if (restoresTwoNode) print("two_node is on again, so only fencing prevents a split brain")
+  reportTwoNode(corosync, { isRestored: !restored.includes(false), isProxmox })
   return true
+}
+
+/** Says what the loss of a node does to a pair without the device. Proxmox does not use `two_node`. */
+export function reportTwoNode(
+  { nodes }: CorosyncConfiguration,
+  { isRestored, isProxmox }: { readonly isRestored: boolean; readonly isProxmox: boolean },
+): void {
+  if (nodes.length !== 2) return
+  if (isRestored) print("two_node is on again, so only fencing prevents a split brain")
+  else if (isProxmox) print("the cluster now needs both nodes for quorum")
+  else
+    warn(
+      "the cluster now needs both nodes for quorum, because the device had no record of an earlier two_node. " +
+        "If the nodes have fencing, set `two_node: 1` in the quorum section on both, and run `corosync-cfgtool -R`",
+    )
 }

@@ -7,7 +7,7 @@ import { existsSync } from "node:fs"
 import { delimiter, join } from "node:path"
 import { text as textFrom } from "node:stream/consumers"
 import * as v from "valibot"
-import { hasTwoNode, withTwoNode } from "../../../qnetd/host/corosync-conf.ts"
+import { hasTwoNode, returnsToTwoNode } from "../../../qnetd/host/corosync-conf.ts"
 import { drawbacksOf, timeoutFindings } from "../../../qnetd/host/device-settings.ts"
 import { type Enrolment, enrolmentSchema, readEnrolments } from "../../../qnetd/host/enrolment.ts"
 import type { ClusterReport } from "../../../qnetd/host/report.ts"
@@ -23,7 +23,14 @@ import { postOnce, storeEnrolment } from "../install.ts"
 import { hopSchema, hopsTo, textOf } from "../route.ts"
 import { runningCorosync } from "../running.ts"
 import { checkSbd } from "../sbd.ts"
-import { deviceService, hasSystemd, ownService, systemctl } from "../services.ts"
+import {
+  deviceService,
+  enableServices,
+  hasSystemd,
+  ownService,
+  removeServices,
+  systemctl,
+} from "../services.ts"
 import { askService, isHealthy, linesOf } from "../status.ts"
 import {
   algorithmSchema as algorithm,
@@ -57,8 +64,7 @@ export const answerSchemas = {
   identify: v.object({
     /** Or what an unfinished setup or removal has left. */
     hasDevice: v.boolean(),
-    /** The file has `two_node`, usually as a comment. */
-    wantsTwoNode: v.boolean(),
+    returnsToTwoNode: v.boolean(),
     twoNode: twoNodeSchema,
   }),
   check: v.object({
@@ -133,7 +139,7 @@ async function identify(cluster: string): Promise<StepAnswer<"identify">> {
   const isConfigured = readCorosync(path).device !== undefined
   return {
     hasDevice: isConfigured || isLoaded || showsDevice() || (await reportOf(cluster)) !== undefined,
-    wantsTwoNode: readCorosync(path).nodes.length === 2 && hasTwoNode(withTwoNode(readInput(path), true)),
+    returnsToTwoNode: returnsToTwoNode(readInput(path)),
     twoNode: twoNodeState(path),
   }
 }
@@ -193,7 +199,7 @@ async function post(enrolment: Enrolment, node: number, authority?: string): Pro
   storeEnrolment(enrolment, corosyncFileOf(undefined).path, defaultPaths.qnetd)
   const { milliseconds, address } = await postOnce(enrolment, node)
   const report = await reportOf(enrolment.corosync_cluster)
-  systemctl("enable", ownService)
+  enableServices()
   if (!isConnected(report) || report?.witness !== enrolment.witness) systemctl("restart", ownService)
   const hops = await hopsTo(enrolment.url, address)
   return { milliseconds, hops: hops && [...hops] }
@@ -201,7 +207,6 @@ async function post(enrolment: Enrolment, node: number, authority?: string): Pro
 
 async function start(cluster: string): Promise<object> {
   let report = await reportOf(cluster)
-  systemctl("enable", deviceService)
   if (!isConnected(report)) systemctl("restart", deviceService)
   const hasVote = async (): Promise<boolean> => {
     report = await reportOf(cluster)
@@ -219,11 +224,7 @@ async function stop(cluster: string): Promise<object> {
   const servesOthers =
     enrolments.kind === "ok" && enrolments.value.some((each) => each.corosync_cluster !== cluster)
   if (!hasSystemd()) throw failure(`systemd is not running; stop ${deviceService} and ${ownService} manually`)
-  // In this order, the witness does not hear of a node that has lost its device.
-  for (const service of servesOthers ? [deviceService] : [ownService, deviceService]) {
-    systemctl("disable", service)
-    systemctl("stop", service)
-  }
+  removeServices({ servesOthers })
   return {}
 }
 

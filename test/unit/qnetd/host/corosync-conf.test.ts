@@ -3,6 +3,7 @@ import {
   readCorosyncConf,
   withDevice,
   withoutDevice,
+  withTwoNode,
   withUpdatedDevice,
 } from "../../../../node-agent/qnetd/host/corosync-conf.ts"
 
@@ -67,7 +68,6 @@ describe("corosync.conf", () => {
     const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit", witness: "w-1" }))
     expect(changed).toContain(`quorum {
   provider: corosync_votequorum
-  # two_node: 1
   device {
     model: net
     votes: 1
@@ -77,6 +77,7 @@ describe("corosync.conf", () => {
       algorithm: ffsplit
       tls: off
       quorumbeat_witness: w-1
+      quorumbeat_replaces: two_node
     }
   }
 }
@@ -170,6 +171,17 @@ it.each([
   const added = withDevice(proxmox.replace(line, other), { algorithm: "ffsplit", witness: "w-1" })
   expect(added).toEqual({ kind: "error", error: expect.stringContaining(named) })
 })
+
+it.each(["two_node: 1", "# two_node: 1", "two_node: 0"])(
+  "[QD18] `%s` is as before after a removal",
+  (line) => {
+    const before = proxmox.replace("two_node: 1", line).replace("  config_version: 2\n", "")
+    const added = textOf(withDevice(withTwoNode(before, false), { algorithm: "ffsplit", witness: "w-1" }))
+    const withoutComments = (text: string): string => text.replace(/^ *#.*\n/gm, "")
+    expect(withTwoNode(textOf(withoutDevice(added, { restoresTwoNode: false })), true)).toBe(before)
+    expect(textOf(withoutDevice(withoutComments(added)))).toBe(withoutComments(before))
+  },
+)
 
 it("two_node does not return to a cluster that has grown", () => {
   const changed = textOf(withDevice(proxmox, { algorithm: "ffsplit", witness: "w-1" }))
