@@ -46,6 +46,12 @@ it("install fails if its post does", async () => {
   expect(outcome).toEqual({ status: 1, output: expect.stringMatching(/a post of node 2 .* failed/) })
 })
 
+it("install starts no corosync-qdevice, and so no Corosync, where Corosync is stopped", async () => {
+  await hosts.must("n3", "touch /run/corosync-qdevice.enabled")
+  expect(await hosts.must("n3", `quorumbeat qnetd install ${token}`)).toContain("starts with Corosync")
+  expect(await hosts.must("n3", "cat /run/starts")).not.toContain("corosync")
+})
+
 it("pcs adds a node as the page says, and not beside the device", async () => {
   expect((await hosts.on("n1", "pcs cluster node add n3")).output).toContain(
     "'127.0.0.1' is not known to pcs",
@@ -63,5 +69,8 @@ it("the device is removed from every node's file, and an odd number of nodes get
     expect(await hosts.must(node, "corosync-quorumtool -s; cat /etc/corosync/corosync.conf")).not.toMatch(
       /device/,
     )
+  // Only n3 had the unit enabled before.
+  await hosts.must("n3", "systemctl is-enabled corosync-qdevice")
+  await hosts.must("n2", "! systemctl is-enabled corosync-qdevice")
   expect((await hosts.on("n1", "quorumbeat qnetd setup")).output).toContain("need no quorum device")
 })

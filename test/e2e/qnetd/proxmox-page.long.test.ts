@@ -49,6 +49,8 @@ it("five commands give the cluster its third vote, witness and installation incl
   await hosts.haveVotes(nodes, 3)
   for (const node of nodes) await hosts.must(node, "quorumbeat qnetd status")
   await hosts.must("n2", "systemctl is-enabled quorumbeat-qnetd corosync-qdevice")
+  // An enabled corosync-qdevice would start Corosync at boot.
+  await hosts.must("n2", "test ! -e /run/corosync-qdevice.enabled")
 })
 
 async function setUpAgain(): Promise<unknown> {
@@ -127,6 +129,7 @@ it("the removal leaves no device in the status, and no service", async () => {
   for (const node of nodes) {
     expect(await hosts.must(node, "corosync-quorumtool -s")).not.toContain("Qdevice")
     expect(await hosts.must(node, "ls /run")).not.toMatch(/q(netd|device)\.(unit|enabled)/)
+    await hosts.must(node, "! systemctl is-enabled corosync-qdevice")
     await hosts.must(node, forget)
   }
   await refused("device remove", /has no quorum device/)

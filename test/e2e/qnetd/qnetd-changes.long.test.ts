@@ -152,6 +152,6 @@ async function neverBoth(work: () => Promise<unknown>): Promise<void> {
   await work().finally(() => hosts.must("n1", "sed -i 2d /usr/local/bin/ssh"))
   const states = readFileSync(log, "utf8").split("END\n").slice(0, -1)
   for (const state of states) expect(state.match(/^Flags:/gm)).toHaveLength(2)
-  const kinds = states.map((state) => `${/2Node|two_node/.test(state)} ${/device[ .]/.test(state)}`)
+  const kinds = states.map((state) => `${/2Node|two_node:/.test(state)} ${/device[ .]/.test(state)}`)
   expect(new Set(kinds)).toEqual(new Set(["true false", "false false", "false true"]))
 }

@@ -3,6 +3,8 @@
 action=$1
 shift
 [ "$action" = list-unit-files ] && exec printf '%s.service disabled\n' corosync corosync-qdevice pacemaker pcsd
+wants=/etc/systemd/system/corosync.service.wants
+[ "$action" = add-wants ] && mkdir -p $wants && exec ln -sf "/lib/systemd/system/$2.service" $wants/
 runs() { kill -0 "$(cat "$pid" 2>/dev/null)" 2>/dev/null; }
 stop() {
   runs && kill "$(cat "$pid")"
@@ -34,9 +36,9 @@ for unit; do
     stop) stop ;;
     restart) stop && start ;;
     enable) touch "/run/$unit.enabled" ;;
-    disable) rm -f "/run/$unit.enabled" ;;
+    disable) rm -f "/run/$unit.enabled" "$wants/$unit.service" ;;
     is-active) runs || exit 3 ;;
-    is-enabled) [ -e "/run/$unit.enabled" ] || exit 1 ;;
+    is-enabled) [ -e "/run/$unit.enabled" ] || [ -e "$wants/$unit.service" ] || exit 1 ;;
   esac
 done
 exit 0

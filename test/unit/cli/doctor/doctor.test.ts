@@ -813,6 +813,18 @@ const cases: readonly Case[] = [
       more: { ...corosyncNode(), witnessRoute: async () => warnings },
     }),
   ),
+  ...[true, false].map(
+    (isLinked): Case => ({
+      id: "third-vote-at-boot",
+      finds: isLinked ? "warn" : "pass",
+      says: isLinked ? /corosync-qdevice starts it at boot/ : /Corosync does not start at boot/,
+      more: {
+        ...corosyncNode(),
+        ask: async (...words) => (words.includes("quorumbeat-qnetd") ? "enabled" : "disabled"),
+        resolve: (path) => (isLinked ? path : undefined),
+      },
+    }),
+  ),
   ...(["enabled", "disabled"] as const).map(
     (state): Case => ({
       id: "third-vote-at-boot",
