@@ -12,7 +12,7 @@ export function hasSystemd(): boolean {
 }
 
 /** Starts corosync-qdevice with Corosync. If it were enabled instead, it would start Corosync at boot. */
-export const deviceLink = `/etc/systemd/system/corosync.service.wants/${deviceService}.service`
+const deviceLink = `/etc/systemd/system/corosync.service.wants/${deviceService}.service`
 
 /** Whether Corosync starts at boot stays as the administrator has set it. */
 export function enableServices(): void {

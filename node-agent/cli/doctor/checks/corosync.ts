@@ -52,7 +52,7 @@ export const corosyncChecks: readonly Check[] = [
       }
       const own = await findingOf(ownService, `systemctl enable ${ownService}`)
       if ((await stateOf("corosync")) !== "disabled") return [own, await findingOf(deviceService, addWants)]
-      if (resolve(bootLink) === undefined) return [own, pass("Corosync does not start at boot")]
+      if (resolve(bootLink) === undefined) return [pass("Corosync does not start at boot"), own]
       const text = `Corosync is disabled, but ${deviceService} starts it at boot`
       return [own, warn(text, `systemctl disable ${deviceService} && ${addWants}`)]
     },
