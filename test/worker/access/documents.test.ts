@@ -1,7 +1,7 @@
 /** What nodes leave at the witness is neither readable nor writable with a credential. */
 import { expect, it } from "vitest"
 import { incarnation, nodeId } from "../../../protocol/units.ts"
-import { sendAsOperator, TestCluster } from "../witness-client.ts"
+import { send, sendAsOperator, TestCluster } from "../witness-client.ts"
 
 async function changed(): Promise<TestCluster> {
   const cluster = await TestCluster.create()
@@ -36,6 +36,23 @@ it("[W27.4] stores no document of an operator", async () => {
   expect((await cluster.configure({ version: 3, document: "other" })).status).toBe(200)
   expect(await documentForNodes(cluster)).toBeUndefined()
 })
+
+it.each(["read", "admin"])(
+  "[W27.4] a credential of scope %s neither reads nor stores a document",
+  async (scope) => {
+    const cluster = await changed()
+    const { credential } = await cluster.ask<{ credential: string }>("POST", "/credentials", {
+      name: "a",
+      scope,
+    })
+    const headers = { authorization: `Bearer ${credential}`, "content-type": "application/json" }
+    const path = `/v1/clusters/${cluster.name}`
+    expect(await (await send(path, { headers })).json()).toMatchObject({ configuration: { document: "" } })
+    const body = JSON.stringify(cluster.configuration({ version: 2, checksum: "second", document: "other" }))
+    expect((await send(path, { method: "PUT", headers, body })).ok).toBe(scope === "admin")
+    expect(await documentForNodes(cluster)).toBe("of-the-nodes")
+  },
+)
 
 it("[W27.5] audits the registrations of operators and nodes", async () => {
   const { changes } = await (await changed()).ask<{ changes: { by: string }[] }>("GET", "/changes")

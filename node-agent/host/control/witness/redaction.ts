@@ -35,7 +35,7 @@ export function redactedEvent(event: ReportedEvent, config: ClusterConfig): Repo
 const reportPath =
   /\.(detail|output|differences|notes\.text|(pointer_faults|instances|failed_stops)\.reason)$/
 /** Texts about the machine and its links, which no configured program has a part in. */
-const ownPath = /^\.(host|status\.(witness|peers|flapping|path_doubts|clock_problems|file_problems))$/
+const ownPath = /^\.(host|status\.(peers|flapping|path_doubts|clock_problems|file_problems))$/
 /** The agent finds these obstacles itself. */
 const ownCauses: readonly Inability[] = [
   ...(["no-control", "no-gate", "flowtable", "no-watchdog", "no-interface", "no-carrier"] as const),
