@@ -132,19 +132,35 @@ app.post("/v1/clusters/:cluster/summaries", async (context) => {
   return answer
 })
 
+/** By cluster and valid credential: until when this isolate refuses scrapes without a call (SPEC A20). */
+const shedScrapers = new Map<string, number>()
+const scrapesPauseSeconds = 600
+
+function metricsShed(): Response {
+  const detail = "the witness sheds its metrics to save quota, or cannot store its alerts; scrape the agents"
+  return refusal("rate-limited", detail, { "retry-after": String(scrapesPauseSeconds) })
+}
+
 // The object checks the credential in the call that reads the metrics, which halves the cost of a scrape.
 app.get("/v1/clusters/:cluster/metrics", async (context) => {
   const cluster = context.req.param("cluster")
-  let described: string | undefined
   const bearer = bearerOf(context.req.header("authorization"))
+  const scraper = `${cluster} ${await hashOf(bearer ?? "")}`
+  if ((shedScrapers.get(scraper) ?? 0) > readClock()) return metricsShed()
+  let scraped: { readonly described?: string } | undefined
   const authorized = await authorize(context.env, cluster, bearer, async (object, credential) => {
     const answer = await object.scrape(credential)
-    described = answer?.described
-    return answer
+    scraped = answer
+    return answer?.granted
   })
   if (authorized.kind === "error") return refusal(authorized.error)
-  described ??= await askCluster(context.env, cluster, async (object) => await object.describe("live"))
-  if (described === undefined) return refusal("unknown-cluster")
+  scraped ??= await askCluster(context.env, cluster, async (object) => await object.scrape())
+  if (scraped === undefined) return refusal("unknown-cluster")
+  const { described } = scraped
+  if (described === undefined) {
+    shedScrapers.set(scraper, readClock() + 1_000 * scrapesPauseSeconds)
+    return metricsShed()
+  }
   return new Response(metricsOf(described), { headers: { "content-type": expositionType } })
 })
 

@@ -14,11 +14,14 @@ export function observationOf(status: NodeStatus, config: ClusterConfig): Observ
   const places = { nodes: config.nodes.map(({ id, name, site }) => ({ node: id, name, site })) }
   const node = nodeId(self.id)
   const site = config.nodes.find(({ id }) => id === node)?.site
+  const place = (all: NodeStatus["events"]): Observation["events"] =>
+    all.map(({ at_ms: at, ...event }) => placed(ofNode({ ...event, at }, node), places, site))
   return {
     witness: witnessOf(status),
     hasVoice: rights.voice.held,
     recoveries: recoveriesIn(status).map((event) => placed(event, places, site)),
-    events: events.map(({ at_ms: at, ...event }) => placed(ofNode({ ...event, at }, node), places, site)),
+    events: place(events),
+    unstored: place(status.witness.shedding?.events ?? []),
   }
 }
 
@@ -44,7 +47,7 @@ function witnessOf({ witness }: NodeStatus): Observation["witness"] {
       return "none"
     case "ok":
     case "unknown":
-      return "reachable"
+      return witness.shedding === undefined || witness.shedding.level === "history" ? "reachable" : "away"
     case "unreachable":
     // The witness responds, but the cluster does not trust it, so it may not handle events.
     case "quarantined":

@@ -73,6 +73,8 @@ export interface Observation {
   readonly recoveries: readonly PlacedEvent[]
   /** The newest events that this node reported, oldest first. */
   readonly events: readonly PlacedEvent[]
+  /** Events of any member that the witness has not stored, however old they are (SPEC A21). */
+  readonly unstored?: readonly PlacedEvent[]
 }
 
 /**
@@ -84,7 +86,7 @@ export const graceMs = 60_000
 /** In ms. An event reported this long before the witness became unreachable may not have reached it. */
 export const overlapMs = 30_000
 /** Twice the number of events in a status. */
-const seenMax = 100
+const seenMax = 300
 /** Maximum number of queued notifications. Older ones are dropped. */
 const pendingMax = 200
 
@@ -116,7 +118,7 @@ export function observe(
   const leaves = mode === "reachable" && before.mode !== "reachable"
   const pager: Pager = {
     ...(leaves ? handedOver(before, cluster) : before),
-    ...{ mode, awaySince, isNew: false, seen: withSeen(before, observation.events, now) },
+    ...{ mode, awaySince, isNew: false, seen: withSeen(before, observation, now) },
   }
   // Do nothing during the grace period, because the witness may be back in a moment.
   if (mode === "waiting") return pager
@@ -329,13 +331,22 @@ function modeAfter(
   return { mode: now - since < grace ? "waiting" : "paging", awaySince: since }
 }
 
-function withSeen({ seen, isNew }: Pager, events: readonly PlacedEvent[], now: WallTime): Pager["seen"] {
+function withSeen(
+  { seen, isNew }: Pager,
+  { events, unstored = [] }: Observation,
+  now: WallTime,
+): Pager["seen"] {
   const fresh = events.filter(({ id }) => !seen.has(id))
-  if (fresh.length === 0) return seen
+  if (fresh.length === 0 && unstored.length === 0) return seen
   // A control process that has just started also sees old events, which the previous one has handled.
   const seenAt = ({ at }: PlacedEvent): WallTime => (isNew && at < now ? at : now)
   const added = fresh.map((event) => [event.id, { event, at: seenAt(event), isTaken: false }] as const)
-  return new Map([...seen, ...added].slice(-seenMax))
+  const all = new Map<string, Seen>([...seen, ...added])
+  for (const event of unstored)
+    if (!all.get(event.id)?.isTaken) all.set(event.id, { event, at: now, isTaken: false })
+  // An event that is still in the status would be taken again if it were forgotten.
+  const shown = new Set([...events, ...unstored].map(({ id }) => id))
+  return new Map([...all].filter(([id], index) => index >= all.size - seenMax || shown.has(id)))
 }
 
 /**

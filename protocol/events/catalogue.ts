@@ -379,6 +379,18 @@ export const catalogue = catalogueOf({
     advice:
       "Use a paid plan, fewer clusters per account, or fewer scrapes. On a paid plan, set the Worker's variable `WORKERS_PLAN` to `paid`.",
   }),
+  "quota-shedding": happens("warning", "witness", "drops this cluster's history and metrics to save quota", {
+    advice: "Repair what is flapping or down, scrape less often, or use a paid plan.",
+    manual: "witness.md#budgets",
+  }),
+  "quota-reserve": happens("critical", "witness", "has only the quota for votes left: nodes page directly", {
+    advice: "Switch to a paid plan, or watch clusters whose nodes have no alert rules until 00:00 UTC.",
+    manual: "witness.md#budgets",
+  }),
+  "witness-alerts-failed": happens("critical", "witness", "could not store events or alerts", {
+    advice: "Check the witness's log and storage. Run `quorumbeat status`, because a page may be missing.",
+    manual: "witness.md#budgets",
+  }),
   "incidents-overflow": happens("warning", "witness", "has more incidents than it can keep", {
     advice: "Fix or silence recurring incidents.",
   }),

@@ -4,7 +4,7 @@
  * prints the figures. Check the prices before each release.
  */
 
-import { leaseRenewal } from "../configuration/checks/timings.ts"
+import { leaseRenewal, slowestRenewal } from "../configuration/checks/timings.ts"
 import type { ClusterConfig } from "../configuration/cluster.ts"
 import { siteLayout } from "../configuration/votes.ts"
 
@@ -18,6 +18,14 @@ export const freePlan = {
   requests: 100_000,
   gigabyteSeconds: 13_000,
 } as const
+
+/**
+ * Parts of each daily limit (SPEC A20): what the clusters share equally, and the reserve for a whole day of
+ * votes. The rest is for the registry and for pages.
+ */
+export const budgetShares = { clusters: 0.6, votes: 0.3 } as const
+/** Keepalives may take this much of a cluster's share. The rest is for events, scrapes and dashboards. */
+const keepalivesOfShare = 0.8
 
 /** A month of the paid plan: the usage included in the base price, and dollars per additional million. */
 const paidPlan = {
@@ -96,8 +104,10 @@ export interface WitnessCost {
   readonly healthy: WitnessUse
   /** Each site that can need the witness depends on its vote. */
   readonly degraded: WitnessUse
-  /** Healthy clusters like this one that fit one free account. */
+  /** Clusters like this one that fit one free account, beside the reserve for votes. */
   readonly healthyOnFreePlan: number
+  /** Sites that the reserve lets depend on the witness's vote all day. */
+  readonly sitesOnReserve: number
   /** Whether the cluster, alone in a free account, may be degraded all day. */
   readonly fitsFreePlan: boolean
   /** The shortest `summary_interval_ms` with which the cluster fits the free plan. */
@@ -134,15 +144,22 @@ export function witnessCost(config: ClusterConfig): WitnessCost {
   const interval = Math.max(config.timings.summaryInterval, leaseRenewal(config.timings))
   const healthy = withStarts(signsOfLife(sites))
   const degraded = degradedUse(config, interval)
+  const renewals = dayMs / slowestRenewal(config.timings)
   return {
     healthy,
     degraded,
-    healthyOnFreePlan: Math.floor(clustersOnFreePlan(healthy)),
+    healthyOnFreePlan: fitting(keepalivesOfShare * budgetShares.clusters, signsOfLife(Math.max(sites, 2))),
+    sitesOnReserve: fitting(budgetShares.votes, { posts: renewals, calls: startsPerRequest * renewals }),
     fitsFreePlan: clustersOnFreePlan(degraded) >= 1,
     fittingInterval: fittingInterval(config),
     healthyMonth: monthlyDollars(healthy),
     degradedMonth: monthlyDollars(degraded),
   }
+}
+
+/** How often this usage fits a part of the requests, which keepalives and renewals exhaust first. */
+function fitting(part: number, { posts, calls }: Pick<WitnessUse, "posts" | "calls">): number {
+  return Math.floor((part * freePlan.requests) / (posts + calls))
 }
 
 /** Daily usage if each site posts once per `interval`, in ms. */

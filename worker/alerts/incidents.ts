@@ -99,7 +99,7 @@ export interface KindRule {
 }
 
 const notesKept = 40
-/** A cluster of 64 nodes with every link down has fewer incidents. */
+/** A cluster of 64 nodes with every link down has fewer incidents. Critical ones have twice the room. */
 const incidentsMax = 400
 
 export function symptomOf(kind: string, subject: string): string {
@@ -271,8 +271,9 @@ function begin(
   const plannedMs = event.severity === "info" ? entry.plannedMs : undefined
   const plannedUntil = plannedMs === undefined ? undefined : wallTime(now + (rule.plannedMs ?? plannedMs))
   if (known === undefined) {
-    if (incidents.size >= incidentsMax) return overflow(incidents, signal, now)
     const fresh = { ...newIncident(entry, signal, rule, now), plannedUntil }
+    const room = fresh.severity === "critical" ? 2 * incidentsMax : incidentsMax
+    if (incidents.size >= room) return overflow(incidents, signal, now)
     const incident =
       forMs > 0 ? { ...fresh, dueAt: wallTime(now + forMs) } : opened({ ...fresh, dueAt: lasts }, now)
     return new Map(incidents).set(symptom, incident)

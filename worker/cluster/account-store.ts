@@ -7,6 +7,7 @@ import type { CountedSql } from "../storage/sql.ts"
 import {
   type Account,
   accountAt,
+  budgetOfAccount,
   describeAccount,
   type Shortage,
   type ShownAccount,
@@ -14,6 +15,7 @@ import {
   showAccount,
   withMeters,
 } from "./account.ts"
+import type { Budget } from "./budget/budget.ts"
 import type { Meter } from "./meter.ts"
 
 export class AccountStore {
@@ -31,8 +33,11 @@ export class AccountStore {
     if (this.#plan() === "free") this.#stored.store(withMeters(this.#read(now), meters, now))
   }
 
-  shortage(now: WallTime): Shortage | undefined {
-    return this.#plan() === "free" ? shortageOf(this.#read(now), now) : undefined
+  /** What the cron trigger brings to each cluster. */
+  outlook(now: WallTime): { shortage?: Shortage | undefined; budget?: Budget | undefined } {
+    if (this.#plan() !== "free") return {}
+    const account = this.#read(now)
+    return { shortage: shortageOf(account, now), budget: budgetOfAccount(account, now) }
   }
 
   shown(now: WallTime): ShownAccount | undefined {

@@ -11,11 +11,8 @@ import type { PlacedEvent } from "../alerts/incidents.ts"
 import { newEvent } from "../alerts/new-event.ts"
 import type { Plan } from "../common/plan.ts"
 import type { Quota } from "../dashboard/pages/clusters.ts"
+import { type Budget, budgetOf, type Limit, limits, type Use, useOf } from "./budget/budget.ts"
 import { alertFromPercent, dayMs, dayOf, type Meter } from "./meter.ts"
-
-const limits = ["requests", "rowsRead", "rowsWritten"] as const
-type Limit = (typeof limits)[number]
-type Use = Readonly<Record<Limit, number>>
 
 const limitNames = { requests: "requests", rowsRead: "rows read", rowsWritten: "rows written" } as const
 const nothing: Use = { requests: 0, rowsRead: 0, rowsWritten: 0 }
@@ -59,8 +56,8 @@ export function withMeters(
   now: WallTime,
 ): Account {
   const clusters = { ...account.clusters }
-  for (const [name, { day, posts, calls = 0, rowsRead = 0, rowsWritten }] of Object.entries(meters)) {
-    if (day === account.day) clusters[name] = { requests: posts + calls, rowsRead, rowsWritten }
+  for (const [name, meter] of Object.entries(meters)) {
+    if (meter.day === account.day) clusters[name] = useOf(meter)
   }
   const next = { ...account, clusters }
   if (now - account.sampledAt < sampledEveryMs) return next
@@ -75,6 +72,10 @@ function totalOf({ clusters }: Account, now: WallTime): Use {
   const sum = (limit: Limit): number =>
     all.reduce((total, use) => total + use[limit], Math.round((shared[limit] * (now % dayMs)) / dayMs))
   return { requests: sum("requests"), rowsRead: sum("rowsRead"), rowsWritten: sum("rowsWritten") }
+}
+
+export function budgetOfAccount(account: Account, now: WallTime): Budget | undefined {
+  return budgetOf(totalOf(account, now), Object.keys(account.clusters).length, now)
 }
 
 /** The recent use per ms. */

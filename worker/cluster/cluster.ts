@@ -27,6 +27,7 @@ import { type Access, AccessCopy, type NodeKey } from "./access.ts"
 import { type Shortage, shortageEvents } from "./account.ts"
 import { type AdminAnswer, administer } from "./administration.ts"
 import { Alarm, alarmLost, lingerMs, overdueMs } from "./alarm.ts"
+import type { Budget } from "./budget/budget.ts"
 import { Changes } from "./changes.ts"
 import { keepingDocument, refuseConfiguration, whyOutdated } from "./configuring.ts"
 import { type Authorization, Credentials } from "./credentials.ts"
@@ -37,9 +38,10 @@ import { timelinePage } from "./dashboard/timeline.ts"
 import { type DocumentAnswer, readDocument, type VerifiedDocument } from "./documents.ts"
 import type { Handover } from "./handover.ts"
 import type { Invitation } from "./invitations.ts"
-import { type Meter, metered } from "./meter.ts"
+import { metered } from "./meter.ts"
 import { type Detail, describeCluster, describeForPages, readHistory } from "./overview.ts"
 import { expire, mayMeetRivals, type Outcome, receive } from "./record.ts"
+import type { Visited } from "./registry.ts"
 import { RegistryObject } from "./registry-object.ts"
 import { ReplyKeys } from "./reply-keys.ts"
 import { ClusterStore, type KnownCluster } from "./store.ts"
@@ -102,8 +104,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       tables: this.tables,
       restore: env.RESTORE_ID,
       hasQuota: () => planOf(env) === "free",
-      takeEvents: (events, evidence, now) => this.#alerts.incidents.take(events, evidence, now),
-      isNews: (evidence) => this.#alerts.incidents.isContradicted(evidence),
+      incidents: () => this.#alerts.incidents,
       loaded: () => {
         this.#alerts.load(readClock())
         this.#credentials.load()
@@ -193,6 +194,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     )
     const summaries = read.flatMap((result) => (result.kind === "ok" ? [result.value] : []))
     const outcomes = summaries.length === 0 ? [] : await this.#outcomes(known, summaries)
+    const { shedding } = this.#store
     if (replyKey !== undefined)
       this.#replyKeys.note(
         summaries.map(({ node }) => node),
@@ -201,7 +203,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     await (this.#store.known?.revision === known.revision ? this.#alarm.keepOrRefuse() : this.#alarm.keep())
     await this.#copyAccess("keepInBackground", revoked)
     // A keepalive changes nothing, and no answer waits for the registry.
-    if (this.#store.known?.revision !== known.revision) void this.#copyDigest(undefined)
+    if (!shedding && this.#store.known?.revision !== known.revision) void this.#copyDigest(undefined)
     const refusedNodes = known.configuration.nodes.filter((each) => revoked.includes(each.public_key))
     const refused = refusedNodes.length === 0 ? undefined : refusedNodes.map(({ node }) => node)
     const next = outcomes.values()
@@ -211,7 +213,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
       assert(outcome !== undefined, "every document that was read has an outcome")
       return outcome.kind === "refused"
         ? outcome
-        : { kind: "reply" as const, payload: encodeReply({ ...outcome.reply, refused }) }
+        : { kind: "reply" as const, payload: encodeReply({ ...outcome.reply, shedding, refused }) }
     })
     return { kind: "answered", answers }
   }
@@ -229,13 +231,13 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     return described && timelinePage(JSON.parse(described), request, readClock())
   }
 
-  /** `authorize` and `describe` in one request, because a scraper calls all day. */
-  async scrape(credential: string): Promise<(Authorization & { readonly described?: string }) | undefined> {
+  /** `authorize` and `describe` in one request, because a scraper calls all day. Metrics may be shed (A20). */
+  async scrape(credential?: string): Promise<{ granted?: Authorization; described?: string } | undefined> {
     return this.#store.serve(async (known) => {
-      const answer = await this.#authorize(credential)
-      return answer.kind === "granted"
-        ? { ...answer, described: await this.#describe(known, "live") }
-        : answer
+      const granted = credential === undefined ? undefined : await this.#authorize(credential)
+      const isServed = !this.#store.shedding && (granted === undefined || granted.kind === "granted")
+      const described = isServed && { described: await this.#describe(known, "live") }
+      return { ...(granted && { granted }), ...described }
     })
   }
 
@@ -345,12 +347,12 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
 
   /**
    * Called by the cron trigger. Sets the alarm again if the platform has lost it, and reports the loss.
-   * Warns of the account's `shortage`. Returns when the alarm will be overdue, today's usage, and whether
-   * the registry has the cluster's current state.
+   * Warns of the account's `shortage`, and takes its `budget`.
    */
-  async visit(shortage?: Shortage): Promise<{ next: WallTime; meter: Meter | undefined; isListed: boolean }> {
+  async visit(shortage?: Shortage, budget?: Budget): Promise<Visited> {
     const now = readClock()
     this.#store.count({ calls: 1 }, now)
+    this.#store.noteBudget(budget, now)
     const warnings = this.#store.known === undefined ? [] : shortageEvents(shortage, now)
     if (warnings.length > 0) this.#store.commitAlerts(now, () => warnings)
     if (this.#store.known !== undefined && (await this.#alarm.isLost()))
@@ -368,6 +370,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     const isInTime = readClock() - rangAt < overdueMs
     await this.#alarm.run(async () => {
       if (this.#store.known === undefined) return
+      this.#store.requireLoaded()
       await this.#alerts.work(() => this.#expire(isInTime && isDeadMan(rangAt) ? rangAt : undefined))
     })
     await waitAtMost(lingerMs, this.#copyDigest(await this.#alarm.armed()))
@@ -442,10 +445,12 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   #dueAt(armed?: WallTime): WallTime | undefined {
     if (this.#store.known === undefined) return undefined
     const { record, configuration } = this.#store.known
-    const other = [this.#credentials.nextAt(), this.#alerts.nextAt()].flatMap((at) =>
+    const silence = deadManAt(record.watch, configuration, armed, readClock())
+    // While a site is heard, its posts store the backlog.
+    const backlog = silence === undefined ? record.backlog?.dueAt : undefined
+    const other = [this.#credentials.nextAt(), this.#alerts.nextAt(), backlog].flatMap((at) =>
       at === undefined ? [] : [forOtherWork(at)],
     )
-    const silence = deadManAt(record.watch, configuration, armed, readClock())
     const due = silence === undefined ? other : [silence, ...other]
     return due.length === 0 ? undefined : wallTime(Math.min(...due))
   }
@@ -458,7 +463,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   }
 
   async #copyAccess(how: "keep" | "keepInBackground", revoked?: readonly string[]): Promise<void> {
-    const access = this.#store.known && this.#access(revoked)
+    const access = this.#store.known && this.#store.isLoaded ? this.#access(revoked) : undefined
     if (access !== undefined) await this.#accessCopy[how](access, readClock())
   }
 
@@ -473,7 +478,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
 
   /** `armed` tells which keepalives are missing. Right after a post, it tells nothing. */
   async #copyDigest(armed: WallTime | undefined): Promise<boolean> {
-    const { known } = this.#store
+    const known = this.#store.isLoaded ? this.#store.known : undefined
     return known !== undefined && (await this.#digestCopy.keep(this.#present(known, armed), readClock()))
   }
 

@@ -27,9 +27,6 @@ export interface Meter {
 
 export type Counts = Partial<Omit<Meter, "day" | "isUnlimited">>
 
-/** Limit for events from nodes, so that a node stuck in a loop cannot use up the rows that leases need. */
-export const reportedEventsPerDay = 2_000
-
 export const dayMs = 86_400_000
 /**
  * Above this share of the quota, posts are spread over the rest of the day. Whenever this threshold is
@@ -80,14 +77,17 @@ export function withKeepalives(
   { dead_man_ms: deadMan }: WitnessConfiguration,
   { storedAt, now, heard, rowsPerWake }: Wake,
 ): Meter {
-  const since = Math.max(storedAt, dayOf(now) * dayMs)
+  const midnight = dayOf(now) * dayMs
+  const since = Math.max(storedAt, midnight)
   const use = signsOfLife(heard, deadMan)
-  const share = Math.max(0, now - since) / dayMs
+  // Rounding the ends instead of the difference lets many short sleeps add up.
+  const until = (daily: number, at: number): number => Math.round((daily * (at - midnight)) / dayMs)
+  const part = (daily: number): number => Math.max(0, until(daily, now) - until(daily, since))
   return metered(meter, now, {
-    posts: Math.round(use.posts * share),
-    calls: Math.round(use.calls * share),
-    rowsWritten: Math.round(use.rowsWritten * share),
-    rowsRead: Math.round((use.posts + use.calls) * share * rowsPerWake),
+    posts: part(use.posts),
+    calls: part(use.calls),
+    rowsWritten: part(use.rowsWritten),
+    rowsRead: part((use.posts + use.calls) * rowsPerWake),
   })
 }
 

@@ -32,17 +32,11 @@ import type { LeaseEntry } from "../arbiter/lease-rules.ts"
 import { type Bindings, identify, withNodelist } from "../arbiter/machines.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, type Restore } from "../arbiter/restore.ts"
+import type { Backlog } from "./budget/backlog.ts"
+import type { Budget } from "./budget/budget.ts"
 import type { DeletedCluster } from "./configuring.ts"
 import { withPostedOutline } from "./configuring.ts"
-import {
-  emptyMeter,
-  type Meter,
-  metered,
-  postingInterval,
-  quotaNear,
-  quotaPercent,
-  reportedEventsPerDay,
-} from "./meter.ts"
+import { emptyMeter, type Meter, metered, postingInterval, quotaNear, quotaPercent } from "./meter.ts"
 import { copyEvents } from "./watch/copies.ts"
 import { leaseEvents, restoreEvents, rollbackEvents } from "./watch/leases.ts"
 import { withRecovery } from "./watch/services.ts"
@@ -63,6 +57,9 @@ export interface WitnessRecord {
   readonly deleted?: DeletedCluster | undefined
   readonly watch: Watch
   readonly meter: Meter
+  /** As the cron trigger last brought it (A20). */
+  readonly budget?: Budget | undefined
+  readonly backlog?: Backlog | undefined
   readonly storedAt: WallTime
 }
 
@@ -261,9 +258,7 @@ function noteAll(
   for (const summary of summaries) {
     const noted = noteSummary(watch, configuration, summary, now)
     watch = noted.watch
-    const room = Math.max(0, reportedEventsPerDay - meter.reportedEvents)
     const reported = summary.events
-      .slice(0, room)
       .map((event) => placed(ofNode(event, summary.node), configuration, summary.site))
       .map((event) => withRecovery(event, summary, (node) => nameOfNode(configuration, node), now))
     meter = metered(meter, now, { reportedEvents: reported.length })

@@ -60,8 +60,8 @@ export class RegistryObject<Bindings extends Omit<Environment, "CLUSTER">> exten
   }
 
   async overdueClusters(limit: number): Promise<readonly OverdueCluster[]> {
-    const shortage = this.#account.shortage(readClock())
-    return this.#registry.overdue(limit, readClock()).map((cluster) => ({ ...cluster, shortage }))
+    const outlook = this.#account.outlook(readClock())
+    return this.#registry.overdue(limit, readClock()).map((cluster) => ({ ...cluster, ...outlook }))
   }
 
   async noteCalled(

@@ -10,6 +10,8 @@ import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"
 import type { Shortage } from "./account.ts"
+import type { Budget } from "./budget/budget.ts"
+import type { Meter } from "./meter.ts"
 
 /** `access` is missing until the object of a cluster that an earlier release registered is first called. */
 export interface Listed extends KnownPlace {
@@ -18,10 +20,20 @@ export interface Listed extends KnownPlace {
 
 export type Directory = readonly { readonly name: string; readonly listed: Listed }[]
 
+/** A cluster's answer to the cron trigger. */
+export interface Visited {
+  /** When its alarm will be overdue. */
+  readonly next: WallTime
+  readonly meter: Meter | undefined
+  /** Whether the registry has its current state. */
+  readonly isListed: boolean
+}
+
 export interface OverdueCluster {
   readonly name: string
   readonly place: Place
   readonly shortage?: Shortage | undefined
+  readonly budget?: Budget | undefined
 }
 
 export interface Move {

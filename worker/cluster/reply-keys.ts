@@ -22,7 +22,12 @@ export class ReplyKeys {
     const changed = nodes.filter((node) => known[node] !== key)
     if (changed.length === 0) return
     const next = { ...known, ...Object.fromEntries(changed.map((node) => [node, key])) }
-    this.#table.storeSetting("reply_keys", JSON.stringify(next))
+    try {
+      this.#table.storeSetting("reply_keys", JSON.stringify(next))
+    } catch (error) {
+      // The next post tries again, and this one may carry a vote.
+      console.error({ message: "a node's witness key could not be noted", error: String(error) })
+    }
   }
 
   /** Whether the node's last post named this key. */

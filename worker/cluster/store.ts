@@ -8,10 +8,14 @@
  *    platform has started another instance of the object, that write fails and the answer is never sent.
  * 3. The platform holds an answer back until the write is durable (output gate). `setAlarm` is the only write
  *    outside of these transactions, and no write uses `allowUnconfirmed`.
+ *
+ * Events and alerts follow in a transaction of their own, whose failure costs no vote (SPEC A22).
  */
 import { assert } from "../../protocol/assert.ts"
 import { endsOf } from "../../protocol/events/catalogue.ts"
 import { type WallTime, wallTime } from "../../protocol/units.ts"
+import type { Shedding } from "../../protocol/witness/summaries.ts"
+import type { IncidentsStore } from "../alert-service/incidents-store.ts"
 import { type Evidence, isBefore, noEvidence, originOf } from "../alerts/evidence.ts"
 import type { PlacedEvent } from "../alerts/incidents.ts"
 import { parseConfiguration, type WitnessConfiguration } from "../arbiter/configuration.ts"
@@ -22,6 +26,8 @@ import { Counter } from "../storage/counters.ts"
 import { withTrimming } from "../storage/history.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
+import { afterFailure, type Triage, triage } from "./budget/backlog.ts"
+import { type Budget, sheddingEvent, sheddingOf } from "./budget/budget.ts"
 import { type DeletedCluster, deletedCluster } from "./configuring.ts"
 import { clearHandover, type Handover, readHandover, storeHandover, successorIn } from "./handover.ts"
 import { type Counts, emptyMeter, type Meter, metered, withKeepalives } from "./meter.ts"
@@ -46,10 +52,7 @@ export interface StoreDependencies {
   readonly restore: string | undefined
   /** Whether the witness is on the free plan. */
   readonly hasQuota: () => boolean
-  /** Applies new events to the alerts, within the open transaction. */
-  readonly takeEvents: (events: readonly PlacedEvent[], evidence: Evidence, now: WallTime) => void
-  /** Whether the evidence changes an incident without a new event. */
-  readonly isNews: (evidence: Evidence) => boolean
+  readonly incidents: () => IncidentsStore
   /** Called after the state was read from storage, so that other copies in memory are read again too. */
   readonly loaded: () => void
 }
@@ -60,6 +63,8 @@ const rowsBesideLoad = 7
 export class ClusterStore {
   readonly #dependencies: StoreDependencies
   #known: KnownCluster | undefined
+  /** Whether `loaded` has succeeded since the last failure. */
+  #isLoaded = false
   /** What `count` has added since the record was written. */
   #unrecorded: Meter = emptyMeter(wallTime(0))
   /** `#unrecorded` in storage. It is obsolete once the record has another revision. */
@@ -73,6 +78,16 @@ export class ClusterStore {
   /** `undefined` if there is no such cluster. */
   get known(): KnownCluster | undefined {
     return this.#known
+  }
+
+  /** If false, only votes work: alerts and credentials could not be read. */
+  get isLoaded(): boolean {
+    return this.#isLoaded
+  }
+
+  get shedding(): Shedding | undefined {
+    const record = this.#known?.record
+    return record?.backlog?.hasFailed ? "failure" : record && sheddingOf(record, readClock())
   }
 
   /** Whether the cluster has moved from here to another object. */
@@ -166,52 +181,81 @@ export class ClusterStore {
     this.#load()
   }
 
-  /** Runs one pure decision and its write in one transaction (W2). If it throws, no answer may be sent. */
+  /** Runs one pure decision and its write without a pause (W2). If it throws, no answer may be sent. */
   commit<Decision extends Pick<Receipt, "record" | "events" | "storing" | "configuration">>(
     now: WallTime,
     decide: (known: KnownCluster) => Decision,
   ): Decision {
-    const { sql, tables } = this.#dependencies
     const known = this.#known
     assert(known !== undefined, "only a configured cluster decides")
-    const { decision, next } = this.#transact(() => {
-      const decision = decide(known)
-      const events = tables.unknownEvents(decision.events)
-      const evidence = this.#evidence(decision.record, decision.configuration ?? known.configuration)
-      const isNews = events.length > 0 || this.#dependencies.isNews(evidence)
-      if (decision.storing === "not-needed" && !isNews) {
-        return { decision, next: { ...known, record: decision.record } }
-      }
-      const record = { ...decision.record, storedAt: now }
-      const replaced = tables.replaceRecord(known.revision, JSON.stringify(record))
-      assert(replaced, "the stored record is the one that the decision was based on")
-      const configuration = decision.configuration ?? known.configuration
-      if (decision.configuration !== undefined)
-        tables.storeConfiguration(known.cluster, JSON.stringify(decision.configuration))
-      if (isNews) withTrimming(sql, () => this.#storeEvents(events, evidence, now))
-      return { decision, next: { ...known, configuration, record, revision: known.revision + 1 } }
-    })
-    this.#known = next
-    if (next.revision !== known.revision) this.#unrecorded = emptyMeter(now)
-    this.count(sql.takeCounts(), now)
+    const decision = decide(known)
+    const { record, configuration = known.configuration } = decision
+    const { events, backlog, isNews } = this.#triage(
+      { ...known, configuration, record },
+      decision.events,
+      now,
+    )
+    if (decision.storing === "required" || isNews || backlog !== record.backlog)
+      this.#write(known, { ...record, backlog }, now, decision.configuration)
+    else this.#known = { ...known, record }
+    if (isNews) {
+      attempt("events could not be stored", () => this.commitAlerts(now, () => [], events))
+      // Some errors make SQLite roll back more than the failed transaction.
+      assert((this.#known?.revision ?? 0) > known.revision, "the decision is still stored")
+      this.storeUsage(now)
+    }
+    this.count(this.#dependencies.sql.takeCounts(), now)
     return decision
   }
 
-  /** Changes alerts only: `work` and the events that it returns, in one transaction. */
-  commitAlerts(now: WallTime, work: () => readonly PlacedEvent[]): void {
-    const { sql, tables } = this.#dependencies
+  /**
+   * Changes alerts only: `work` and the events that it returns, in one transaction. If that fails, it throws,
+   * and the `received` events wait in the backlog.
+   */
+  commitAlerts(
+    now: WallTime,
+    work: () => readonly PlacedEvent[],
+    received: readonly PlacedEvent[] = [],
+  ): void {
+    const { storage, sql, tables } = this.#dependencies
     const known = this.#known
     // A delivery attempt may finish after its cluster was deleted.
     const evidence = known === undefined ? noEvidence : this.#evidence(known.record, known.configuration)
-    const write = (): void => this.#storeEvents(tables.unknownEvents(work()), evidence, now)
-    this.#transact(() => withTrimming(sql, write))
+    const write = (): void => this.#storeEvents(tables.unknownEvents([...received, ...work()]), evidence, now)
+    try {
+      this.requireLoaded()
+      storage.transactionSync(() => withTrimming(sql, write))
+    } catch (error) {
+      this.#reload()
+      if (known !== undefined) {
+        const record = { ...known.record, backlog: afterFailure(known.record.backlog, received, now) }
+        attempt("the backlog could not be stored", () => this.#write(known, record, now))
+        // Even then, the reply must not be a receipt.
+        this.#known &&= { ...this.#known, record: { ...this.#known.record, backlog: record.backlog } }
+      }
+      throw error
+    }
     this.count(sql.takeCounts(), now)
+  }
+
+  /** Throws if alerts and credentials cannot be read, so that they are not mistaken for empty. */
+  requireLoaded(): void {
+    if (!this.#isLoaded) this.#dependencies.loaded()
+    this.#isLoaded = true
+  }
+
+  /** Stores the budget if it has changed. */
+  noteBudget(budget: Budget | undefined, now: WallTime): void {
+    const known = this.#known
+    if (known !== undefined && JSON.stringify(budget) !== JSON.stringify(known.record.budget))
+      this.#write(known, { ...known.record, budget }, now)
   }
 
   /** Runs a request other than a post, and stores what it cost. `undefined` if there is no such cluster. */
   async serve<Answer>(work: (known: KnownCluster) => Promise<Answer>): Promise<Answer | undefined> {
     this.count({ calls: 1 }, readClock())
     if (this.#known === undefined) return undefined
+    this.requireLoaded()
     const answer = await work(this.#known)
     this.storeUsage(readClock())
     return answer
@@ -234,17 +278,58 @@ export class ClusterStore {
     this.count(sql.takeCounts(), now)
     if (this.#known === undefined || !hasQuota()) return
     this.count({ rowsWritten: 1 }, now)
-    try {
-      this.#usage.store({ revision: this.#known.revision, meter: this.#unrecorded })
-    } catch (error) {
-      console.error({ message: "the quota usage could not be stored", error: String(error) })
-    }
+    const usage = { revision: this.#known.revision, meter: this.#unrecorded }
+    attempt("the quota usage could not be stored", () => this.#usage.store(usage))
     sql.takeCounts()
+  }
+
+  #write(known: KnownCluster, next: WitnessRecord, now: WallTime, changed?: WitnessConfiguration): void {
+    const { sql, tables } = this.#dependencies
+    // The record counts its own row, because the object may hibernate before the next write.
+    const meter = metered(metered(next.meter, now, sql.takeCounts()), now, { rowsRead: 1, rowsWritten: 1 })
+    const record = { ...next, meter, storedAt: now }
+    this.#transact(() => {
+      const replaced = tables.replaceRecord(known.revision, JSON.stringify(record))
+      assert(replaced, "the stored record is the one that the decision was based on")
+      sql.takeCounts()
+      if (changed !== undefined) tables.storeConfiguration(known.cluster, JSON.stringify(changed))
+    })
+    const configuration = changed ?? known.configuration
+    this.#known = { ...known, configuration, record, revision: known.revision + 1 }
+    this.#unrecorded = emptyMeter(now)
+  }
+
+  /** Only reads, and never throws. `isNews`: the alerts have work to do now. */
+  #triage(
+    { record, configuration }: KnownCluster,
+    arrived: readonly PlacedEvent[],
+    now: WallTime,
+  ): Triage & { readonly isNews: boolean } {
+    const { tables, incidents } = this.#dependencies
+    const shedding = sheddingOf(record, now)
+    const announced = shedding === undefined ? [] : [sheddingEvent(shedding, record.meter, now)]
+    const sorted = attempt("events could not be read", () => {
+      this.requireLoaded()
+      const unknown = tables.unknownEvents([...arrived, ...announced])
+      const { events, backlog } = triage(record.backlog, unknown, {
+        shedding,
+        incidents: incidents().all,
+        now,
+      })
+      const isDue = events.length > 0 || record.backlog !== undefined
+      const evidence = this.#evidence(record, configuration)
+      return {
+        events,
+        backlog,
+        isNews: backlog === undefined && (isDue || incidents().isContradicted(evidence)),
+      }
+    })
+    return sorted ?? { events: [], backlog: afterFailure(record.backlog, arrived, now), isNews: false }
   }
 
   #storeEvents(events: readonly PlacedEvent[], evidence: Evidence, now: WallTime): void {
     for (const event of events) this.#dependencies.tables.storeEvent(event, now)
-    this.#dependencies.takeEvents(events, evidence, now)
+    this.#dependencies.incidents().take(events, evidence, now)
   }
 
   #evidence({ watch }: WitnessRecord, configuration: WitnessConfiguration): Evidence {
@@ -284,19 +369,24 @@ export class ClusterStore {
   }
 
   #load(): void {
-    const { sql, loaded } = this.#dependencies
+    const { sql } = this.#dependencies
     const before = sql.rowsRead
     this.#known = this.#read()
     if (this.#known === undefined) return
-    loaded()
+    this.#reload()
     this.#known = this.#withUsage(this.#known, sql.rowsRead - before + rowsBesideLoad)
+  }
+
+  #reload(): void {
+    this.#isLoaded = false
+    attempt("the alerts could not be read", () => this.requireLoaded())
   }
 
   /** Adds the usage since the record was written. */
   #withUsage(known: KnownCluster, rowsPerWake: number): KnownCluster {
     const { record, configuration, revision } = known
     const now = readClock()
-    const stored = this.#usage.read()
+    const stored = attempt("the quota usage could not be read", () => this.#usage.read())
     this.#unrecorded = metered(stored?.revision === revision ? stored.meter : emptyMeter(now), now, {})
     const heard = Object.values(record.watch.sites).filter(({ kind }) => kind !== "silent").length
     const wake = { storedAt: record.storedAt, now, heard, rowsPerWake }
@@ -322,5 +412,15 @@ export class ClusterStore {
       record: { ...record, restore, watch: recalled(record.watch) },
       revision: stored.revision,
     }
+  }
+}
+
+/** For work that must not cost a vote. Logs a failure, and then returns `undefined`. */
+function attempt<T>(message: string, work: () => T): T | undefined {
+  try {
+    return work()
+  } catch (error) {
+    console.error({ message, error: String(error) })
+    return undefined
   }
 }

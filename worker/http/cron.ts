@@ -31,11 +31,11 @@ export async function visitClusters(
     const overdue: readonly OverdueCluster[] = await registry.overdueClusters(calledAtOnce)
     const meters: Record<string, Meter> = {}
     const listed: string[] = []
-    const calls = overdue.map(async ({ name, place, shortage }, index) => {
+    const calls = overdue.map(async ({ name, place, shortage, budget }, index) => {
       if (isEmbedded) await scheduler.wait(index * embeddedPauseMs)
       const later = wallTime(readClock() + calledAgainMs)
       const visited = await objectAt(environment, place)
-        .visit(shortage)
+        .visit(shortage, budget)
         .catch(() => undefined)
       if (visited?.meter !== undefined) meters[name] = visited.meter
       if (visited?.isListed === true) listed.push(name)

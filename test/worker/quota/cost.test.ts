@@ -92,7 +92,7 @@ describe("a healthy cluster", () => {
     )
     const dollars = monthlyDollars(use)
     console.log(
-      `a healthy 2 + 2 cluster, a day: ${JSON.stringify(use)}; ${clusters} fit one free account; $${dollars.toFixed(3)} a month`,
+      `a healthy 2 + 2 cluster, a day: ${JSON.stringify(use)}; ${clusters} would use up a free account; $${dollars.toFixed(3)} a month`,
     )
     expect((use.posts * days) / posts, "the meter knows of posts that nothing stored").toBeCloseTo(1, 1)
     expect(clusters).toBeGreaterThanOrEqual(20)

@@ -33,12 +33,12 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
-it("[A5] 20 healthy clusters, an open dashboard and a Prometheus fit a free account", {
+it("[A5] 12 healthy clusters, an open dashboard and a Prometheus fit a free account", {
   timeout: 900_000,
 }, async () => {
   const [watched, scrapedEvery] = [60 * minute, 3 * minute]
   vi.useFakeTimers({ toFake: ["Date"], now: midnight - 5 * minute })
-  const all = await healthyClusters(20)
+  const all = await healthyClusters(12)
   for (const { cluster } of all) await fillHistory(cluster)
   const poll = await openDashboard(all[0])
   const { live } = await poll("overview")
@@ -96,7 +96,7 @@ it("[A5] 20 healthy clusters, an open dashboard and a Prometheus fit a free acco
   await cron()
   const { used, clusters, runs_out_at_ms: runsOut } = await usage()
   console.log(`the hour: metered ${JSON.stringify(used)}, counted ${JSON.stringify(billed)}`)
-  expect(clusters).toHaveLength(20)
+  expect(clusters).toHaveLength(12)
   expect(runsOut).toBeUndefined()
   const pairs = [
     [used.requests, billed.requests + (starts * watched) / day],

@@ -1,8 +1,9 @@
 /** A healthy cluster as it is run in production, and the requests that it gets all day. */
 import { createExecutionContext } from "cloudflare:test"
-import { expect } from "vitest"
-import { millis, siteId } from "../../../protocol/units.ts"
-import type { Reply } from "../../../protocol/witness/summaries.ts"
+import { expect, vi } from "vitest"
+import { entryOfKind } from "../../../protocol/events/catalogue.ts"
+import { millis, siteId, wallTime } from "../../../protocol/units.ts"
+import type { Reply, ReportedEvent } from "../../../protocol/witness/summaries.ts"
 import worker from "../../../worker/index.ts"
 import { mandate } from "../../unit/worker/arbiter/builder.ts"
 import { environment, send, sendAsOperator, TestCluster } from "../witness-client.ts"
@@ -110,4 +111,23 @@ export async function healthyClusters(count: number): Promise<readonly [Healthy,
   const all: [Healthy, ...Healthy[]] = [await healthyCluster()]
   while (all.length < count) all.push(await healthyCluster())
   return all
+}
+
+let events = 0
+
+/** The next event of node 1. */
+export function eventOf(kind: string, subject: string): ReportedEvent {
+  events += 1
+  const { severity } = entryOfKind(kind, "info")
+  return { id: `1-1-${events}`, kind, subject, severity, at: wallTime(Date.now()), detail: "" }
+}
+
+/** The bodies that receivers get from now on. */
+export function watchPager(): readonly string[] {
+  const pages: string[] = []
+  vi.spyOn(globalThis, "fetch").mockImplementation(async (_url, init) => {
+    pages.push(String(init?.body))
+    return new Response("{}", { status: 202 })
+  })
+  return pages
 }

@@ -109,7 +109,7 @@ function cost(config: ClusterConfig): readonly string[] {
   if (config.witness === undefined) return []
   if (isOwnWitness(config.witness.url)) return ["on your own machine: no quota, and no charges"]
   const { healthy, degraded, healthyOnFreePlan, fitsFreePlan, fittingInterval } = witnessCost(config)
-  const { healthyMonth, degradedMonth } = witnessCost(config)
+  const { healthyMonth, degradedMonth, sitesOnReserve } = witnessCost(config)
   const { summaryInterval, voiceTtl } = config.timings
   const longest = Math.floor(voiceTtl / 3)
   const needed =
@@ -121,6 +121,7 @@ function cost(config: ClusterConfig): readonly string[] {
     useLine("degraded", degraded),
     `a [heartbeat] in the alert rules, once a minute, adds ${count(heartbeatUse.calls)} requests to the object and ${count(heartbeatUse.rowsWritten)} rows written; each scrape adds one request to both`,
     `free plan, healthy: ${healthyOnFreePlan} clusters like this one fit one account`,
+    `free plan, reserve: ${sitesOnReserve} of their sites can have a node off and depend on the witness's vote all day`,
     fitsFreePlan
       ? "free plan, degraded: one cluster fits all day"
       : `free plan, degraded: does not fit all day at summary_interval_ms ${summaryInterval}: ${needed}`,

@@ -10,7 +10,8 @@ describe("the witness's cost", () => {
     expect(witnessCost(configOf("2x2"))).toMatchObject({
       healthy: { posts: 3_168, rowsWritten: 960, rowsRead: 93_600 },
       degraded: { posts: 86_400, calls: 576, rowsWritten: 87_360 },
-      healthyOnFreePlan: 23,
+      healthyOnFreePlan: 12,
+      sitesOnReserve: 1,
       fitsFreePlan: true,
     })
   })
