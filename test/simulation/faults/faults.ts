@@ -64,6 +64,7 @@ export class Faults {
     world.uplink.slow = 0
     world.uplink.refusal = undefined
     world.witness.up = true
+    world.witness.shedding = undefined
     world.witness.endMove()
     world.witness.twin = undefined
     const { failing, hanging, stopFailing, stopHanging } = world.services
@@ -228,6 +229,7 @@ export class Faults {
       case "witness-rollback":
       case "witness-slow":
       case "witness-quota":
+      case "witness-sheds":
       case "witness-twin":
       case "witness-replaced":
       case "witness-clock":
@@ -386,6 +388,9 @@ export class Faults {
     switch (kind) {
       case "witness":
         witness.up = !witness.up
+        break
+      case "witness-sheds":
+        witness.shedding = this.#pick(["history", "reserve", "failure"] as const)
         break
       case "witness-restart":
         witness.restart()

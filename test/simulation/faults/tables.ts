@@ -77,8 +77,8 @@ export const allFaults = [
 /** The above, plus multi-site clusters that gain and lose tickets, sites and their witness. */
 export const siteFaults = [...allFaults, [5, "change-sites"]] as const
 
-/** The above, plus an account whose quota is used up for a while. */
-export const quotaFaults = [...siteFaults, [3, "witness-quota"]] as const
+/** The above, plus an account whose quota is short or used up for a while. */
+export const quotaFaults = [...siteFaults, [3, "witness-quota"], [3, "witness-sheds"]] as const
 
 /** The harsh ones, and machines are cloned. */
 export const copyFaults = [...harshFaults, [12, "copy"]] as const

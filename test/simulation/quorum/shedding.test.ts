@@ -82,7 +82,7 @@ test.each(["reserve", "failure"] as const)(
       const host = world.host(coordinator)
       if (host.node === undefined) throw new Error("the coordinator runs")
       const seen = observationOf(statusOf(host.node, localTime(host, world.now)), config)
-      pager = observe(pager, seen, circumstances(), wallTime(host.node.wall))
+      pager = observe(pager, seen, circumstances(), wallTime(Date.UTC(2040, 0, 1) + 1_000 * second))
     }
     const paged = [...pager.outbox.pending.values()].flatMap(({ notification }) => notification.incidents)
     expect(paged.map(({ kind }) => kind)).toContain("gate-missing")

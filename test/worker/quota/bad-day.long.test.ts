@@ -137,7 +137,7 @@ function flapping({ cluster, quiet }: Healthy): Act {
     const events = kinds
       .reverse()
       .slice(isShedding ? 0 : 1)
-      .map((kind) => eventOf(kind, "backend"))
+      .map((kind) => eventOf(kind, "1/backend"))
     isShedding = (await post(object, cluster.node(1), [], events)).shedding !== undefined
     return isShedding ? quiet : 2_000
   }

@@ -42,7 +42,7 @@ it("[A20] after 10,000 events, a cluster is within its share, and a new critical
   expect(await metrics(cluster)).toBe(200)
   for (let sent = 0; sent < 10_000; sent += 32) {
     const events = Array.from({ length: 32 }, (_, at) =>
-      eventOf(at % 2 ? "check-passing" : "check-failing", "c"),
+      eventOf(at % 2 ? "check-passing" : "check-failing", "1/c"),
     )
     await cluster.node(1).post([], { events })
     vi.setSystemTime(Date.now() + 200)
@@ -63,10 +63,10 @@ it("[A20] after 10,000 events, a cluster is within its share, and a new critical
 it("[A20] the last event of a flapping subject is late, but not lost", async () => {
   const { cluster, run, paged } = await watched("history")
   for (let at = 0; at < 11; at++)
-    await cluster.node(1).post([], { events: [eventOf(at % 2 ? "check-passing" : "check-failing", "c")] })
+    await cluster.node(1).post([], { events: [eventOf(at % 2 ? "check-passing" : "check-failing", "1/c")] })
   await run(12 * minute)
-  expect(paged()).toContain("check c is failing")
-  await cluster.node(1).post([], { events: [eventOf("check-passing", "c")] })
+  expect(paged()).toContain("check 1/c is failing")
+  await cluster.node(1).post([], { events: [eventOf("check-passing", "1/c")] })
   await run(6 * minute)
   const { incidents } = await cluster.describe()
   expect(incidents).toContainEqual(expect.objectContaining({ kind: "check-failing", state: "clearing" }))
@@ -75,11 +75,11 @@ it("[A20] the last event of a flapping subject is late, but not lost", async () 
 it("[A20] on the reserve, the witness votes, says so, and holds warnings back", async () => {
   const { cluster, run, paged } = await watched("reserve")
   expect(await takeOver(cluster)).toMatchObject({ shedding: "reserve", answers: [{ kind: "granted" }] })
-  await cluster.node(1).post([], { events: [eventOf("check-failing", "c")] })
+  await cluster.node(1).post([], { events: [eventOf("check-failing", "1/c")] })
   await run(6 * minute)
   expect(paged()).toContain("quota-reserve")
   expect(paged()).toContain("service ledger has failed")
-  expect(paged()).not.toContain("check c")
+  expect(paged()).not.toContain("check 1/c")
 })
 
 const unwritable = ["events", "incidents", "groups", "counters"].map((table) => [
