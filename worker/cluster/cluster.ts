@@ -231,7 +231,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     return described && timelinePage(JSON.parse(described), request, readClock())
   }
 
-  /** `authorize` and `describe` in one request, because a scraper calls all day. Metrics may be shed (A20). */
+  /** `authorize` and `describe` in one request, because a scraper calls all day. */
   async scrape(credential?: string): Promise<{ granted?: Authorization; described?: string } | undefined> {
     return this.#store.serve(async (known) => {
       const granted = credential === undefined ? undefined : await this.#authorize(credential)

@@ -1,7 +1,7 @@
 /**
  * All 24 hours of a full free account, as the platform bills them (`platform.ts`). One cluster of each kind runs, and
  * stands for its `copies` at the registry and on the bill. The agents are scripted, at the rates that
- * `test/simulation/quorum/shedding.test.ts` shows for real cores.
+ * `test/simulation/status/shedding.test.ts` shows for real cores.
  *
  * To save time, requests go straight to a new instance of the object, as after hibernation, and the cron trigger runs
  * every four minutes and is billed for each minute.
