@@ -24,9 +24,9 @@ import { nextOf, type PageQuery, readTimeCursor } from "../common/page.ts"
 import type { Place } from "../common/place.ts"
 import { planOf } from "../common/plan.ts"
 import { type Access, AccessCopy, type NodeKey } from "./access.ts"
-import { type Shortage, shortageEvents } from "./account.ts"
 import { type AdminAnswer, administer } from "./administration.ts"
 import { Alarm, alarmLost, lingerMs, overdueMs } from "./alarm.ts"
+import { type Shortage, shortageEvents } from "./budget/account.ts"
 import type { Budget } from "./budget/budget.ts"
 import { Changes } from "./changes.ts"
 import { keepingDocument, refuseConfiguration, whyOutdated } from "./configuring.ts"
@@ -40,10 +40,11 @@ import type { Handover } from "./handover.ts"
 import type { Invitation } from "./invitations.ts"
 import { metered } from "./meter.ts"
 import { type Detail, describeCluster, describeForPages, readHistory } from "./overview.ts"
-import { expire, mayMeetRivals, type Outcome, receive } from "./record.ts"
+import { expire, type Outcome, receive } from "./record.ts"
 import type { Visited } from "./registry.ts"
 import { RegistryObject } from "./registry-object.ts"
 import { ReplyKeys } from "./reply-keys.ts"
+import { Rivals } from "./rivals.ts"
 import { ClusterStore, type KnownCluster } from "./store.ts"
 import { deadManAt, forOtherWork, heardBefore, isDeadMan, withTimes } from "./watch/dead-man.ts"
 
@@ -74,11 +75,6 @@ export type ObjectAnswer =
 /** The cron trigger calls a cluster without an alarm this often. */
 const idleMs = 3_600_000
 
-interface PendingPost {
-  readonly summaries: readonly Summary[]
-  outcomes: readonly Outcome[] | undefined
-}
-
 export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> {
   readonly #store: ClusterStore
   readonly #alerts: AlertService
@@ -88,8 +84,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
   readonly #alarm: Alarm
   readonly #accessCopy: AccessCopy
   readonly #digestCopy: DigestCopy
-  /** Posts that claim a quorum lease and wait for rival claims. */
-  #rivals: readonly PendingPost[] = []
+  readonly #rivals = new Rivals((summaries, posts) => this.#decide(summaries, posts))
 
   constructor(ctx: DurableObjectState, env: Environment<ClusterWitness>) {
     super(ctx, env)
@@ -193,7 +188,7 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
         : readDocument(known.cluster, known.configuration, document),
     )
     const summaries = read.flatMap((result) => (result.kind === "ok" ? [result.value] : []))
-    const outcomes = summaries.length === 0 ? [] : await this.#outcomes(known, summaries)
+    const outcomes = summaries.length === 0 ? [] : await this.#rivals.outcomes(known, summaries)
     const { shedding } = this.#store
     if (replyKey !== undefined)
       this.#replyKeys.note(
@@ -231,7 +226,10 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     return described && timelinePage(JSON.parse(described), request, readClock())
   }
 
-  /** `authorize` and `describe` in one request, because a scraper calls all day. */
+  /**
+   * `authorize` and `describe` in one request, because a scraper calls all day. The operator passes no
+   * credential. Nothing is described while the cluster sheds load (SPEC A20).
+   */
   async scrape(credential?: string): Promise<{ granted?: Authorization; described?: string } | undefined> {
     return this.#store.serve(async (known) => {
       const granted = credential === undefined ? undefined : await this.#authorize(credential)
@@ -392,37 +390,16 @@ export class ClusterWitness extends RegistryObject<Environment<ClusterWitness>> 
     })
   }
 
-  async #outcomes(known: KnownCluster, summaries: readonly Summary[]): Promise<readonly Outcome[]> {
-    const post: PendingPost = { summaries, outcomes: undefined }
-    const window = known.configuration.arbitration_window_ms
-    if (window > 0 && mayMeetRivals(known.configuration, known.record, summaries)) {
-      this.#rivals = [...this.#rivals, post]
-      await scheduler.wait(window)
-      // The first post to wake up decides for all, so that none depends on a request that may be cancelled.
-      if (post.outcomes === undefined) this.#decide([...this.#rivals.filter((each) => each !== post), post])
-    } else {
-      this.#decide([post])
-    }
-    assert(post.outcomes !== undefined, "a decision gives every post its outcomes")
-    return post.outcomes
-  }
-
-  #decide(posts: readonly PendingPost[]): void {
+  #decide(summaries: readonly Summary[], posts: number): readonly Outcome[] {
     const now = readClock()
-    const summaries = posts.flatMap((post) => post.summaries)
     const version = this.#store.known?.configuration.version
     const receipt = this.#store.commit(now, ({ configuration, record }) => {
-      const meter = metered(record.meter, now, { posts: posts.length })
+      const meter = metered(record.meter, now, { posts })
       return receive(configuration, { ...record, meter }, summaries, now)
     })
     const { configuration: next } = receipt
     if (next !== undefined && next.version !== version) this.#changes.notePosted(summaries, next, now)
-    this.#rivals = this.#rivals.filter((each) => !posts.includes(each))
-    let start = 0
-    for (const post of posts) {
-      post.outcomes = receipt.outcomes.slice(start, start + post.summaries.length)
-      start += post.summaries.length
-    }
+    return receipt.outcomes
   }
 
   /**

@@ -13,7 +13,7 @@ import { type ClusterDigest, clusterList, worstWord } from "../dashboard/pages/c
 import { Tables } from "../storage/schema.ts"
 import { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"
-import { AccountStore } from "./account-store.ts"
+import { AccountStore } from "./budget/account-store.ts"
 import { bodyOf, type PageRequest } from "./dashboard/body.ts"
 import { type Admission, type SessionId, SessionStore } from "./dashboard/sessions.ts"
 import { type Invitation, type InvitationAnswer, type InvitationCommand, Invitations } from "./invitations.ts"

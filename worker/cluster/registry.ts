@@ -9,7 +9,7 @@ import type { ClusterDigest, ClusterRow } from "../dashboard/pages/clusters.ts"
 import type { Tables } from "../storage/schema.ts"
 import type { CountedSql } from "../storage/sql.ts"
 import type { Access } from "./access.ts"
-import type { Shortage } from "./account.ts"
+import type { Shortage } from "./budget/account.ts"
 import type { Budget } from "./budget/budget.ts"
 import type { Meter } from "./meter.ts"
 

@@ -24,7 +24,7 @@ import {
   type Reply,
   type ReportedEvent,
 } from "../../../protocol/witness/summaries.ts"
-import { AccountStore } from "../../../worker/cluster/account-store.ts"
+import { AccountStore } from "../../../worker/cluster/budget/account-store.ts"
 import { ClusterWitness } from "../../../worker/cluster/cluster.ts"
 import { voice } from "../../unit/worker/arbiter/builder.ts"
 import { environment, type TestNode, tagIn } from "../witness-client.ts"

@@ -7,7 +7,7 @@ import {
   shortageEvents,
   shortageOf,
   withMeters,
-} from "../../../../worker/cluster/account.ts"
+} from "../../../../worker/cluster/budget/account.ts"
 import { emptyMeter, metered } from "../../../../worker/cluster/meter.ts"
 
 const midnight = Date.UTC(2040, 0, 1)

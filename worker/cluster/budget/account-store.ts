@@ -1,9 +1,10 @@
 /** The registry's row with the account's usage (`account.ts`). Only the free plan needs it. */
-import type { WallTime } from "../../protocol/units.ts"
-import type { Plan } from "../common/plan.ts"
-import { Counter } from "../storage/counters.ts"
-import type { Tables } from "../storage/schema.ts"
-import type { CountedSql } from "../storage/sql.ts"
+import type { WallTime } from "../../../protocol/units.ts"
+import type { Plan } from "../../common/plan.ts"
+import { Counter } from "../../storage/counters.ts"
+import type { Tables } from "../../storage/schema.ts"
+import type { CountedSql } from "../../storage/sql.ts"
+import type { Meter } from "../meter.ts"
 import {
   type Account,
   accountAt,
@@ -15,8 +16,7 @@ import {
   showAccount,
   withMeters,
 } from "./account.ts"
-import type { Budget } from "./budget/budget.ts"
-import type { Meter } from "./meter.ts"
+import type { Budget } from "./budget.ts"
 
 export class AccountStore {
   readonly #tables: Tables

@@ -5,14 +5,19 @@
  *
  * Requests that reach no object, and other Workers of the account, are not counted.
  */
-import { cronUse, freePlan, signsOfLife, startsPerRequest } from "../../protocol/proof-sheet/workers-plan.ts"
-import { type WallTime, wallTime } from "../../protocol/units.ts"
-import type { PlacedEvent } from "../alerts/incidents.ts"
-import { newEvent } from "../alerts/new-event.ts"
-import type { Plan } from "../common/plan.ts"
-import type { Quota } from "../dashboard/pages/clusters.ts"
-import { type Budget, budgetOf, type Limit, limits, type Use, useOf } from "./budget/budget.ts"
-import { alertFromPercent, dayMs, dayOf, type Meter } from "./meter.ts"
+import {
+  cronUse,
+  freePlan,
+  signsOfLife,
+  startsPerRequest,
+} from "../../../protocol/proof-sheet/workers-plan.ts"
+import { type WallTime, wallTime } from "../../../protocol/units.ts"
+import type { PlacedEvent } from "../../alerts/incidents.ts"
+import { newEvent } from "../../alerts/new-event.ts"
+import type { Plan } from "../../common/plan.ts"
+import type { Quota } from "../../dashboard/pages/clusters.ts"
+import { alertFromPercent, dayMs, dayOf, type Meter } from "../meter.ts"
+import { type Budget, budgetOf, type Limit, limits, type Use, useOf } from "./budget.ts"
 
 const limitNames = { requests: "requests", rowsRead: "rows read", rowsWritten: "rows written" } as const
 const nothing: Use = { requests: 0, rowsRead: 0, rowsWritten: 0 }
