@@ -129,7 +129,7 @@ function stored(): string {
 }
 
 function valuesIn(file: string): readonly unknown[] {
-  const database = new DatabaseSync(file)
+  const database = new DatabaseSync(file, { readBigInts: true })
   const tables = database.prepare("SELECT name FROM sqlite_master WHERE type = 'table'").all()
   const rows = tables.flatMap(({ name }) => database.prepare(`SELECT * FROM "${name}"`).all())
   database.close()

@@ -203,6 +203,25 @@ export const schedules = {
     // The oracle would rightly report the lost command.
     return undefined
   },
+  "[N5] two sites switch after the last agent, and their database still fails over"() {
+    const world = new World(everywhere(replicated(configOf("2x2", { timings: calmRing }))), { seed: 1 })
+    for (const host of world.hosts.values()) host.versions = previousRelease
+    world.start()
+    runsAt(world, 1)
+    for (const id of [1, 2, 3, 4]) {
+      world.run(15_000)
+      must(isOpenToWitness(world.core(1)), "an older agent at any site keeps memos clear")
+      world.kill(id)
+      world.host(id).versions = protocolVersions
+      rejoin(world, id)
+    }
+    world.run(20_000)
+    must(![1, 2, 3, 4].some((id) => isOpenToWitness(world.core(id))), "all nodes have switched")
+    const lost = (world.active(ledger)[0] ?? 0) <= 2 ? [1, 2] : [3, 4]
+    world.powerOff(...lost)
+    until(world, "the other site takes over", () => world.active(ledger).some((id) => !lost.includes(id)))
+    return world
+  },
   "[KR10] a database fails over to the other site right after a rotation"() {
     const world = new World(everywhere(replicated(configOf("2x1", { timings: calmRing }))), { seed: 1 })
     world.start()
