@@ -63,7 +63,7 @@ export function misplacedByChecks(world: World, random: Random): string | undefi
 }
 
 function misplacement(world: World, service: ServiceConfig, check: string): string | undefined {
-  const { name, nodes, require = [], prefer = [] } = service
+  const { name, require = [], prefer = [] } = service
   const fails = (id: number) => world.services.checks.troubles.has(`${id}:${check}`)
   const [owner] = world.active(name)
   const isFree = [service.replicas, service.onlyWith, service.after].every((key) => key === undefined)
@@ -73,6 +73,8 @@ function misplacement(world: World, service: ServiceConfig, check: string): stri
       : undefined
   if (!fails(owner)) return undefined
   if (require.includes(check)) return `${name} runs on ${owner}, which fails ${check}`
+  // A live change may have taken nodes away from the service.
+  const { nodes } = world.core(owner).config.services.find((each) => each.name === name) ?? service
   const better = world.core(owner).view?.members.find((id) => nodes.includes(id) && !fails(id))
   return isFree && prefer.includes(check) && better !== undefined
     ? `${name} stays on ${owner}, although ${better} passes ${check}`
