@@ -66,7 +66,7 @@ export interface GateFault {
 }
 
 /** The only reason after which the gate is not tried again, because that could lock the other agent out. */
-const otherAgent = "another agent owns the gate of this machine"
+export const otherAgent = "another agent owns the gate of this machine"
 
 /** Whether the gate is retried, and its reason, for operators. */
 export function gateFaultText({ reason }: Pick<GateFault, "reason">): string {

@@ -52,14 +52,23 @@ function openFilesOf(pid: number, directory: string): readonly string[] {
   return paths.filter((path) => path.startsWith(directory)).sort()
 }
 
-/** Tables, chains, rules and sets. Of an open address only the address counts, because its ends move. */
+/** Tables, chains, rules and sets. Slots are numbered as services come, so only their state counts. */
 function rulesIn(json: string): readonly string[] {
-  const { nftables }: { nftables: readonly object[] } = JSON.parse(json)
+  const { nftables }: { nftables: readonly { set?: { name: string; elem?: unknown } }[] } = JSON.parse(json)
+  const leases = JSON.stringify(nftables.find(({ set }) => set?.name === "leases")?.set?.elem ?? [])
   const stable = (key: string, value: unknown): unknown => {
-    if (["handle", "packets", "bytes"].includes(key)) return undefined
+    if (["handle", "packets", "bytes", "expires"].includes(key)) return undefined
+    const slot = key === "target" ? /^lease-(\d+)$/.exec(String(value))?.[1] : undefined
+    if (slot !== undefined) return leases.includes(`"val":${slot},`) ? "open" : "closed"
     if (key !== "elem" || !Array.isArray(value)) return value
-    const texts = value.map((each) => JSON.stringify(each))
-    return [...new Set(texts.map((text) => /"([\d.]+\.\d+)"/.exec(text)?.[1] ?? text))].sort()
+    return value.map((each) => JSON.stringify(each, stable)).sort()
   }
-  return nftables.map((each) => JSON.stringify(each, stable).replaceAll('"', "")).sort()
+  return (
+    nftables
+      .filter(({ set }) => !["leases", "buckets", "passed"].includes(set?.name ?? ""))
+      .map((each) => JSON.stringify(each, stable).replaceAll(/["\\]/g, ""))
+      // The chain of slot 1, the self-test's, stands for all of them.
+      .filter((text) => !/lease-(?!1\b)/.test(text))
+      .sort()
+  )
 }

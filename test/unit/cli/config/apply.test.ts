@@ -79,6 +79,7 @@ async function applyAt(
     configuration: { version: running.version, checksum: running.checksum },
     events: [],
     peers: [],
+    sites: [],
     membership: "operational",
     rights: { voice: { held: true } },
     services,

@@ -173,6 +173,7 @@ describe("a line of /proc/<pid>/stat", () => {
     expect(parseStat("12 (a) b (c) S 1 12 12 0 -1 4 1 2 3 4 5 6 7 8 20 0 1 0 4711 rest")).toEqual({
       pid: 12,
       name: "a) b (c",
+      parent: 1,
       group: 12,
       startTime: "4711",
       alive: true,
