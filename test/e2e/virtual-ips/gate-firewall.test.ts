@@ -199,3 +199,9 @@ it("[G1] [G12] a bridged guest of a standby reaches each kind of address, and th
   await gate.says("open 60000")
   expect(answers("fe80::1%eth0", "guest")).toBe(true)
 })
+
+it("[G6] the self-test passes after an older release has left the test addresses closed", async () => {
+  const drop = "type filter hook output priority -450; ip6 saddr 100::5162 drop"
+  nft(`table inet quorumbeat-left { chain outbound { ${drop}; }; }`)
+  expect((await start()).state).toMatchObject({ kind: "ready" })
+})

@@ -81,12 +81,13 @@ export class LoadedGate {
     this.#socket = new NetlinkSocket(options.native, netlinkNetfilter)
     try {
       this.isOwned = options.owns && this.#createOwned()
-      this.request([...gateTables.map((table) => addTable(table)), ...gateRules()])
+      // After a downgrade, the table that the older agent has left may close the test addresses.
+      this.request([...removeTable(leftTable), ...gateTables.map((table) => addTable(table)), ...gateRules()])
       this.request(commandRules(this.#scale))
       this.#hasPortChains = attempt(() => this.request(portChains(gateTables[0], "leased"))) === undefined
       this.#change(this.#listed(options.lists))
       this.#test(options.lists, options.withTimeout)
-      this.request(otherTables.flatMap(removeTable))
+      this.request(startingTables.flatMap(removeTable))
     } catch (cause) {
       this.close()
       throw cause
