@@ -8,6 +8,7 @@
 import type { Instant } from "../../protocol/units.ts"
 import { type FailureForecast, worstOf } from "../../protocol/verdict.ts"
 import { type Failure, failuresOf, runningIn } from "./forecast/failures.ts"
+import { withPacing } from "./forecast/pacing.ts"
 import { type PathRisk, pathRisksOf } from "./forecast/path-risks.ts"
 import { quorumOf } from "./forecast/votes.ts"
 import { type Safety, safetyOf } from "./service/grade.ts"
@@ -61,7 +62,7 @@ export function outlookOf(node: NodeState, now: Instant): Outlook {
   if (view === undefined) return { outlook: [], forecast: [], path_risks }
   const scene = { node, view, now }
   const running = runningIn(scene)
-  const failures = failuresOf(scene, running)
+  const failures = withPacing(scene, failuresOf(scene, running))
   const outlook = running.map(({ service, owner }): ServiceOutlook => {
     const name = nameOf(node, owner)
     const fates = failures.flatMap(({ loss, fates }) => {

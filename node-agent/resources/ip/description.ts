@@ -74,7 +74,7 @@ export const ip = describeKind({
     const seconds = announceRate === undefined ? 0 : (2 * addressesIn(config).length) / announceRate
     if (seconds <= 1) return []
     return [
-      `announce_rate = ${announceRate} adds about ${Math.ceil(seconds)} s to each failover and switchover`,
+      `announce_rate = ${announceRate} adds about ${Math.ceil(seconds)} s to each failover and switchover, also of other services on that interface`,
     ]
   },
 })

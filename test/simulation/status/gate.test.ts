@@ -107,3 +107,17 @@ test.each([4, 5])(
     expect(kinds).toEqual(["saved-firewall-has-gate", "saved-firewall-clean"])
   },
 )
+
+test("[G7] the forecast includes the pacing of all addresses that share an interface", () => {
+  const addresses = Array.from({ length: 40 }, (_, index) => `203.0.113.${100 + index}/24`)
+  const takeoverBeside = (device: string) => {
+    const many = [{ kind: "ip", name: "many", addresses, device, announce_rate: 2 }]
+    const services = [service("web", { resource }), service("many", { resource: many })]
+    const world = new World(configOf("1x3", { service: services }), { seed: 5 })
+    world.start()
+    world.run(4_000)
+    return statusAt(world, 1).outlook.find((each) => each.service === "web")?.takeover_ms
+  }
+  expect(takeoverBeside("eth0")).toBeGreaterThan(41_000)
+  expect(takeoverBeside("eth1")).toBeLessThan(3_000)
+})
