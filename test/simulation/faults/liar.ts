@@ -2,6 +2,7 @@
 
 import { createRandom, draw, type Random } from "../../../node-agent/core/step/random.ts"
 import { epoch, millis, nodeId, siteId } from "../../../protocol/units.ts"
+import { formatEnvelope } from "../../../protocol/witness/envelope.ts"
 import { type LeaseAnswer, type LeaseSummary, quorumLease } from "../../../protocol/witness/lease.ts"
 import type { Reply } from "../../../protocol/witness/summaries.ts"
 import { service } from "../../support/config-builder.ts"
@@ -45,8 +46,43 @@ function grantOf(
   return { kind: "granted", name, epoch: epoch(at), seq, ttl: millis(3_600_000), claim, memo: undefined }
 }
 
+function withMemos(reply: Reply, change: (text: string) => string): Reply {
+  const changed = <T extends Pick<LeaseSummary, "memo">>(each: T): T => ({
+    ...each,
+    memo: { version: each.memo?.version || 1, text: change(each.memo?.text ?? "") },
+  })
+  const answers = reply.answers.map((answer) => ("claim" in answer ? changed(answer) : answer))
+  return { ...reply, leases: reply.leases.map(changed), answers }
+}
+
+/** Newer than anything that the site has ordered, and puts it into maintenance. */
+const forgedMemo = JSON.stringify({
+  state: {
+    forged: true,
+    maintenance: true,
+    voiceEpoch: 9999,
+    changed: { voice: 9999, ring: 1, representative: 1, seq: 1 },
+    services: [],
+    standby: [],
+    confirmations: [],
+  },
+  pledges: [],
+  tickets: [],
+  plans: [],
+  mandateTtl: 1000,
+})
+
+const inEnvelope = (sealed: string): string => formatEnvelope({ label: "1-1-1-1", sealed })
+
 /** These withhold the vote at most, so all invariants hold under any other faults. */
 const withHonestVotes = {
+  "forged documents": (reply, { forged }) => ({ ...reply, configuration: forged }),
+  "false, replayed and oversized envelopes": (reply, { forged, earlier, pick }) => {
+    const memo = earlier.answers.find((answer) => "claim" in answer)?.memo?.text
+    const replayed = earlier.configuration?.document ?? memo
+    const document = pick(inEnvelope(forged.document ?? ""), replayed, "A".repeat(100_000))
+    return { ...reply, configuration: { ...forged, document } }
+  },
   "huge epochs": (reply, means) => withLeases(reply, () => ({ epoch: huge(means) })),
   "huge sequence numbers": (reply, means) => withLeases(reply, () => ({ seq: huge(means) + 1 })),
   "releases of the future": (reply) =>
@@ -85,8 +121,13 @@ const withHonestVotes = {
   }),
 } satisfies Record<string, Lie>
 
-/** These may amount to a second vote, so only a cluster with a majority is safe from them. */
+/** These may amount to a second vote or a lost memo, so only a cluster with a majority is safe from them. */
 const withFalseVotes = {
+  "forged memos": (reply) => withMemos(reply, () => forgedMemo),
+  "damaged memos": (reply, { pick }) =>
+    withMemos(reply, (text) =>
+      pick(text.slice(0, -2), inEnvelope(forgedMemo), "[null]", hostileText, "A".repeat(100_000)),
+    ),
   "creeping epochs": (reply, { count }) => withLeases(reply, () => ({ epoch: epoch(2 ** 32 - 64 + count) })),
   "grants without claims": (reply, { count }) => ({
     ...reply,

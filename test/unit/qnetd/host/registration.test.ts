@@ -49,3 +49,16 @@ it("[W20] takes the next key of a witness that is being given another one, if th
   expect(await registeredWith([await signed(next)])).toMatchObject(kept)
   expect(await registeredWith([])).toMatchObject(kept)
 })
+
+it("[I8] [W26] refuses a witness whose id would add lines to corosync.conf", async () => {
+  const { publicKey: public_key } = newKey()
+  const registered = { witness: "w\nheuristics {\nexec_a: /bin/true\n}", public_key }
+  const url = await witness({ registered, keys: { public_key } })
+  const corosync = { cluster: "office", nodes: [{ id: 1, name: "n1" }], version: undefined }
+  const api = { url, cluster: "office", credential: "credential" }
+  const registration = { api, corosync, version: 1, current: undefined, secret: "A".repeat(43) }
+  expect(await registerCorosync(registration)).toEqual({
+    kind: "error",
+    error: expect.stringContaining("expected the answer of a witness"),
+  })
+})
