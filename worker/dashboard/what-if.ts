@@ -1,7 +1,7 @@
 /** Extracts the parts of a configuration that the browser's simulator needs. */
 import { kinds } from "../../node-agent/resources/kinds.ts"
 import type { ClusterConfig } from "../../protocol/configuration/cluster.ts"
-import { outlineOf } from "../../protocol/witness/outline.ts"
+import { outlineOf } from "../../protocol/configuration/registration.ts"
 import type { Page } from "./pages/index.ts"
 
 export function whatIfOf(config: ClusterConfig): Page {

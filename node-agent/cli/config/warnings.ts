@@ -13,9 +13,9 @@ import type {
   ServiceConfig,
 } from "../../../protocol/configuration/cluster.ts"
 import { gatedOf, withPointers } from "../../../protocol/configuration/kind.ts"
+import { secretFields } from "../../../protocol/configuration/registration.ts"
 import { appliesTo, serviceOn } from "../../../protocol/configuration/scope.ts"
 import type { Storage } from "../../../protocol/configuration/storage.ts"
-import { secretFields } from "../../../protocol/witness/outline.ts"
 import { checksOf } from "../../core/step/check.ts"
 import { kindOf, kinds } from "../../resources/kinds.ts"
 import { looksSecret } from "../import/pacemaker/values.ts"

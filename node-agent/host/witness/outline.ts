@@ -1,7 +1,7 @@
 /** Packs the outline of a configuration for the witness: deflated JSON in base64. */
 import { deflateRawSync } from "node:zlib"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { outlineOf } from "../../../protocol/witness/outline.ts"
+import { outlineOf } from "../../../protocol/configuration/registration.ts"
 import { simulatedCharactersMax } from "../../../protocol/witness/schemas.ts"
 import { kinds } from "../../resources/kinds.ts"
 

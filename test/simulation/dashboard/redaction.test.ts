@@ -70,7 +70,7 @@ const events: Readonly<Record<string, NodeEvent>> = {
   stop: { ...died, reason: "" },
 }
 
-it.each(Object.entries(events))("[W27.2] %s: its text stays on the nodes", (name, event) => {
+it.each(Object.entries(events))("[W27] %s: its text stays on the nodes", (name, event) => {
   const world = new World(config, { seed: 1 })
   const [own, posted]: [unknown[], unknown[]] = [[], []]
   const receive = world.witness.receive.bind(world.witness)
@@ -113,7 +113,7 @@ it.each([
   ["service-failed", "program: FATAL: hush", "program: details on the node"],
   ["fence-failed", "pdu: fence_apc off: exit status 1: hush", "pdu: fence_apc off: exit status 1"],
   ["service-down", "no node able to run it: a is in standby", "no node able to run it: a is in standby"],
-])("[W27.2] %s (%s) keeps what the agent itself says", (kind, detail, kept) => {
+])("[W27] %s (%s) keeps what the agent itself says", (kind, detail, kept) => {
   const event = { id: "1", kind, subject: "app", severity: "critical", at: wallTime(0), detail } as const
   expect(redactedEvent(event, config).detail).toBe(kept)
 })

@@ -18,7 +18,7 @@ async function changed(): Promise<TestCluster> {
 const documentForNodes = async (cluster: TestCluster) =>
   (await cluster.node(2).post()).configuration?.document
 
-it("[W27.4] gives a document to nodes only", async () => {
+it("[W27] gives a document to nodes only", async () => {
   const cluster = await changed()
   expect(await documentForNodes(cluster)).toBe("of-the-nodes")
   expect(await cluster.describe()).toMatchObject({ configuration: { version: 2, document: "" } })
@@ -29,7 +29,7 @@ it("[W27.4] gives a document to nodes only", async () => {
   expect(await cluster.stub.describe("live")).not.toContain("of-the-nodes")
 })
 
-it("[W27.4] stores no document of an operator", async () => {
+it("[W27] stores no document of an operator", async () => {
   const cluster = await changed()
   expect((await cluster.configure({ version: 2, checksum: "second", document: "other" })).status).toBe(200)
   expect(await documentForNodes(cluster)).toBe("of-the-nodes")
@@ -38,7 +38,7 @@ it("[W27.4] stores no document of an operator", async () => {
 })
 
 it.each(["read", "admin"])(
-  "[W27.4] a credential of scope %s neither reads nor stores a document",
+  "[W27] a credential of scope %s neither reads nor stores a document",
   async (scope) => {
     const cluster = await changed()
     const { credential } = await cluster.ask<{ credential: string }>("POST", "/credentials", {
@@ -54,7 +54,7 @@ it.each(["read", "admin"])(
   },
 )
 
-it("[W27.5] audits the registrations of operators and nodes", async () => {
+it("[W27] audits the registrations of operators and nodes", async () => {
   const { changes } = await (await changed()).ask<{ changes: { by: string }[] }>("GET", "/changes")
   expect(changes.toSorted((a, b) => a.by.localeCompare(b.by))).toMatchObject([
     { by: expect.stringMatching(/^node \w*1$/), what: "register", subject: "version 2, checksum second" },
@@ -62,7 +62,7 @@ it("[W27.5] audits the registrations of operators and nodes", async () => {
   ])
 })
 
-it("[W27.1] keeps the outline of the registered configuration for its pages", async () => {
+it("[W27] keeps the outline of the registered configuration for its pages", async () => {
   const cluster = await changed()
   for (const checksum of ["second", "first"])
     await cluster.node(1).post([], { outline: { checksum, text: `outline-of-${checksum}` } })

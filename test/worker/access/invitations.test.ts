@@ -277,7 +277,7 @@ async function redeemed(word: Invited): Promise<Invited> {
   return new Invited({ id: word.id, ...(await answer.json<{ credential: string }>()) })
 }
 
-it("[W22.4] works once, and only its first user can repeat that", async () => {
+it("[W22] works once, and only its first user can repeat that", async () => {
   const cluster = await TestCluster.unregistered()
   const word = await invite({ cluster: cluster.name }, "?once=true")
   expect(await word.register(cluster)).toBe("invitation-not-redeemed")
@@ -294,7 +294,7 @@ it("[W22.4] works once, and only its first user can repeat that", async () => {
   expect(await (await redeemed(word)).ask("GET", pathOf(cluster))).toBe("credential-invalid")
 })
 
-it("[W22.4] is redeemed by one of several clients, and by none after it has expired", async () => {
+it("[W22] is redeemed by one of several clients, and by none after it has expired", async () => {
   const [word, late] = [await invite({}, "?once=true"), await invite({}, "?once=true")]
   const outcomes = await Promise.all(["a", "b", "c"].map((digit) => word.ask("POST", redeem, nonce(digit))))
   expect(outcomes.toSorted()).toEqual([200, "invitation-used", "invitation-used"])

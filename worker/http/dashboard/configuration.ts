@@ -1,4 +1,4 @@
-/** Reads the outline of a cluster's configuration for the What if page (`protocol/witness/outline.ts`). */
+/** Reads the outline of a configuration for the What if page (SPEC W27.1). */
 import * as v from "valibot"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import type { Described } from "../../cluster/dashboard/described.ts"

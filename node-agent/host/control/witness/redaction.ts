@@ -3,8 +3,8 @@
  * W27.2). Pure. It runs in the node that posts, so it also covers the texts of older members.
  *
  * - A *report* comes from a driver, a check or a fence agent. Only known phrases at its start are kept.
- * - A *sentence* comes from the core, which quotes a report only after a colon or in brackets. The rest of the
- *   sentence from there is treated as a report.
+ * - A *sentence* comes from the core, which quotes a report only after a colon or in brackets. The rest of
+ *   the sentence from there is treated as a report.
  */
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { type EventKind, entryOfKind } from "../../../../protocol/events/catalogue.ts"

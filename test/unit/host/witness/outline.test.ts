@@ -1,12 +1,12 @@
 import { expect, test } from "vitest"
 import { warningsOf } from "../../../../node-agent/cli/config/warnings.ts"
 import { kinds } from "../../../../node-agent/resources/kinds.ts"
-import { whatIf } from "../../../../node-agent/simulation/what-if.ts"
 import type { ClusterConfig } from "../../../../protocol/configuration/cluster.ts"
 import { fileOf } from "../../../../protocol/configuration/keys.ts"
+import { outlineOf } from "../../../../protocol/configuration/registration.ts"
 import type { KeyGroup } from "../../../../protocol/configuration/schema.ts"
 import { nodeId } from "../../../../protocol/units.ts"
-import { outlineOf } from "../../../../protocol/witness/outline.ts"
+import { checkedWhatIf } from "../../../simulation/world/what-if.ts"
 import { calmRing, calmVotes } from "../../../support/calm.ts"
 import { accepted, oneSite, type Plain, parse, witness } from "../../../support/config-builder.ts"
 
@@ -21,7 +21,7 @@ function marked(groups: readonly KeyGroup[], table: string): Plain {
   return { ...Object.fromEntries(fields), future: `<${table}future>` }
 }
 
-test("[W27.1] of all keys, the outline shows the texts of these only", () => {
+test("[W27] of all keys, the outline shows the texts of these only", () => {
   const all = marked(fileOf(kinds).groups, "") as unknown as ClusterConfig
   const services = all.services.map((each) => ({ ...each, pointers: each.resources }))
   const known = { ...kinds, "<resource.kind>": kinds.systemd }
@@ -64,13 +64,13 @@ const file = {
   ],
 }
 
-test("[W27.1] What if gives the same answer for the outline, which has no marker", () => {
+test("[W27] What if gives the same answer for the outline, which has no marker", () => {
   const config = accepted(parse(file))
   const text = JSON.stringify(outlineOf(config, kinds))
   expect(text).not.toContain("marker")
   expect(text).not.toContain(`"${config.nodes[0]?.links[0]?.host}"`)
   const moves = (each: ClusterConfig) =>
-    whatIf(each, [{ kind: "node", node: nodeId(1) }], {
+    checkedWhatIf(each, [{ kind: "node", node: nodeId(1) }], {
       tries: 1,
       seed: 1,
       wanDelay: 5,
@@ -79,7 +79,7 @@ test("[W27.1] What if gives the same answer for the outline, which has no marker
   expect(moves(JSON.parse(text))).toEqual(moves(config))
 })
 
-test("[W27.3] the salt is in the checksum and not in the outline, and a file with a password needs one", () => {
+test("[W27] the salt is in the checksum and not in the outline, and a file with a password needs one", () => {
   const salt = "5a17".repeat(8)
   const [plain, salted] = [accepted(parse(file)), accepted(parse({ ...file, salt }))]
   expect(salted.checksum).not.toBe(plain.checksum)
