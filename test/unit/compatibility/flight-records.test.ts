@@ -129,6 +129,8 @@ describe("a flight record of version 0.1.0", () => {
       "post-summary.summary.state.answered",
       // A lease file that is not renewed soon is written again, because rates of clocks change (Q6).
       "deadline-reached gives send, write-lease instead of send, send",
+      // Posts back off after 40 failures (W17.6).
+      "deadline-reached gives nothing instead of post-summary",
     ])
   })
 })
