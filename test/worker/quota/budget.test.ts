@@ -106,3 +106,16 @@ it.each([...unwritable, ...unreadable])(
     expect(paged()).toContain("service ledger has failed")
   },
 )
+
+it("[A20] warnings that fill the list of incidents leave room for a critical one", async () => {
+  const { cluster } = await watched()
+  for (let post = 0; post < 13; post++) {
+    const events = Array.from({ length: 32 }, (_, at) => eventOf("check-failing", `1/c${post}-${at}`))
+    await cluster.node(1).post([], { events })
+  }
+  await takeOver(cluster)
+  const { incidents } = await cluster.describe()
+  expect(incidents.map(({ kind }) => kind)).toEqual(
+    expect.arrayContaining(["incidents-overflow", "service-failed"]),
+  )
+})
