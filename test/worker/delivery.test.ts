@@ -144,9 +144,10 @@ describe("an incident", () => {
     vi.spyOn(AlertTables.prototype, "storeNotification").mockImplementationOnce(() => {
       throw new Error("storage is away")
     })
-    await expect(report(cluster, "service-failed")).rejects.toThrow()
+    await report(cluster, "service-failed")
     expect((await cluster.describe()).incidents, "neither incident nor notification").toEqual([])
-    await report(cluster, "service-failed", "valve")
+    // The event has waited for the next post (A22).
+    await cluster.node(1).post()
     await evictDurableObject(cluster.stub)
     expect(caught).toEqual([])
     await runAlarm(cluster)

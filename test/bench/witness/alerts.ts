@@ -12,7 +12,7 @@ import type { Bench, Section } from "../section.ts"
 import { formatStatistics, statisticsOf } from "../statistics.ts"
 import { workerdOf } from "./processes.ts"
 
-/** A cluster may report 2000 events a day: both parts together stay below. */
+/** Both parts together stay within the cluster's budget. */
 const singles = 90
 /** Measures the witness, not one receiver's rate limit: switches to a new receiver before the burst is used up. */
 const singlesPerReceiver = 9
