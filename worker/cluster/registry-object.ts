@@ -69,8 +69,11 @@ export class RegistryObject<Bindings extends Omit<Environment, "CLUSTER">> exten
     meters: Readonly<Record<string, Meter>> = {},
     listed: readonly string[] = [],
   ): Promise<void> {
-    this.#registry.noteCalled(next, listed, readClock())
-    this.#account.note(meters, readClock())
+    const now = readClock()
+    this.#registry.noteCalled(next, listed, now)
+    if (!this.#account.note(meters, now)) return
+    // The next run of the cron trigger brings every cluster the new level (SPEC A20).
+    this.#registry.noteCalled(Object.fromEntries(this.#registry.names().map((name) => [name, now])), [], now)
   }
 
   /** `next` is when the cron trigger should call the cluster. */

@@ -202,6 +202,6 @@ function copyMeters(all: readonly Played[]): void {
       const length = all.find(({ cluster }) => cluster.name === name)?.copies ?? 0
       return Array.from({ length }, (_, index) => [`${name}.${index}`, meter])
     })
-    note.call(this, Object.fromEntries(copied), now)
+    return note.call(this, Object.fromEntries(copied), now)
   })
 }

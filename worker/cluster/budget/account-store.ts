@@ -29,8 +29,14 @@ export class AccountStore {
     this.#plan = plan
   }
 
-  note(meters: Readonly<Record<string, Meter>>, now: WallTime): void {
-    if (this.#plan() === "free") this.#stored.store(withMeters(this.#read(now), meters, now))
+  /** Returns whether the meters have brought the account to a level at which all clusters shed. */
+  note(meters: Readonly<Record<string, Meter>>, now: WallTime): boolean {
+    if (this.#plan() !== "free") return false
+    const before = this.#read(now)
+    const after = withMeters(before, meters, now)
+    this.#stored.store(after)
+    const level = budgetOfAccount(after, now)?.level ?? "shares"
+    return level !== "shares" && level !== budgetOfAccount(before, now)?.level
   }
 
   /** What the cron trigger brings to each cluster. */
