@@ -47,7 +47,6 @@ it("install fails if its post does", async () => {
 })
 
 it("install starts no corosync-qdevice, and so no Corosync, where Corosync is stopped", async () => {
-  await hosts.must("n3", "touch /run/corosync-qdevice.enabled")
   expect(await hosts.must("n3", `quorumbeat qnetd install ${token}`)).toContain("starts with Corosync")
   expect(await hosts.must("n3", "cat /run/starts")).not.toContain("corosync")
 })
@@ -63,13 +62,14 @@ it("pcs adds a node as the page says, and not beside the device", async () => {
 })
 
 it("the device is removed from every node's file, and an odd number of nodes gets none unasked", async () => {
+  await hosts.must("n3", "systemctl enable corosync-qdevice")
   await hosts.must("n3", "quorumbeat qnetd device remove")
   await hosts.haveVotes(all, 3)
   for (const node of all)
     expect(await hosts.must(node, "corosync-quorumtool -s; cat /etc/corosync/corosync.conf")).not.toMatch(
       /device/,
     )
-  // Only n3 had the unit enabled before.
+  // Only on n3 has the administrator enabled the unit.
   await hosts.must("n3", "systemctl is-enabled corosync-qdevice")
   await hosts.must("n2", "! systemctl is-enabled corosync-qdevice")
   expect((await hosts.on("n1", "quorumbeat qnetd setup")).output).toContain("need no quorum device")

@@ -7,7 +7,7 @@
 import { fetchReach, type Invitation, parseInvitation } from "../../../host/witness/invitation.ts"
 import type { CorosyncConfiguration, DeviceSection } from "../../../qnetd/host/corosync-conf.ts"
 import { type Enrolment, writeEnrolment, writeToken } from "../../../qnetd/host/enrolment.ts"
-import { exitStatus, print, usageFailure, warn } from "../../command.ts"
+import { CommandFailure, exitStatus, print, usageFailure, warn } from "../../command.ts"
 import { noteFields } from "../../command-line/outcome.ts"
 import { requireWritable } from "../../command-line/system-errors.ts"
 import { defaultPaths } from "../../paths.ts"
@@ -143,7 +143,7 @@ async function registered({ path, corosync, checked, invitation, name }: Situati
   const earlier = checked
     .flatMap(({ enrolment }) => enrolment ?? [])
     .toSorted((a, b) => b.version - a.version)[0]
-  const access = invitation === undefined ? savedFor(earlier) : await redeemed(invitation, nodeFile())
+  const access = invitation === undefined ? savedFor(earlier) : await accessBy(invitation, earlier, name)
   if (access === undefined && earlier !== undefined) return earlier
   if (access === undefined)
     throw usageFailure("INVITATION is missing; `quorumbeat witness invite` prints one")
@@ -158,6 +158,23 @@ async function registered({ path, corosync, checked, invitation, name }: Situati
   if (!isOperator(access)) saveWitness({ ...access, cluster: enrolment.cluster }, nodeFile())
   print(`registered cluster ${enrolment.cluster} with the witness at ${enrolment.url}`)
   return enrolment
+}
+
+/** Undefined if an interrupted run on another node may have used the invitation to register `earlier`. */
+async function accessBy(
+  invitation: Invitation,
+  earlier: Enrolment | undefined,
+  name = earlier?.cluster,
+): Promise<SavedWitness | undefined> {
+  try {
+    return await redeemed(invitation, nodeFile())
+  } catch (cause) {
+    const isRegistered =
+      earlier !== undefined && earlier.cluster === name && isSameUrl(earlier.url, invitation.url)
+    if (!isRegistered || !(cause instanceof CommandFailure)) throw cause
+    warn(`${cause.message}. Continuing with the existing registration of ${name}`)
+    return undefined
+  }
 }
 
 function savedFor(enrolment: Enrolment | undefined): SavedWitness | undefined {
