@@ -78,6 +78,19 @@ describe("[I8] [W26] a lying witness", () => {
     expectActive(world, [1, 2])
   })
 
+  test("a site that missed a release learns of it from the witness, if it never hears the other site", () => {
+    const { world } = formed()
+    world.powerOff(3, 4)
+    world.command(1, { kind: "ticket-move", ticket: main, to: siteId("south") })
+    world.run(300)
+    const released = world.core(1).tickets.get(main)?.releasedEpoch
+    expect(released).toBeGreaterThan(0)
+    world.powerOff(1, 2)
+    world.start(3, 4)
+    expectActive(world, [3, 4])
+    expect([3, 4].map((id) => world.core(id).tickets.get(main)?.releasedEpoch)).toContain(released)
+  })
+
   test("a site that missed a release learns of it with the other site's vote", () => {
     const { world } = formed()
     world.powerOff(3, 4)
