@@ -30,3 +30,8 @@ export function printableJson(value: unknown, indent?: number): string {
     character === "\n" ? "\n" : `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   )
 }
+
+/** One word of a command that an operator may paste into a shell. */
+export function shellWord(text: string): string {
+  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+}

@@ -1,4 +1,5 @@
 /** How to take the gate's tables out of a saved firewall (SPEC GN). */
+import { shellWord } from "../../../protocol/printable.ts"
 import type { SavedGate } from "../../core/step/events.ts"
 
 const tables = "/^table (inet|arp) quorumbeat(-starting|-left)? [{]/,/^}/d"
@@ -10,6 +11,6 @@ const tables = "/^table (inet|arp) quorumbeat(-starting|-left)? [{]/,/^}/d"
 export function savedGateRemedy({ file, isListing }: SavedGate): string {
   if (!isListing)
     return `edit ${file}, and remove the tables "quorumbeat", "quorumbeat-starting" and "quorumbeat-left"`
-  const word = /^[\w./-]+$/.test(file) ? file : `'${file.replaceAll("'", "'\\''")}'`
+  const word = shellWord(file)
   return `sed -E -i --follow-symlinks '${tables}' ${word}`
 }

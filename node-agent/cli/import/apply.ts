@@ -1,6 +1,8 @@
 /** `quorumbeat import apply`: the cut-over. Adds the services of a draft to the running cluster. */
+
 import { isSameData } from "../../../protocol/canonical.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { shellWord } from "../../../protocol/printable.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { otherManagers } from "../../host/kernel/other-managers.ts"
 import { agentOption, fetchStatus } from "../agent-client.ts"
@@ -18,7 +20,6 @@ import { awaitStart } from "../operator/first-start.ts"
 import { currentFile, refuseUnfinished } from "../operator/services.ts"
 import { watchdogRisk } from "../operator/watchdog-risk.ts"
 import { askNode } from "../questions.ts"
-import { shellWord } from "./first-node.ts"
 import { awaitResults, runTrial, withoutTrial } from "./trial.ts"
 
 export const applyDraft = action({

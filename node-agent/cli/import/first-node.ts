@@ -2,9 +2,11 @@
  * For `init --draft`: what a new cluster takes from a draft. It takes no service, because the gate closes the
  * addresses of a stopped service too (SPEC G1), and the old product still uses them.
  */
+
 import { formatUdpAddress } from "../../../protocol/configuration/address.ts"
 import type { NodeConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
+import { shellWord } from "../../../protocol/printable.ts"
 import { hasAddress } from "../../host/kernel/machine-addresses.ts"
 import { usageFailure } from "../command.ts"
 import { findSelf, readConfiguration } from "../config/this-node.ts"
@@ -55,8 +57,4 @@ function linkTexts({ links }: NodeConfig): readonly string[] {
 /** The options of `join` that make a machine this node of the draft. It gets the ports of the first node. */
 export function joinOptions({ name, links }: NodeConfig): string {
   return [`--node ${name}`, ...links.map(({ host }) => `--link ${shellWord(host)}`)].join(" ")
-}
-
-export function shellWord(text: string): string {
-  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

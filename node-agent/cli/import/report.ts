@@ -1,11 +1,12 @@
 /** The end of every import: checks and writes the draft, and prints the ledger and the next commands. */
+
 import { existsSync } from "node:fs"
 import { parseUdpAddress } from "../../../protocol/configuration/address.ts"
 import { hazardRefusals } from "../../../protocol/configuration/checks/hazards.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
 import { defaults } from "../../../protocol/configuration/profiles.ts"
 import { nameShape, nameText } from "../../../protocol/configuration/values.ts"
-import { oneLine } from "../../../protocol/printable.ts"
+import { oneLine, shellWord } from "../../../protocol/printable.ts"
 import { reasonOf } from "../../../protocol/result.ts"
 import { createFileNow, replaceFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
@@ -18,7 +19,7 @@ import { hasText } from "../input.ts"
 import { aligned } from "../table.ts"
 import { type Draft, type GivenLinks, type Imported, type LedgerEntry, verdicts } from "./draft.ts"
 import { draftText, hasEvenVotes } from "./draft-text.ts"
-import { joinOptions, shellWord } from "./first-node.ts"
+import { joinOptions } from "./first-node.ts"
 
 export const importOptions = {
   cluster: { value: "NAME", about: "name of the cluster (default: that of the files, or main)" },

@@ -2,7 +2,9 @@
  * How commands find the witness of a cluster, and the credential for it. Options come first, then the cluster
  * of this machine, then the saved witnesses (`saved.ts`).
  */
+
 import { existsSync } from "node:fs"
+import { shellWord } from "../../../protocol/printable.ts"
 import type { WitnessAccess, WitnessApi } from "../../host/witness/api.ts"
 import { fetchReach } from "../../host/witness/invitation.ts"
 import { packagedWorkerd } from "../../host/witness/workerd.ts"
@@ -94,7 +96,7 @@ export function findOperator(values: Wanted): WitnessAccess {
     throw usageFailure(
       choiceOf(
         "witnesses",
-        urls.map((url) => `--url ${url}`),
+        urls.map((url) => `--url ${shellWord(url)}`),
       ),
     )
   return first
@@ -166,7 +168,9 @@ async function chooseCluster(
   // A witness that has not answered may have the cluster that is meant.
   if (only !== undefined && others.length === 0 && faults.length === 0) return only
   const hasOneUrl = accesses.every(({ url }) => isSameUrl(url, only?.url ?? ""))
-  const options = choices.map(({ cluster, url }) => `--cluster ${cluster}${hasOneUrl ? "" : ` --url ${url}`}`)
+  const options = choices.map(
+    ({ cluster, url }) => `--cluster ${cluster}${hasOneUrl ? "" : ` --url ${shellWord(url)}`}`,
+  )
   if (only !== undefined) throw usageFailure([choiceOf("clusters", options), ...faults].join("\n"))
   if (faults.length > 0) throw new CommandFailure(exitStatus.failed, faults.join("\n"))
   throw new CommandFailure(

@@ -2,7 +2,9 @@
  * Deletes a cluster at a witness that it no longer uses. That witness would report the sites as silent, and
  * keep sending the cluster's heartbeat although it watches nothing.
  */
+
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
+import { shellWord } from "../../../protocol/printable.ts"
 import { callWitness, type WitnessApi } from "../../host/witness/api.ts"
 import { CommandFailure, exitStatus, print, succeeded, warn } from "../command.ts"
 import { action } from "../command-line/description.ts"
@@ -64,6 +66,6 @@ export async function leaveOldWitness(
 export function deletionAdvice(url: string, cluster: string): string {
   return (
     "if the old witness runs and still has the cluster, it sends false alerts and heartbeats until you run: " +
-    `quorumbeat witness delete --url ${url} --cluster ${cluster}`
+    `quorumbeat witness delete --url ${shellWord(url)} --cluster ${cluster}`
   )
 }

@@ -7,6 +7,7 @@
 
 import { createHash } from "node:crypto"
 import * as v from "valibot"
+import { witnessUrl } from "../../../protocol/configuration/values.ts"
 import { err, ok, type Result } from "../../../protocol/result.ts"
 import { nameSchema } from "../../../protocol/witness/schemas.ts"
 import { type ApiCall, askWitness, refusalOf, type WitnessAccess, type WitnessAnswer } from "./api.ts"
@@ -31,7 +32,7 @@ export function credentialId(credential: string): string | undefined {
   return credentialPattern.exec(credential)?.[1]
 }
 
-function formatInvitation({ url, publicKey, credential, cluster = "" }: Invitation): string {
+export function formatInvitation({ url, publicKey, credential, cluster = "" }: Invitation): string {
   const content = Buffer.concat([
     Buffer.from(publicKey, "base64url"),
     Buffer.from(credential.replace(credentialPattern, "$1$2"), "hex"),
@@ -54,6 +55,11 @@ export function parseInvitation(text: string): Result<Invitation, string> {
   const [, cluster, url] = /^(\S*) (\S+)$/.exec(content.subarray(keyBytes + credentialBytes).toString()) ?? []
   if (!checksumOf(content).equals(bytes.subarray(-checksumBytes)) || url === undefined || !URL.canParse(url))
     return err("the invitation is truncated or mistyped (its checksum is wrong); copy the whole word again")
+  // The witness's operator has written both, and they become parts of files and of their names.
+  if (cluster && !v.is(nameSchema, cluster))
+    return err("the invitation's cluster name is not a valid name; ask for a new invitation")
+  if (witnessUrl.read(url, { path: [], errors: [] }) === undefined)
+    return err(`the invitation's URL is not ${witnessUrl.expected}`)
   const secret = content.subarray(keyBytes, keyBytes + credentialBytes).toString("hex")
   return ok({
     url,

@@ -59,6 +59,8 @@ export function writeEnrolment(
   enrolment: Enrolment,
   replaced?: Enrolment,
 ): Result<string, string> {
+  if (!v.is(nameSchema, enrolment.cluster))
+    return err("the cluster's name at the witness is not a valid name")
   const path = join(directory, `${enrolment.cluster}${ending}`)
   try {
     mkdirSync(directory, { recursive: true, mode: 0o755 })

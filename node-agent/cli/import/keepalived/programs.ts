@@ -1,7 +1,8 @@
 /** Turns the text of a keepalived script into a program with its arguments. */
+
 import { bounds } from "../../../../protocol/configuration/bounds.ts"
+import { shellWord } from "../../../../protocol/printable.ts"
 import { secretUrl } from "../draft.ts"
-import { shellWord } from "../first-node.ts"
 import type { Notes } from "./ledger.ts"
 import { type Statement, wordsOf } from "./syntax.ts"
 
