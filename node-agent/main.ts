@@ -10,6 +10,7 @@ const processes: Readonly<Record<string, (parameters: readonly string[]) => Prom
   realtime: async (parameters) => (await import("./processes/realtime.ts")).realtime(parameters),
   control: async () => (await import("./processes/control.ts")).control(),
   "after-stop": async (parameters) => (await import("./processes/after-stop.ts")).afterStop(parameters),
+  "gate-watcher": async (parameters) => (await import("./processes/gate-watcher.ts")).gateWatcher(parameters),
   "gate-test": async () => (await import("./processes/gate-test.ts")).gateTest(),
   "spare-link": async (parameters) => (await import("./processes/spare-link.ts")).spareLink(parameters),
 }

@@ -1,17 +1,16 @@
 /**
- * Removes the virtual IPs of an agent that has exited (SPEC GB4). The supervisor runs it. No process repairs
- * the gate of a dead agent, so a reload of the firewall would let those addresses answer again.
+ * Removes the virtual IPs of an agent that has exited (SPEC GB4), and records for the watcher what its gate
+ * keeps closed (SPEC GB6). The supervisor runs it.
  */
 import { setTimeout as sleep } from "node:timers/promises"
-import { parseArgs } from "node:util"
 import { zoned } from "../../protocol/configuration/address.ts"
 import { CommandFailure, exitStatus, print } from "../cli/command.ts"
-import { defaultPaths } from "../cli/paths.ts"
 import { readAddressRecord } from "../host/files/address-record.ts"
 import { OldAddresses } from "../host/kernel/gate/old-addresses.ts"
 import { findTables } from "../host/kernel/gate/tables.ts"
 import { restoreMark, unmarkedHoldersOf } from "../host/kernel/interface.ts"
 import { attempt, loadNative, type Native } from "../host/kernel/native.ts"
+import { directoriesIn, recordGate } from "./gate-watcher.ts"
 
 /** In ms. A gate that stays open for longer is taken to be renewed by another agent. */
 const closingTimeout = 30_000
@@ -21,13 +20,15 @@ export async function afterStop(parameters: readonly string[]): Promise<number> 
   const native = await loadNative()
   // Without the C library, the agent has added no address.
   if (native.kind === "error") return exitStatus.done
+  const directories = directoriesIn(parameters)
+  recordGate(native.value, directories)
   let status: number = exitStatus.done
   const addresses = new OldAddresses(native.value, (level, event, fields) => {
     print(`${event}: ${Object.values(fields).join(", ")}`)
     if (level === "error") status = exitStatus.failed
   })
   addresses.inherit([])
-  const unmarked = unmarkedCopies(native.value, parameters)
+  const unmarked = unmarkedCopies(native.value, directories.state)
   if (addresses.list.length + unmarked.length === 0) return status
   if (await hasAgent(native.value))
     throw new CommandFailure(
@@ -43,14 +44,8 @@ export async function afterStop(parameters: readonly string[]): Promise<number> 
 }
 
 /** The cluster's addresses that another program has added or changed behind the gate (SPEC G8.4). */
-function unmarkedCopies(native: Native, parameters: readonly string[]) {
-  // The supervisor passes all options of the agent.
-  const { values } = parseArgs({
-    args: [...parameters],
-    options: { "state-dir": { type: "string" } },
-    strict: false,
-  })
-  const record = readAddressRecord(String(values["state-dir"] ?? defaultPaths.state)) ?? []
+function unmarkedCopies(native: Native, stateDirectory: string) {
+  const record = readAddressRecord(stateDirectory) ?? []
   const tables = findTables(native)
   const gated = typeof tables === "string" ? [] : tables.addresses
   return record

@@ -10,7 +10,16 @@
  * descriptor too, so a new agent waits until the old control process has stopped the services.
  */
 import { spawnSync } from "node:child_process"
-import { closeSync, constants, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs"
+import {
+  closeSync,
+  constants,
+  ftruncateSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeSync,
+} from "node:fs"
 import { reasonOf } from "../../../protocol/result.ts"
 
 /** Name of the lock file in the state directory of an agent or a witness. */
@@ -49,4 +58,22 @@ export function takeLock(path: string, seconds: number): LockResult {
   if (status === heldStatus) return { kind: "held", holder: readFileSync(path, "utf8").trim() }
   const reason = error === undefined ? stderr.trim() || `flock exited with status ${status}` : error.message
   return { kind: "failed", reason: `cannot run flock (util-linux): ${reason}` }
+}
+
+/**
+ * Whether the process that took the lock still has it. Trying the lock would not tell, because the control
+ * process of a dead agent holds it too.
+ */
+export function isHolderAlive(path: string): boolean {
+  try {
+    const lock = statSync(path)
+    const descriptors = `/proc/${Number(readFileSync(path, "utf8"))}/fd`
+    return readdirSync(descriptors).some((name) => {
+      const file = statSync(`${descriptors}/${name}`, { throwIfNoEntry: false })
+      return file?.dev === lock.dev && file.ino === lock.ino
+    })
+  } catch {
+    // The file or the process is gone, or the process id now belongs to another user.
+    return false
+  }
 }

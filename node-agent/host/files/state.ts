@@ -47,6 +47,15 @@ export type StateLoad =
   | { readonly kind: "unreadable"; readonly reason: string }
 
 export function loadState(directory: string, cluster: string, node: NodeId): StateLoad {
+  const loaded = loadAnyState(directory)
+  if (loaded.kind !== "ok") return loaded
+  const { state } = loaded
+  if (state.cluster === cluster && state.node === node) return loaded
+  return { kind: "foreign", cluster: state.cluster, node: state.node }
+}
+
+/** Accepts the record of any node. */
+export function loadAnyState(directory: string): StateLoad {
   let text: string
   try {
     text = readFileSync(join(directory, stateFileName), "utf8")
@@ -54,11 +63,11 @@ export function loadState(directory: string, cluster: string, node: NodeId): Sta
     if (codeOf(cause) === "ENOENT") return { kind: "missing" }
     return { kind: "unreadable", reason: reasonOf(cause) }
   }
-  return readState(text, cluster, node)
+  return readState(text)
 }
 
 /** A valid file has exactly two lines: the record and its digest. */
-function readState(text: string, cluster: string, node: NodeId): StateLoad {
+function readState(text: string): StateLoad {
   const [record, checksum, rest] = text.split("\n")
   if (record === undefined || checksum === undefined || rest !== "") {
     return { kind: "torn", reason: "not two whole lines" }
@@ -67,9 +76,6 @@ function readState(text: string, cluster: string, node: NodeId): StateLoad {
   const state = parseRecord(record)
   if (state === undefined) return { kind: "torn", reason: "not a record" }
   if (state.format !== 1) return { kind: "unreadable", reason: `format ${String(state.format)} is not known` }
-  if (state.cluster !== cluster || state.node !== node) {
-    return { kind: "foreign", cluster: state.cluster, node: state.node }
-  }
   return { kind: "ok", state }
 }
 

@@ -34,6 +34,10 @@ fi
 # Removal stops the agent, which first hands over its services, and the Corosync quorum device. The link that
 # `quorumbeat qnetd install` made stays, like the rest of the configuration.
 if [ "$1" -eq 0 ]; then
-  if [ -d /run/systemd/system ]; then systemctl stop quorumbeat.service quorumbeat-qnetd.service || true; fi
+  if [ -d /run/systemd/system ]; then
+    systemctl stop quorumbeat.service quorumbeat-qnetd.service || true
+    # The agent's stop has started it.
+    systemctl stop quorumbeat-gate-watcher.service || true
+  fi
   if command -v systemctl >/dev/null; then systemctl --quiet --no-reload disable quorumbeat.service || true; fi
 fi

@@ -2,7 +2,7 @@
 // here. `npm run test:vm -- i6300esb:package` shows the same lifecycle in a virtual machine.
 
 import { execFileSync, spawnSync } from "node:child_process"
-import { copyFileSync, existsSync, readdirSync, readFileSync } from "node:fs"
+import { chmodSync, copyFileSync, existsSync, readdirSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest"
 import { exampleConfig } from "../../../node-agent/cli/config/example.ts"
@@ -18,7 +18,7 @@ const workplace = await createWorkplace("debian")
 let debian: SmallDebian
 
 beforeAll(async () => {
-  debian = await makeDebian(workplace, "none")
+  debian = await makeDebian(workplace, "none", ["nftables", "iproute2"])
 }, limit)
 
 afterAll(() => removeWorkplace(workplace))
@@ -71,11 +71,28 @@ it("its files deploy a witness, to a mock of Cloudflare", async () => {
 it("it is installed, started, killed, upgraded, removed, reinstalled and purged, while a second node keeps the service running", {
   timeout: 2 * limit,
 }, () => {
+  expectSteps("guest-package.sh", packageSteps)
+})
+
+it("[GB4] [GB6] the gate of a stopped or killed agent closes again after a reload of the firewall", {
+  timeout: 2 * limit,
+}, () => {
+  // The script ends at the first step that fails.
+  expectSteps("guest-gate-watcher.sh", [
+    "nat-closed-after-stop",
+    "lo-closed-after-kill",
+    "open-without-services",
+  ])
+})
+
+function expectSteps(script: string, steps: readonly string[]): void {
+  copyFileSync(join(import.meta.dirname, "../../vm", script), join(debian.root, "packages/guest-package.sh"))
+  chmodSync(join(debian.root, "packages/guest-package.sh"), 0o755)
   const words = ["--register=no", "--keep-unit", "--private-network", "--boot", "-D", debian.root]
   const { error } = spawnSync("systemd-nspawn", words, { timeout: limit, killSignal: "SIGKILL" })
   const lines = readFileSync(join(debian.root, "var/log/scenario"), "utf8").split("\n")
-  expect({ error, missing: missingSteps(lines, packageSteps), lines }).toEqual({ missing: [], lines })
-})
+  expect({ error, missing: missingSteps(lines, steps) }, lines.join("\n")).toEqual({ missing: [] })
+}
 
 it("lintian finds no errors", () => {
   // Lintian would look at Node for most of its time, which is as its makers publish it, and then at the manual pages, which all

@@ -35,10 +35,15 @@ const messageTypes = {
   getGeneration: 16,
 }
 
-/** One transaction. The kernel applies it atomically, after those that other programs have begun. */
-export function batch(messages: Encoded): Uint8Array {
-  const edge = (type: number) => netlinkMessage(type, requestFlag, [Uint8Array.of(0, 0, 0, subsystem)])
-  return Buffer.concat([edge(batchBegin), ...messages, edge(batchEnd)])
+/**
+ * One transaction. The kernel applies it atomically, after those that other programs have begun. With a
+ * `generation`, the kernel refuses it if the ruleset has changed since then.
+ */
+export function batch(messages: Encoded, generation?: number): Uint8Array {
+  const edge = (type: number, ...rest: Encoded) =>
+    netlinkMessage(type, requestFlag, [Uint8Array.of(0, 0, 0, subsystem), ...rest])
+  const condition = generation === undefined ? [] : [number(1, generation)]
+  return Buffer.concat([edge(batchBegin, ...condition), ...messages, edge(batchEnd)])
 }
 
 function message(type: keyof typeof messageTypes, table: Table, flags: number, ...rest: Encoded): Uint8Array {
