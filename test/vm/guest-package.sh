@@ -42,6 +42,8 @@ add old
 say "installed $? $(version), $(systemctl is-enabled quorumbeat.service), $(shows ActiveState)"
 
 qnetd() { systemctl show --value --property="$1" quorumbeat-qnetd.service; }
+# Stand-ins for Corosync's units, which the installation links.
+for unit in corosync corosync-qdevice; do printf '[Service]\nExecStart=/bin/true\n' >/etc/systemd/system/$unit.service; done
 quorumbeat qnetd install "$(cat /packages/qnetd.token)"
 say "qnetd $(systemctl is-enabled quorumbeat-qnetd.service) $(qnetd ActiveState): $(qnetd StatusText)"
 

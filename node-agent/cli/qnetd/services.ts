@@ -17,7 +17,7 @@ const deviceLink = `/etc/systemd/system/corosync.service.wants/${deviceService}.
 /** Whether Corosync starts at boot stays as the administrator has set it. */
 export function enableServices(): void {
   if (isDeviceEnabledBySetup()) systemctl("disable", deviceService)
-  systemctl("add-wants", "corosync", deviceService)
+  systemctl("add-wants", "corosync.service", deviceService)
   systemctl("enable", ownService)
 }
 

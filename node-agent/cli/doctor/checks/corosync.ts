@@ -9,7 +9,7 @@ import { asRoot, type Check, fail, faultsOr, pass, unknown, warn } from "../chec
 import { witnessRouteCheck } from "./witness-route.ts"
 
 const bootLink = `/etc/systemd/system/multi-user.target.wants/${deviceService}.service`
-const addWants = `systemctl add-wants corosync ${deviceService}`
+const addWants = `systemctl add-wants corosync.service ${deviceService}`
 
 export const corosyncChecks: readonly Check[] = [
   {
