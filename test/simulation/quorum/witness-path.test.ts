@@ -98,7 +98,7 @@ test("[W17] a holder of the vote retries at the full rate while its lease lasts"
   world.uplink.refusal = "cloudflare-quota"
   const node = world.core(2)
   expect(world.runUntil(() => node.witness.failures > 0, 30_000)).toBe(true)
-  node.witness = { ...node.witness, failures: 100 }
+  Object.assign(node, { witness: { ...node.witness, failures: 100 } })
   world.run(1_500)
   expect(node.witness.failures).toBeGreaterThanOrEqual(103)
 })

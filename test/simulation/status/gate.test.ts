@@ -116,7 +116,7 @@ test("[G7] the forecast includes the pacing of all addresses that share an inter
     const world = new World(configOf("1x3", { service: services }), { seed: 5 })
     world.start()
     world.run(4_000)
-    return statusAt(world, 1).outlook.find((each) => each.service === "web")?.takeover_ms
+    return statusAt(world, 1).outlook?.find((each) => each.service === "web")?.takeover_ms
   }
   expect(takeoverBeside("eth0")).toBeGreaterThan(41_000)
   expect(takeoverBeside("eth1")).toBeLessThan(3_000)
