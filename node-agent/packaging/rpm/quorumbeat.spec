@@ -3,6 +3,7 @@ Requires: libc.so.6(GLIBC_2.28)(64bit)
 Requires: libgcc_s.so.1()(64bit)
 Requires: libstdc++.so.6(GLIBCXX_3.4.21)(64bit)
 OrderWithRequires: systemd
+Recommends: nftables
 Suggests: bind-utils
 Suggests: fence-agents
 Suggests: resource-agents
