@@ -112,6 +112,7 @@ it.each([
   ["service-failed", "program: monitor: exit status 1: app", "program: monitor: exit status 1"],
   ["service-failed", "program: FATAL: hush", "program: details on the node"],
   ["fence-failed", "pdu: fence_apc off: exit status 1: hush", "pdu: fence_apc off: exit status 1"],
+  ["configuration-mismatch", 'not accepted: found "-phush"', "not accepted: details on the node"],
   ["service-down", "no node able to run it: a is in standby", "no node able to run it: a is in standby"],
 ])("[W27] %s (%s) keeps what the agent itself says", (kind, detail, kept) => {
   const event = { id: "1", kind, subject: "app", severity: "critical", at: wallTime(0), detail } as const

@@ -19,6 +19,7 @@ const eventsWithSentence: readonly EventKind[] = [
   ...(["service-down", "service-blocked", "service-lapsed", "service-cleared", "service-alone"] as const),
   ...(["service-waits", "service-stalled", "service-exposed", "dual-active", "dual-active-ended"] as const),
   ...(["check-passing", "pointer-right", "file-unusable", "configuration-abandoned"] as const),
+  "configuration-mismatch",
 ]
 const otherEventsWithReport: readonly EventKind[] = ["fence-failed", "fence-device-failed"]
 
