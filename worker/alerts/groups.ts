@@ -128,8 +128,9 @@ export function released(
   // These happened while their cause was present, even if it ended within `group_wait`.
   for (const { id } of held.filter(isMomentary)) members[id] = "explained"
   const wait = Math.min(timingsOf(group.route, rules).group_wait, releaseWaitMaxMs)
-  // A repeated event must not postpone a wait that is already running.
-  const isWaiting = held.every(isMomentary) && group.from > now
+  // Neither a repeated event nor a flapping cause may keep postponing a wait that is already running.
+  const isOverdue = unsent.some((id) => now - (incidents.get(id)?.openedAt ?? now) > 2 * releaseWaitMaxMs)
+  const isWaiting = (held.every(isMomentary) || isOverdue) && group.from > now
   return { ...group, members, from: isWaiting ? group.from : wallTime(Math.max(group.from, now + wait)) }
 }
 

@@ -72,6 +72,24 @@ it("[A20] the last event of a flapping subject is late, but not lost", async () 
   expect(incidents).toContainEqual(expect.objectContaining({ kind: "check-failing", state: "clearing" }))
 })
 
+it("[A20] a critical incident that has flapped and recovered begins again at once", async () => {
+  const { cluster, run } = await watched("history")
+  const post = (kind: string) => cluster.node(1).post([], { events: [eventOf(kind, "ledger")] })
+  const isPresent = async () =>
+    (await cluster.describe()).incidents.some(
+      ({ kind, state }) => kind === "service-failed" && state === "open",
+    )
+  for (let blip = 0; blip < 3; blip++) {
+    await post("service-failed")
+    await post("service-cleared")
+    await run(8 * minute)
+  }
+  expect(await isPresent()).toBe(false)
+  await post("service-failed")
+  await run(minute)
+  expect(await isPresent()).toBe(true)
+})
+
 it("[A20] on the reserve, the witness votes, says so, and holds warnings back", async () => {
   const { cluster, run, paged } = await watched("reserve")
   expect(await takeOver(cluster)).toMatchObject({ shedding: "reserve", answers: [{ kind: "granted" }] })

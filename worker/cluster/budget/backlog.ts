@@ -36,7 +36,7 @@ interface Situation {
 }
 
 const waitMs = { history: 300_000, reserve: 3_600_000, failure: 60_000 } as const
-/** With more incidents than this, no further page is worth a part of the reserve. */
+/** With more critical incidents than this, no further page is worth a part of the reserve. */
 const incidentsOnReserveMax = 100
 
 /** The backlog is stored as a whole, so that events stay in order. An unchanged one stays the same object. */
@@ -69,16 +69,21 @@ export function afterFailure(
   return { events: all, dueAt: wallTime(now + waitMs.failure), hasFailed: true }
 }
 
-/** Whether the event opens or ends an incident that is not flapping. */
+/** Whether the event opens or ends an incident that is not flapping, or would page again. */
 function isUrgent(event: PlacedEvent, { shedding, incidents, now }: Situation): boolean {
   const entry = entryOfKind(event.kind, event.severity)
   const isEnd = entry.effect === "ends"
   return (isEnd ? entry.ends : [event.kind]).some((kind) => {
     const symptom = symptomOf(kind, subjectOf(entryOfKind(kind, event.severity), { event, cluster: "" }))
     const known = incidents.find((each) => symptomOf(each.kind, each.subject) === symptom)
-    const isAffordable = isCritical({ ...event, kind }) && incidents.length < incidentsOnReserveMax
+    const pages = isCritical({ ...event, kind })
+    const isAffordable =
+      pages && incidents.filter(({ severity }) => severity === "critical").length < incidentsOnReserveMax
     if (shedding === "reserve" && !isAffordable) return false
     if (known === undefined) return !isEnd
+    const hasRecovered =
+      known.phase === "resolved" || (known.phase === "clearing" && (known.recoveredAt ?? Infinity) <= now)
+    if (pages && !isEnd && hasRecovered) return true
     const isPresent = known.phase === "pending" || known.phase === "open"
     return isPresent === isEnd && !isFlapping(known, now)
   })
