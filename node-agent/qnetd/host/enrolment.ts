@@ -62,6 +62,10 @@ export function writeEnrolment(
   if (!v.is(nameSchema, enrolment.cluster))
     return err("the cluster's name at the witness is not a valid name")
   const path = join(directory, `${enrolment.cluster}${ending}`)
+  const present = readSecret(path)
+  const owner = present.kind === "ok" ? parse(present.value)?.corosync_cluster : undefined
+  if (owner !== undefined && owner !== enrolment.corosync_cluster)
+    return err(`${path}: belongs to the Corosync cluster ${owner}; delete it if that cluster is gone`)
   try {
     mkdirSync(directory, { recursive: true, mode: 0o755 })
     const text = `${JSON.stringify(enrolment, null, 2)}\n`
