@@ -128,8 +128,15 @@ export function released(
   // These happened while their cause was present, even if it ended within `group_wait`.
   for (const { id } of held.filter(isMomentary)) members[id] = "explained"
   const wait = Math.min(timingsOf(group.route, rules).group_wait, releaseWaitMaxMs)
-  // Neither a repeated event nor a flapping cause may keep postponing a wait that is already running.
-  const isOverdue = unsent.some((id) => now - (incidents.get(id)?.openedAt ?? now) > 2 * releaseWaitMaxMs)
+  // A running wait is not postponed by a repeated event, nor at the cost of an unrelated critical page.
+  const isOverdue = unsent
+    .flatMap((id) => incidents.get(id) ?? [])
+    .filter(({ phase, severity }) => phase === "open" && severity === "critical")
+    .filter((member) => now - (member.openedAt ?? now) > 2 * releaseWaitMaxMs)
+    .some(
+      (member) =>
+        ![...incidents.values()].some((cause) => holdsBack({ ...cause, phase: "open" }, member, rules)),
+    )
   const isWaiting = (held.every(isMomentary) || isOverdue) && group.from > now
   return { ...group, members, from: isWaiting ? group.from : wallTime(Math.max(group.from, now + wait)) }
 }
