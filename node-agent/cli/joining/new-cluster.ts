@@ -16,7 +16,7 @@ import { createFileNow } from "../../host/files/replace.ts"
 import { readEditedText } from "../../host/files/toml-file.ts"
 import { ownAddresses } from "../../host/kernel/machine-addresses.ts"
 import { callWitness, type WitnessAccess } from "../../host/witness/api.ts"
-import { fetchReach, parseInvitation, requestInvitation } from "../../host/witness/invitation.ts"
+import { acceptInvitation, parseInvitation, requestInvitation } from "../../host/witness/invitation.ts"
 import { fetchWitnessKeys } from "../../host/witness/keys.ts"
 import { registerCluster } from "../../host/witness/registration.ts"
 import { kinds } from "../../resources/kinds.ts"
@@ -152,7 +152,7 @@ async function invited(witness: WitnessAnswers, cluster: string): Promise<Witnes
 /** Checks an invitation before any question is asked. It may already belong to a cluster. */
 async function withInvitedName(given: Given, configFile: string): Promise<Given> {
   if (given.witness === undefined || !("invitation" in given.witness)) return given
-  const { clusters, invitation } = succeeded(await fetchReach(await usable(given.witness, configFile)))
+  const { clusters, invitation } = succeeded(await acceptInvitation(await usable(given.witness, configFile)))
   const cluster = clusters[0] ?? invitation?.cluster
   if (cluster === undefined) return given
   if ((given.cluster ?? cluster) !== cluster)

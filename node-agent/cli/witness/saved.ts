@@ -106,6 +106,13 @@ export function saveWitness(witness: SavedWitness, file: string = userFile()): s
     isSameUrl(other.url, witness.url) &&
     (other.credential === witness.credential || purposeOf(other) === purposeOf(witness))
   writeSaved([witness, ...readSaved(file).filter((other) => !isReplaced(other))], file)
+  // The user's file is read first, so an older credential there would hide this one.
+  const ofUser = file === userFile() || readSecret(userFile()).kind === "error" ? [] : readSaved()
+  if (ofUser.some(isReplaced))
+    writeSaved(
+      ofUser.filter((other) => !isReplaced(other)),
+      userFile(),
+    )
   for (const each of [file, userFile()]) removeQuietly(nonceFile(witness, each))
   return file
 }

@@ -123,7 +123,7 @@ export function fetchReach(
 }
 
 /** Like `fetchReach`, but an invitation for a cluster that exists first becomes its credential. */
-export function acceptInvitation(invitation: Invitation): ReturnType<typeof fetchReach> {
+export function acceptInvitation(invitation: WitnessAccess): ReturnType<typeof fetchReach> {
   return read(reachSchema, invitation, { method: "POST", path: "/v1/invitation/accept" })
 }
 

@@ -106,6 +106,7 @@ it("a witness that was set up again at the same URL is named, and replaced by on
   expect(await machines.must("a2", `quorumbeat witness add ${invitation} --replace --yes`)).toContain(
     "already has",
   )
+  await machines.must("a1", `quorumbeat witness login ${await invitationOf(urlAt(8787))}`)
   for (const name of ["a1", "a2"] as const) {
     await until(name, "quorumbeat status", /^healthy$/m)
     await machines.must(name, "quorumbeat alerts list")
