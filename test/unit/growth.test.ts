@@ -221,7 +221,7 @@ describe("the measurement", () => {
 
   it("outlasts a disturbance of ten calls in a row", () => {
     let disturbed = 10
-    const linear = (text: string) => passes(text, text.length === 64_000 && disturbed-- > 0 ? 1_000 : 50)
+    const linear = (text: string) => passes(text, text.length === 64_000 && disturbed-- > 0 ? 200 : 10)
     expect(growthOf(repeated("a"), 64_000, linear)).toBeLessThan(growthMax)
   })
 })

@@ -2,8 +2,11 @@
 import { createExecutionContext } from "cloudflare:test"
 import * as jose from "jose"
 import { afterEach, describe, expect, it, vi } from "vitest"
+import { kinds } from "../../node-agent/resources/kinds.ts"
+import { outlineOf } from "../../protocol/configuration/registration.ts"
 import type { Environment } from "../../worker/common/environment.ts"
 import worker from "../../worker/index.ts"
+import { accepted, parse } from "../support/config-builder.ts"
 import { environment, operatorCredential, TestCluster } from "./witness-client.ts"
 
 const origin = "https://witness.example"
@@ -145,12 +148,12 @@ describe("the dashboard of the witness", () => {
         { name: "proxy", clone: true, resource: [resource] },
       ],
     }
-    const deflated = new Blob([JSON.stringify({ text: "", plain })])
+    const deflated = new Blob([JSON.stringify(outlineOf(accepted(parse(plain)), kinds))])
       .stream()
       .pipeThrough(new CompressionStream("deflate-raw"))
     const bytes = new Uint8Array(await new Response(deflated).arrayBuffer())
-    const document = btoa(String.fromCharCode(...bytes))
-    await cluster.ask("PUT", "", { ...configuration, version: configuration.version + 1, document })
+    const simulated = btoa(String.fromCharCode(...bytes))
+    await cluster.ask("PUT", "", { ...configuration, version: configuration.version + 1, simulated })
     const html = await page()
     expect(html).toContain("Fail node a2")
     expect(html).toContain('"name":"pump"')

@@ -58,7 +58,9 @@ function lost(stored: unknown, found: unknown, place = "answer"): readonly strin
   if (!isFields(found)) return [`${place} is missing`]
   return Object.entries(stored).flatMap(([name, value]) => {
     const mayDiffer = changing.has(name) || (name === "state" && mayEnd(stored))
-    return mayDiffer ? [] : lost(value, found[name], `${place}.${name}`)
+    // These may hold secrets, so the API returns them empty (SPEC W27.4).
+    const isWithheld = place === "answer.configuration" && ["document", "simulated"].includes(name)
+    return mayDiffer ? [] : lost(isWithheld ? "" : value, found[name], `${place}.${name}`)
   })
 }
 

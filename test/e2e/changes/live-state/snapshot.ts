@@ -57,7 +57,7 @@ function rulesIn(json: string): readonly string[] {
   const { nftables }: { nftables: readonly { set?: { name: string; elem?: unknown } }[] } = JSON.parse(json)
   const leases = JSON.stringify(nftables.find(({ set }) => set?.name === "leases")?.set?.elem ?? [])
   const stable = (key: string, value: unknown): unknown => {
-    if (["handle", "packets", "bytes", "expires"].includes(key)) return undefined
+    if (["handle", "packets", "bytes"].includes(key)) return undefined
     const slot = key === "target" ? /^lease-(\d+)$/.exec(String(value))?.[1] : undefined
     if (slot !== undefined) return leases.includes(`"val":${slot},`) ? "open" : "closed"
     if (key !== "elem" || !Array.isArray(value)) return value
@@ -65,7 +65,9 @@ function rulesIn(json: string): readonly string[] {
   }
   return (
     nftables
-      .filter(({ set }) => !["leases", "buckets", "passed"].includes(set?.name ?? ""))
+      .filter(
+        ({ set }) => !["leases", "buckets", "passed", "quiet4", "quiet6", "quoted"].includes(set?.name ?? ""),
+      )
       .map((each) => JSON.stringify(each, stable).replaceAll(/["\\]/g, ""))
       // The chain of slot 1, the self-test's, stands for all of them.
       .filter((text) => !/lease-(?!1\b)/.test(text))

@@ -23,6 +23,7 @@ const messages = messagesOfProduct()
 const notCommands = [
   "replication",
   "ring key",
+  "envelope",
   "flight record",
   "spare link",
   "receivers",
