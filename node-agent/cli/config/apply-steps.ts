@@ -3,8 +3,8 @@
  * command only speeds the change up and reports its progress (SPEC LC23).
  */
 import { bounds } from "../../../protocol/configuration/bounds.ts"
-import type { NextStep } from "../../../protocol/configuration/cluster.ts"
-import { type SiteId, siteId } from "../../../protocol/units.ts"
+import type { ClusterConfig, NextStep } from "../../../protocol/configuration/cluster.ts"
+import { type ServiceName, type SiteId, siteId } from "../../../protocol/units.ts"
 import { documentOf, readDocument } from "../../host/files/configuration-document.ts"
 import { waitingFor } from "../../host/kernel/progress.ts"
 import { CommandFailure, exitStatus, print } from "../command.ts"
@@ -77,10 +77,15 @@ export function ordersOf(steps: readonly Step[], own: SiteId, options: StepOptio
       site: change.site ?? own,
       destroyed,
       lastVersion,
+      adds: namesIn(steps.at(-1)?.to ?? from).filter((name) => !namesIn(from).includes(name)),
       newestKey,
     }
   }
   return orders
+}
+
+function namesIn({ services, clones = [] }: ClusterConfig): readonly ServiceName[] {
+  return [...services, ...clones].map(({ name }) => name)
 }
 
 function fits(document: string): boolean {

@@ -110,10 +110,12 @@ function openChanges({ configuration, node }: Status): readonly Problem[] {
     ]
   }
   if (unfinished === undefined) return []
+  const { adds = [] } = unfinished
+  const down = adds.length === 0 ? "" : `; down meanwhile: ${adds.join(", ")}`
   const where = unfinished.site === node.site ? "" : ` at site ${unfinished.site}`
   return [
     problem(
-      `a configuration change is unfinished: version ${version} is active, and its last step is version ${unfinished.last_version}`,
+      `a configuration change is unfinished: version ${version} is active, and its last step is version ${unfinished.last_version}${down}`,
       `The cluster continues as soon as it can. To try now and see what it waits for, run${where}: quorumbeat config resume`,
     ),
   ]

@@ -14,8 +14,10 @@ export interface ChangeProgress {
   readonly changing?: { readonly version: number; readonly services: readonly string[] } | undefined
   /** What a stored proposal waits for, with advice. */
   readonly waits_for?: string | undefined
-  /** The active version is one step of a change. `site` orders the next step. */
-  readonly unfinished?: { readonly last_version: number; readonly site: string } | undefined
+  /** The active version is one step of a change. `site` orders the next. `adds` cannot run meanwhile. */
+  readonly unfinished?:
+    | { readonly last_version: number; readonly site: string; readonly adds?: readonly string[] | undefined }
+    | undefined
   /** Failovers still wait for longer, earlier timings. Without `ends_in_ms`, until the next live change. */
   readonly old_timings?: { readonly ends_in_ms: number | undefined } | undefined
 }
@@ -30,7 +32,7 @@ export function changeProgress(node: ChangeState, now: Instant = node.steppedAt)
     stops_services: takesHolds(node),
     changing: version === undefined ? undefined : { version, services },
     waits_for: waitsFor(node),
-    unfinished: nextStep && { last_version: nextStep.lastVersion, site: nextStep.site },
+    unfinished: nextStep && { last_version: nextStep.lastVersion, site: nextStep.site, adds: nextStep.adds },
     old_timings: oldTimings(node, now),
   }
 }

@@ -39,8 +39,11 @@ export interface StandbyEntries {
 }
 
 /** `stopped`: on purpose. `maintenance`: not running, and left to the operator. `down`: it should run. */
-export const heldStates = ["running", "stopped", "maintenance", "down"] as const
-export type HeldState = (typeof heldStates)[number]
+export type HeldState = Exclude<HeldReport, "unmanaged">
+
+/** `unmanaged`: running in maintenance. Also listed as `running` for 0.3.0, so the first match counts. */
+export const heldReports = ["unmanaged", "running", "stopped", "maintenance", "down"] as const
+export type HeldReport = (typeof heldReports)[number]
 
 /** What a holder tells the standby sites about its services, which are positions in the configuration. */
-export type HeldServices = Readonly<Partial<Record<HeldState, readonly number[]>>>
+export type HeldServices = Readonly<Partial<Record<HeldReport, readonly number[]>>>

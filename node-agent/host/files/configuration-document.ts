@@ -98,11 +98,12 @@ export function readDocument(document: string): ConfigurationDocument | undefine
   }
 }
 
-function isNextStep({ document, site, destroyed, lastVersion, newestKey }: NextStep): boolean {
+function isNextStep({ document, site, destroyed, lastVersion, adds = [], newestKey }: NextStep): boolean {
   return (
     typeof document === "string" &&
     typeof site === "string" &&
     Array.isArray(destroyed) &&
+    Array.isArray(adds) &&
     Number.isInteger(lastVersion) &&
     (newestKey === undefined || Number.isInteger(newestKey.since))
   )

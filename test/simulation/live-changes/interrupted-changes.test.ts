@@ -6,7 +6,9 @@ import { describe, expect, test } from "vitest"
 import type { Patch } from "../../../node-agent/build.ts"
 import { ordersOf } from "../../../node-agent/cli/config/apply-steps.ts"
 import { stepsTo } from "../../../node-agent/cli/config/steps.ts"
+import { faultsIn } from "../../../node-agent/cli/status/faults.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
+import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { documentOf, readDocument } from "../../../node-agent/host/files/configuration-document.ts"
 import { readConfigText, sha256Hex } from "../../../node-agent/host/files/toml-file.ts"
 import { serviceName, siteId } from "../../../protocol/units.ts"
@@ -266,7 +268,17 @@ describe("[LC23] a change in several steps", () => {
       const world = started(pairs, { engine })
       hand(world, 2, pairs, otherMargin)
       world.runUntil(() => world.core(2).config.version === 2, 10_000)
-      expect(status(world, 2).configuration.unfinished).toEqual({ last_version: 3, site: "north" })
+      expect(status(world, 2).configuration.unfinished).toEqual({
+        last_version: 3,
+        site: "north",
+        adds: [ledger],
+      })
+      const answer = { status: status(world, 2), host: { gate: {} } } as StatusAnswer
+      expect(
+        faultsIn(answer)
+          .map(({ text }) => text)
+          .join(),
+      ).toContain("version 3; down meanwhile: ledger")
       world.powerOff(1, 2, 3, 4)
       world.run(1_000)
       world.start()
@@ -298,4 +310,15 @@ describe("[LC23] a change in several steps", () => {
     expect(outcome(world)).toBe("version 3")
     expect(world.epochOf(1, ledger)).toBe(epoch)
   })
+})
+
+test("[LC27] another site learns that a running service is in maintenance, so that a change can respect it", () => {
+  const world = started(pairs)
+  const seenAfter = (kind: "maintenance-on" | "maintenance-off") => {
+    world.command(1, { kind, service: ledger })
+    world.run(5_000)
+    return shown(world, 4).at_holder
+  }
+  expect(seenAfter("maintenance-on")).toEqual({ site: "north", state: "running", unmanaged: true })
+  expect(seenAfter("maintenance-off")).toEqual({ site: "north", state: "running" })
 })

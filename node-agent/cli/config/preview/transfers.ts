@@ -7,7 +7,7 @@ import { kinds } from "../../../resources/kinds.ts"
 import { CommandFailure, exitStatus } from "../../command.ts"
 import { type Step, stoppable } from "../steps.ts"
 
-/** Throws if the change would get stuck after its first step, which removes services. */
+/** Throws if the change would get stuck after its first step, which removes services, or lose an order. */
 export function transferLines(
   [first, ...later]: readonly Step[],
   status: NodeStatus,
@@ -32,8 +32,33 @@ export function transferLines(
         exitStatus.failed,
         `nothing was changed, because this site does not hold the ticket of ${foreign}. First apply a version without ${what}, and then this file at the site that runs ${foreign}`,
       )
+    const returns = [from, last.to].every(({ services }) =>
+      services.some(({ name }) => name === giver.service),
+    )
+    const isAway = mayRunElsewhere(from, giver.service, status)
+    const order = returns && isAway ? orderAtHolder(giver.service, status, destroyed) : undefined
+    if (order !== undefined)
+      throw new CommandFailure(
+        exitStatus.failed,
+        `nothing was changed, because ${giver.service} ${order}, and the change would remove it and start it again. Make separate changes, each at the site that holds the service's ticket: first take resource ${giver.resource} from ${giver.service}, and then give it to ${taker.service}. A service in maintenance has to leave it first`,
+      )
     return `${what} passes to ${taker.service}: version ${last.to.version} waits until every node is known to have stopped it`
   })
+}
+
+/** An operator's order at another site, which is lost when a version removes the service (SPEC LC8.4). */
+function orderAtHolder(
+  service: ServiceName,
+  { services }: NodeStatus,
+  destroyed: readonly SiteId[],
+): string | undefined {
+  const there = services.find(({ name }) => name === service)?.at_holder
+  if (there === undefined)
+    return destroyed.length > 0
+      ? undefined
+      : "may be stopped or in maintenance (no site reports its state now)"
+  if (there.state === "maintenance" || there.unmanaged) return `is in maintenance at site ${there.site}`
+  return there.state === "stopped" ? `is stopped at site ${there.site}` : undefined
 }
 
 /** Whether this site cannot stop the service or clone everywhere before a change. */

@@ -1,9 +1,9 @@
-/** The state of a service at the site that holds its ticket, as other sites learn it. For display only. */
+/** The state of a service at the site that holds its ticket, as other sites learn it. For operators only. */
 import type { Instant, ServiceName, SiteId } from "../../../../protocol/units.ts"
 import type { SiteMessage } from "../../link/site-messages.ts"
 import { isInMaintenance } from "../../replicated/apply.ts"
 import { markOf } from "../../ring/marks.ts"
-import { type HeldServices, type HeldState, heldStates } from "../../step/standby.ts"
+import { type HeldReport, type HeldServices, type HeldState, heldReports } from "../../step/standby.ts"
 import type { RemoteSite } from "../../ticket/state.ts"
 import { holdsTicket } from "../../ticket/votes.ts"
 import type { ServiceState } from "../state.ts"
@@ -13,28 +13,32 @@ import { isExpectedHere } from "./sequence.ts"
 export interface AtHolder {
   readonly site: SiteId
   readonly state: HeldState
+  /** It is running, and in maintenance. Sites before 0.4.0 do not report this. */
+  readonly unmanaged?: true
 }
 
 /** For the coordinator's heartbeat. A service that is starting, stopping or about to start is left out. */
 export function heldServices(node: ServiceState, now: Instant): HeldServices {
-  const states = node.config.services.map((service): HeldState | undefined => {
+  const states = node.config.services.map((service): HeldReport | undefined => {
     const ticket = node.tickets.get(service.ticket)
     const record = node.ordered.services.find((each) => each.service === service.name)
     if (ticket === undefined || record === undefined || !holdsTicket(node, ticket, now)) return undefined
     const owner = record.assignment?.owner
     const phase = owner === undefined ? undefined : node.view?.phases.get(owner)?.get(service.name)?.phase
+    if (isInMaintenance(node.ordered, service.name)) return phase === "running" ? "unmanaged" : "maintenance"
     if (phase === "running") return "running"
-    if (isInMaintenance(node.ordered, service.name)) return "maintenance"
     if (!isExpectedHere(node, record, now)) return owner === undefined ? "stopped" : undefined
     const { kind } = placementOf(node, service, now)
     return phase === "failed" || kind === "nowhere" || kind === "turn-off" || kind === "blocked"
       ? "down"
       : undefined
   })
-  const positionsOf = (state: HeldState) =>
-    states.flatMap((each, position) => (each === state ? [position] : []))
+  const positionsOf = (state: HeldReport) =>
+    states.flatMap((each, position) =>
+      each === state || (each === "unmanaged" && state === "running") ? [position] : [],
+    )
   return Object.fromEntries(
-    heldStates.filter((state) => states.includes(state)).map((state) => [state, positionsOf(state)]),
+    heldReports.filter((state) => positionsOf(state).length > 0).map((state) => [state, positionsOf(state)]),
   )
 }
 
@@ -46,7 +50,7 @@ export function heldIn(
   if (held === undefined || checksum !== markOf(node).checksum) return undefined
   return new Map(
     node.config.services.flatMap(({ name }, position) => {
-      const state = heldStates.find((each) => Array.isArray(held?.[each]) && held[each].includes(position))
+      const state = heldReports.find((each) => Array.isArray(held?.[each]) && held[each].includes(position))
       return state === undefined ? [] : [[name, state] as const]
     }),
   )
@@ -54,5 +58,6 @@ export function heldIn(
 
 export function atHolder({ sites }: ServiceState, service: ServiceName, site: SiteId): AtHolder | undefined {
   const state = sites.get(site)?.held?.get(service)
+  if (state === "unmanaged") return { site, state: "running", unmanaged: true }
   return state && { site, state }
 }

@@ -224,11 +224,15 @@ describe("[LC27] two services of two sites swap their addresses", () => {
   const previous = file(1, witness(9), ...pair, address("web", 50), address("mail", 51))
   const next = file(2, witness(9), ...pair, address("web", 51), address("mail", 50))
   const steps = stepsTo(read(previous), read(next), next, previous)
-  const seeing = (state: string) =>
+  const seeing = (state: string, there: object | null = { state: "running" }) =>
     ({
       node: { site: "north" },
       sites: [{ name: "south", state }],
       rights: { mandates: [] },
+      services: ["web", "mail"].map((name) => ({
+        name,
+        at_holder: there ? { site: "south", ...there } : undefined,
+      })),
     }) as unknown as NodeStatus
 
   it("through a version that has neither", () => {
@@ -236,6 +240,15 @@ describe("[LC27] two services of two sites swap their addresses", () => {
     expect(transferLines(steps, seeing("heard"), []).join()).toContain(
       "of web passes to mail: version 3 waits",
     )
+  })
+
+  it.each([
+    ["is stopped at site south", { state: "stopped" }],
+    ["is in maintenance at site south", { state: "maintenance" }],
+    ["is in maintenance at site south", { state: "running", unmanaged: true }],
+    ["may be stopped or in maintenance", null],
+  ])("not if one %s: %j", (reason, there) => {
+    expect(() => transferLines(steps, seeing("heard", there), [])).toThrow(reason)
   })
 
   it("not while the site that may run them is silent", () => {
