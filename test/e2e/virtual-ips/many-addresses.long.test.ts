@@ -47,9 +47,9 @@ it("[G2] 32 services with a virtual IP each lose no lease with the profile `ener
       return JSON.stringify([await epochs(), lapses()]) === before || undefined
     },
   )
-  await waitFor({ what: "all addresses share one interval", limit: 60_000, interval: pace }, () => {
-    const shared = stage.network.run("a1", "nft", ["list", "set", "inet", "quorumbeat", "shared4"])
-    return addresses.every((address) => shared.includes(address)) || undefined
+  await waitFor({ what: "all services have a lease", limit: 60_000, interval: pace }, () => {
+    const leases = stage.network.run("a1", "nft", ["list", "set", "inet", "quorumbeat", "leases"])
+    return leases.match(/expires/g)?.length === addresses.length || undefined
   })
   for (const address of addresses)
     expect(stage.network.succeeds("client", "ping", ["-c", "1", "-w", "10", address])).toBe(true)
