@@ -3,10 +3,10 @@ import { createExecutionContext } from "cloudflare:test"
 import * as jose from "jose"
 import { afterEach, describe, expect, it, vi } from "vitest"
 import { kinds } from "../../node-agent/resources/kinds.ts"
+import { parseConfig } from "../../protocol/configuration/read.ts"
 import { outlineOf } from "../../protocol/configuration/registration.ts"
 import type { Environment } from "../../worker/common/environment.ts"
 import worker from "../../worker/index.ts"
-import { accepted, parse } from "../support/config-builder.ts"
 import { environment, operatorCredential, TestCluster } from "./witness-client.ts"
 
 const origin = "https://witness.example"
@@ -148,7 +148,9 @@ describe("the dashboard of the witness", () => {
         { name: "proxy", clone: true, resource: [resource] },
       ],
     }
-    const deflated = new Blob([JSON.stringify(outlineOf(accepted(parse(plain)), kinds))])
+    const config = parseConfig(plain, kinds, () => "0".repeat(64))
+    if (config.kind === "error") throw new Error("expected a valid configuration")
+    const deflated = new Blob([JSON.stringify(outlineOf(config.value, kinds))])
       .stream()
       .pipeThrough(new CompressionStream("deflate-raw"))
     const bytes = new Uint8Array(await new Response(deflated).arrayBuffer())
