@@ -366,7 +366,7 @@ export const catalogue = catalogueOf({
   }),
   "witness-document-refused": happens("critical", "node", "refused a configuration from the witness", {
     advice:
-      "Reconnect the node to its peers, and compare `quorumbeat key status` on them. If no node has that version, replace the witness's key and credentials.",
+      "Compare `quorumbeat key status` on the nodes. If this one was left out of a rotation, copy ring.key to it and restart its agent. If no node has that version, replace the witness's key and credentials.",
   }),
   "witness-memo-refused": happens("critical", "node", "cannot open its site's memo at the witness", {
     advice:

@@ -479,7 +479,8 @@ export const claims: Readonly<Record<RefusalReason, Explanation>> = {
   },
   "configuration-older": {
     means: "The witness has a newer configuration than the nodes.",
-    advice: "Apply that configuration to the nodes with `quorumbeat config apply FILE --yes`.",
+    advice:
+      "Apply that configuration to the nodes with `quorumbeat config apply FILE --yes`. A node that was left out of a key rotation needs the new ring.key and a restart instead.",
   },
   "configuration-newer": {
     means:
