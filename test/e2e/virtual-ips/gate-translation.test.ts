@@ -186,7 +186,16 @@ describe.each(families)("[G1] translation, $ip", (family) => {
     lab.address("del")
     await gate.says("leave")
     expect(lab.network.run("near", "nft", ["list", "tables"])).toContain("quorumbeat-left")
-    await lab.check({ open: async () => lab.address("add"), close: async () => lab.address("del") })
+    const open = async () => {
+      lab.address("add")
+      // The rules go by the local route, which the kernel adds in the background for IPv6.
+      const routes = () => lab.network.run("near", "ip", ["route", "show", "table", "all"])
+      await waitFor(
+        { what: "the local route", limit: 10_000 },
+        () => routes().includes(`local ${own} `) || undefined,
+      )
+    }
+    await lab.check({ open, close: async () => lab.address("del") })
   })
 
   it("a tunnel carries the node's packets to the owner", async () => {
