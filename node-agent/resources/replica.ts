@@ -9,7 +9,7 @@
  */
 import type { ResourceConfig } from "../../protocol/configuration/cluster.ts"
 import type { Obstacle } from "../core/step/obstacle.ts"
-import type { InstanceDetails, InstanceNote, Position } from "../core/step/replica.ts"
+import type { InstanceDetails, InstanceNote, Keep, Position } from "../core/step/replica.ts"
 import type { Right } from "./context.ts"
 
 export interface ReplicaResource {
@@ -24,7 +24,7 @@ export interface ReplicaResource {
   /** Replicates from this primary only, or from no node. `diverged`: it has writes that the primary lacks. */
   follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged">
   /** After `diverged`: saves the diverged writes, then rewinds the data or makes a full copy. */
-  rejoin(primary: Peer, signal: AbortSignal): Promise<void>
+  rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void>
   /** The replication position. A replica answers once it has applied everything that it received. */
   position(): Promise<Position>
   /**
@@ -41,6 +41,8 @@ export interface ReplicaResource {
    * Makes this replica the primary. Must not begin after its right has expired; the right may be renewed at
    * any time. Writes the epoch into the data and succeeds once all nodes of the last `waitFor` have that
    * write. Until then it acknowledges nothing (RS9).
+   *
+   * Without data it creates an empty database. The caller has checked the consent to that (SPEC RS35.3).
    */
   promote(right: Right, signal: AbortSignal): Promise<void>
   /**

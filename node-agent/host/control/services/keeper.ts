@@ -386,7 +386,9 @@ export class ReplicaKeeper {
       if (this.jobs.isMaintained)
         throw new Error(`its data does not match that of ${primary.name}, and is replaced after maintenance`)
       this.#context.log(`its data does not match that of ${primary.name} and will be replaced`)
-      await this.#exclusively((signal) => this.#replica.rejoin(primary, signal)).catch(failedIn("rejoin"))
+      await this.#exclusively((signal) => this.#replica.rejoin(primary, signal, order.keep ?? "all")).catch(
+        failedIn("rejoin"),
+      )
       if (isOver()) return
       followed = await follow()
     }
