@@ -34,15 +34,20 @@ const [runtimeDirectory = "", password = ""] = process.argv.slice(2)
 const resources = new Map<string, Resource>()
 const said: string[] = []
 
-function create({ service, config, hasReplicas, epoch }: Request): Resource {
+function create({ service, config, hasReplicas }: Request): Resource {
   const environment = { QUORUMBEAT_NODE: "node", QUORUMBEAT_SERVICE: service }
   const shared = { service: serviceName(service), environment, replicationPasswords: () => [password] }
   const context = contextOf(runtimeDirectory, shared, (text) => said.push(text))
   if (!hasReplicas) return driverOf(config).create(config, context)
   const emit = (event: object) => said.push(JSON.stringify(event))
   const keeper = createKeeper({ site: siteId("a"), emit }, config, context)
-  keeper.follow({ kind: "wait-for", epoch, set: "0.1.1", nodes: [] })
-  return keeper.primary
+  return {
+    ...keeper.primary,
+    start(right, signal) {
+      keeper.follow({ kind: "wait-for", epoch: right.epoch, set: "0.1.1", nodes: [] })
+      return keeper.primary.start(right, signal)
+    },
+  }
 }
 
 async function call(resource: Resource, { verb, epoch, right, cancelAfter }: Request): Promise<string> {

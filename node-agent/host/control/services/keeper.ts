@@ -229,7 +229,7 @@ export class ReplicaKeeper {
     signal.addEventListener("abort", cancel)
     try {
       await this.#ensureStarted()
-      await this.#waitBefore(signal)
+      await this.#waitBefore(right.epoch, signal)
       void this.#reportProgress(right.epoch)
       await this.#exclusively((own) => {
         // The start may have been cancelled while the promotion waited for its turn.
@@ -243,16 +243,26 @@ export class ReplicaKeeper {
   }
 
   /** Sets the nodes to wait for before the instance is promoted (SPEC RS8). */
-  async #waitBefore(signal: AbortSignal): Promise<void> {
+  async #waitBefore(epoch: string, signal: AbortSignal): Promise<void> {
     for (;;) {
-      const order = this.#waited
-      if (order === undefined) throw new Error("the in-sync set is not known yet")
+      const order = await this.#orderOf(epoch, signal)
       await this.#exclusively((own) => this.#waitFor(order, own)).catch(failedIn("wait-for"))
       if (signal.aborted) throw new Error("cancelled")
       this.#waiting = order
       this.#report({ kind: "in-force", set: order.set })
       if (order === this.#waited) return
     }
+  }
+
+  /** The core sends the order after the start. That of an earlier activation may name too few nodes. */
+  async #orderOf(epoch: string, signal: AbortSignal): Promise<WaitFor> {
+    const deadline = after(monotonicNow(), this.primary.config.startTimeout)
+    while (this.#waited?.epoch !== epoch) {
+      if (signal.aborted) throw new Error("cancelled")
+      if (monotonicNow() >= deadline) throw new Error("the in-sync set is not known yet")
+      await sleep(1)
+    }
+    return this.#waited
   }
 
   async #waitFor({ nodes, epoch, missing = 0 }: WaitFor, signal: AbortSignal): Promise<void> {

@@ -190,9 +190,23 @@ test("[RS4] a primary that has exited reports no replica as having everything", 
   keeper.end()
 })
 
+test.each([false, true])(
+  "[RS8] a start waits for the order of its epoch (earlier order: %s)",
+  async (has) => {
+    const { keeper, verbs } = keeperOf()
+    if (has) keeper.follow({ kind: "wait-for", epoch: "0.0.1.1", set: "0.1.1", nodes: [] })
+    const failure = failureOf(keeper.primary.start(right, signal))
+    await sleep(20)
+    keeper.follow(waitFor("0.1.2", 2))
+    expect(await failure).toBeUndefined()
+    expect(verbs).toEqual(["start", "wait-for n2", "promote 0.0.1.2"])
+    keeper.end()
+  },
+)
+
 test("nothing is promoted without an order whom to wait for", async () => {
   const { keeper, verbs } = keeperOf()
-  expect(await failureOf(keeper.primary.start(right, signal))).toBe("the in-sync set is not known yet")
+  expect(await failureOf(keeper.primary.start(right, AbortSignal.timeout(50)))).toBe("cancelled")
   expect(verbs).toEqual(["start"])
   keeper.end()
 })
