@@ -30,7 +30,7 @@ export const check = command("check", {
   about: `A plugin for Nagios, Icinga, Naemon, Checkmk and Sensu. Prints one line with performance data, then the reasons. Runs as the
 agent's user (sudo). On a Corosync node it reports quorum and the third vote.`,
   options: { ...agentOption, ...serviceOption },
-  exitStatus: `0 OK; 1 WARNING, the services are running but something is wrong; 2 CRITICAL, a service is not running, the
+  exitStatus: `0 OK; 1 WARNING, the services are running but something is wrong; 2 CRITICAL, a service is down or unusable, the
   node has no quorum, or the agent is unreachable; 3 UNKNOWN, this user has no permission to query the agent.`,
   run: async ({ values }) => report(await findings(values["runtime-dir"], serviceSocketHere(values))),
   onWrongUse: (message) => report({ result: "UNKNOWN", lines: [message] }),
@@ -99,7 +99,7 @@ export function findingsIn(answer: StatusAnswer): Findings {
     ...(outcome === "survived" ? [] : [`next failure: ${[text, ...details].join("; ")}`]),
   ]
   return {
-    result: resultOf[verdict.state],
+    result: verdict.faults.some(({ critical }) => critical) ? "CRITICAL" : resultOf[verdict.state],
     // Nagios reads what follows a `|` as performance data.
     lines: [`${summary} | ${data.join(" ")}`, ...reasons.map((line) => line.replaceAll("|", "/"))],
   }

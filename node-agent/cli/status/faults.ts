@@ -171,7 +171,8 @@ function instanceFaults({ name, replicas = [] }: Status["services"][number]): re
 function waitingWrites({ name, writes_wait_for: count }: Status["services"][number]): readonly Problem[] {
   if (count === undefined) return []
   const replicas = `${count} more ${count === 1 ? "replica has" : "replicas have"} to be in sync`
-  return [problem(`writes to service ${name} are blocked: ${replicas}`, "Bring back its other nodes.")]
+  const text = `writes to service ${name} are blocked: ${replicas}`
+  return [{ text, fix: "Bring back its other nodes.", critical: true }]
 }
 
 /** The likely cause if a voter is out of reach, or would be after the next failure (SPEC W25). */

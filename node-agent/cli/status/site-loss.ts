@@ -110,5 +110,5 @@ export function stalledWrites({ name, stalled }: Service): readonly Problem[] {
   const fix = stalled.witness_counts
     ? "Repair the link between the sites, or the connection to the witness."
     : "Bring back another site of the ticket, or the link to it."
-  return [{ text: `writes to service ${name} are blocked: ${stalled.reason}`, fix }]
+  return [{ text: `writes to service ${name} are blocked: ${stalled.reason}`, fix, critical: true }]
 }

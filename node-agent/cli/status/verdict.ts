@@ -23,6 +23,8 @@ export interface Problem {
   readonly text: string
   /** A command or other advice; undefined if the text includes it, or the problem clears automatically. */
   readonly fix: string | undefined
+  /** A fault of a running service that pages as critical, such as blocked writes. */
+  readonly critical?: true
 }
 
 export interface NextFailure {
@@ -140,7 +142,7 @@ function notRunning(status: StatusAnswer["status"]): readonly Problem[] {
           ? `no site holds ticket ${ticket}, so its services are not running anywhere`
           : `no site is known to hold ticket ${ticket}, so its services may not be running anywhere`,
       fix: status.sites.some(({ state }) => state === "silent")
-        ? "Repair the network between the sites, or their connection to the witness."
+        ? adviceWhileSilent(status, ticket)
         : adviceAmongReachable(
             status,
             status.services.find((each) => each.ticket === ticket && dataReasons.includes(each.reason_code)),
@@ -181,6 +183,13 @@ const dataReasons: readonly Service["reason_code"][] = ["data-elsewhere", "newer
 
 const decision = (service: string): string =>
   `Choose the last primary, and run at its site: quorumbeat service accept-loss ${service} NODE --yes`
+
+function adviceWhileSilent({ services }: StatusAnswer["status"], ticket: string): string {
+  const lacking = services.find((each) => each.ticket === ticket && each.reason_code === "data-elsewhere")
+  return lacking === undefined
+    ? "Repair the network between the sites, or their connection to the witness."
+    : `Bring back the site that has all writes of ${lacking.name}. If it is destroyed: quorumbeat service accept-loss ${lacking.name} NODE --yes`
+}
 
 /** For a wait that the network between the sites does not cause. `doubted` waits for proof of its data. */
 function adviceAmongReachable({ witness }: StatusAnswer["status"], doubted: Service | undefined): string {

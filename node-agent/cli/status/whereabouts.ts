@@ -17,9 +17,10 @@ export function lostTickets({ node, rights, services, sites, witness }: NodeStat
     witness.state === "ok" &&
     (witness.reporter ?? node.name) !== node.name &&
     sites.some(({ state }) => state === "silent")
-  const isLost = ({ held, holder, holder_heard, pledged_to }: Ticket): boolean => {
-    if (holder === undefined) return !mayHaveMissedVote
-    if (held || holder_heard !== false || witness.state === "ok") return false
+  const isLost = ({ held, holder, holder_heard, pledged_to, vacant = false }: Ticket): boolean => {
+    if (holder === undefined) return vacant || !mayHaveMissedVote
+    if (held || holder_heard !== false) return false
+    if (witness.state === "ok" && holder !== node.site && !vacant) return false
     return !sites.some(({ name, state }) => name === pledged_to && state === "alive")
   }
   return (rights.mandates ?? []).filter(

@@ -1,5 +1,6 @@
 /** What the status says about the loss of the primary's site, compared with what happens when it is lost. */
 import { expect, test } from "vitest"
+import { findingsIn } from "../../../node-agent/cli/check.ts"
 import { headline } from "../../../node-agent/cli/status/headline.ts"
 import { judge } from "../../../node-agent/cli/status/verdict.ts"
 import { statusOf } from "../../../node-agent/core/status.ts"
@@ -194,6 +195,7 @@ test("[RS24] writes that wait for a leaving node are shown and reported, until i
   cutWan(world)
   until(world, () => stall() === "service-stalled")
   expect(textAt(world, 1)).toContain("are blocked: neither south nor the witness has stored that n2 left")
+  expect(findingsIn(answerAt(world, 1)).result).toBe("CRITICAL")
   expect(answerAt(world, 1).status.services[0]?.replicas?.[1]).toMatchObject({ transition: "leaving" })
   const before = world.books.count(ledger)
   world.run(200)
@@ -363,4 +365,41 @@ test("[RS30] many long notes fit into the messages of the ring and between the s
     answerAt(world, id).status.services[0]?.replicas?.map(({ notes = [] }) => notes.length)
   expect(countsAt(3)).toEqual([0, 0, 4, 4])
   expect(countsAt(2)).toEqual([0, 0, 1, 1])
+})
+
+test("a database without a primary is critical on every node that is left, and one behind a cut WAN is not", () => {
+  const world = started("2x2", {})
+  const results = () => [3, 4].map((id) => findingsIn(answerAt(world, id)).result)
+  world.run(25_000)
+  cutWan(world)
+  for (let second = 0; second < 25; second += 1) {
+    world.run(1_000)
+    expect(results(), `after ${second} s`).not.toContain("CRITICAL")
+  }
+  world.powerOff(1, 2)
+  until(world, () => results().every((result) => result === "CRITICAL"))
+  for (const id of [3, 4])
+    expect(judge(answerAt(world, id)).services).toEqual([{ name: "ledger", runs: "nowhere" }])
+  until(world, () => textAt(world, 3).includes("quorumbeat service accept-loss ledger NODE"))
+})
+
+test("a site that waits for the witness's vote after a restart does not take itself for the holder", () => {
+  const world = started("2x1", {})
+  cutWan(world)
+  world.run(10_000)
+  world.powerOff(1)
+  world.start(1)
+  world.run(5_000)
+  expect(world.active(ledger)).toEqual([])
+  expect(judge(answerAt(world, 1)).state).toBe("service-down")
+})
+
+test('writes that alone = "wait" blocks are critical', () => {
+  const world = started("1x2", { alone: "wait" })
+  until(world, () => kindAt(world, 1) === "healthy")
+  world.powerOff(2)
+  until(world, () => answerAt(world, 1).status.services[0]?.writes_wait_for === 1)
+  world.run(5_000)
+  expect(judge(answerAt(world, 1)).state).toBe("degraded")
+  expect(findingsIn(answerAt(world, 1)).result).toBe("CRITICAL")
 })

@@ -12,5 +12,6 @@ export function pointerProblems({
         ? `service ${name} runs on ${node}, but pointer ${pointer} is not set: ${reason}`
         : `clients would not follow service ${name} to ${node}, which cannot set pointer ${pointer}: ${reason}`,
     fix: `Read the log on ${node} and correct the cause. The agent retries automatically.`,
+    ...(state === "wrong" && { critical: true }),
   }))
 }
