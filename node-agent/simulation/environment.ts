@@ -35,6 +35,8 @@ export interface Hooks {
   /** Clients can read `data` from the new primary. */
   opened(host: Host, service: ServiceName, data: Data): void
   acknowledged(host: Host, service: ServiceName, write: Write): void
+  /** A rejoin has replaced the `old` data. */
+  replaced(host: Host, service: ServiceName, old: Data): void
   /** All instances have completed another round of writing, sending and confirming. */
   replicated(): void
 }

@@ -2,11 +2,22 @@
 import type { NodeId } from "../../../protocol/units.ts"
 import { compareActivations } from "../../core/replicated/activation-epoch.ts"
 import type { Primary } from "../../core/step/replica.ts"
+import type { RejoinStep } from "./rejoin.ts"
 import { contains, type Data, lengthOf, type Write, written } from "./writes.ts"
 
 export class Instance {
   role: "off" | "replica" | "primary" = "off"
   data: Data = undefined
+  /** Old data that a rejoin has kept for an operator. */
+  setAside: readonly Data[] = []
+  /** It cannot follow without a full copy, for example because the primary has recycled its log. */
+  needsCopy = false
+  /** The step that its rejoin takes next. */
+  rejoinStep: RejoinStep | undefined
+  /** Each rejoin fails at this step. */
+  failsAt: RejoinStep | undefined
+  /** As replica: how many writes it receives in a period, in which the primary makes one. */
+  speed = Number.POSITIVE_INFINITY
   /** Increases when the instance stops, which cancels its pending work. */
   life = 0
   source: Primary | undefined
@@ -33,6 +44,7 @@ export class Instance {
     this.source = undefined
     this.isEnding = false
     this.isOpening = false
+    this.rejoinStep = undefined
     this.life += 1
     this.confirmed.clear()
   }
@@ -57,6 +69,7 @@ export class Instance {
     this.role = "primary"
     this.source = undefined
     this.epoch = epoch
+    this.needsCopy = false
     this.confirmed.clear()
     this.#acknowledged = lengthOf(this.data)
     this.isOpening = true
@@ -67,8 +80,9 @@ export class Instance {
     this.write()
   }
 
-  write(): void {
-    this.data = written(this.data, this.epoch)
+  write(count = 1): void {
+    if (this.role !== "primary" || this.isEnding || this.isOpening) return
+    for (let made = 0; made < count; made++) this.data = written(this.data, this.epoch)
   }
 
   /** Whether all replicas that it waits for have this much data. */
@@ -89,6 +103,6 @@ export class Instance {
 
   /** As replica: whether it can follow this data from its current position. */
   canFollow(data: Data): boolean {
-    return contains(data, this.data)
+    return !this.needsCopy && contains(data, this.data)
   }
 }

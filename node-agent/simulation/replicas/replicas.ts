@@ -11,7 +11,8 @@ import type { InstanceReport, Primary, ReplicaOrder } from "../../core/step/repl
 import type { Environment } from "../environment.ts"
 import type { Host } from "../machine.ts"
 import { Instance } from "./instance.ts"
-import { common, type Data, lengthOf } from "./writes.ts"
+import { type RejoinStep, rejoin } from "./rejoin.ts"
+import { cutTo, type Data, lengthOf } from "./writes.ts"
 
 type Follow = ReplicaOrder & { readonly kind: "follow" }
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
@@ -45,6 +46,8 @@ export class WorldReplicas {
   readonly unopened = new Set<string>()
   /** Delay in ms until a command that has outlived its control process finishes. */
   lateBy = 1_000
+  /** Time in ms between the steps of a rejoin. */
+  stepTime = 0
   readonly #instances = new Map<string, Instance>()
   readonly #followed = new Map<Instance, Follow>()
   readonly #around: Environment
@@ -112,19 +115,37 @@ export class WorldReplicas {
     this.#byControl(host, () => this.#follow(host, service, order), 300)
   }
 
-  /** Writes that the primary does not have are set aside. */
   #rejoin(host: Host, service: ServiceName, order: Follow): void {
     const instance = this.instance(host.id, service)
-    if (this.#followed.get(instance) !== order || instance.role !== "replica") return
-    const data = this.#sourceOf(host, service, order.primary)?.data
-    if (data !== undefined) instance.data = common(instance.data, data)
-    this.#follow(host, service, order)
+    const source = this.#sourceOf(host, service, order.primary)
+    const keep = "keep" in order && order.keep === "diverged-writes" ? order.keep : "all"
+    const steps = source && rejoin(instance, source, keep)
+    const { life } = instance
+    const take = (step: RejoinStep | undefined): void => {
+      instance.rejoinStep = undefined
+      if (this.#followed.get(instance) !== order) return
+      const isUp = instance.life === life && instance.role === "replica"
+      if (isUp && step !== instance.failsAt && this.#sourceOf(host, service, order.primary) !== undefined) {
+        const old = instance.data
+        instance.rejoinStep = steps?.next().value
+        if (instance.data !== old) this.#around.hooks?.replaced(host, service, old)
+      }
+      const next = instance.rejoinStep
+      if (next === undefined) this.#follow(host, service, order)
+      else if (this.stepTime === 0) take(next)
+      else this.#byControl(host, () => take(next), this.stepTime)
+    }
+    take(steps?.next().value)
   }
 
   #tellPosition(host: Host, service: ServiceName, set: string): void {
     const { role, data } = this.instance(host.id, service)
     if (role === "off") return this.#byControl(host, () => this.#tellPosition(host, service, set))
-    const position = { epoch: data?.epoch ?? "0", offset: lengthOf(data) }
+    const position = {
+      epoch: data?.epoch ?? "0",
+      offset: lengthOf(data),
+      ...(data && { identity: data.identity }),
+    }
     this.#tell(host, service, { kind: "position", set, position })
   }
 
@@ -208,7 +229,9 @@ export class WorldReplicas {
     const replicas = [...instance.confirmed].flatMap(([node, { length, at }]) =>
       now - at > connectedFor ? [] : [{ node, offset: length }],
     )
-    this.#tell(host, service, { kind: "progress", offset: lengthOf(instance.data), replicas })
+    const { data, isOpening } = instance
+    const mark = data && !isOpening && { markable: data.length, identity: data.identity }
+    this.#tell(host, service, { kind: "progress", offset: lengthOf(data), replicas, ...mark })
     this.#byControl(host, () => this.#report(host, service, instance, life), progressEvery)
   }
 
@@ -262,7 +285,7 @@ export class WorldReplicas {
       if (replicas !== true) continue
       const instance = this.instance(host.id, name)
       if (instance.role === "primary") {
-        if (!instance.isEnding && !instance.isOpening) instance.write()
+        instance.write()
         this.#acknowledge(host, name, instance)
       } else this.#receive(host, name, instance)
     }
@@ -292,7 +315,7 @@ export class WorldReplicas {
     if (source === undefined || instance.role !== "replica") return
     const { life } = instance
     const from = instance.source
-    const { data } = source
+    const data = cutTo(source.data, lengthOf(instance.data) + instance.speed)
     this.#around.at(this.#around.varied(2), () => {
       const isSame = instance.life === life && instance.source === from && instance.role === "replica"
       if (!isSame || host.suspendedAt !== undefined || !instance.canFollow(data)) return

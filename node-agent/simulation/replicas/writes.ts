@@ -2,6 +2,8 @@
 
 export interface Write {
   readonly epoch: string
+  /** Of the database: the epoch of its first write. */
+  readonly identity: string
   /** Number of writes up to this one. */
   readonly length: number
   readonly before: Write | undefined
@@ -12,7 +14,7 @@ export type Data = Write | undefined
 export const lengthOf = (data: Data): number => data?.length ?? 0
 
 export function written(data: Data, epoch: string): Write {
-  return { epoch, length: lengthOf(data) + 1, before: data }
+  return { epoch, identity: data?.identity ?? epoch, length: lengthOf(data) + 1, before: data }
 }
 
 /** Whether `data` contains all of `part`. */

@@ -10,7 +10,7 @@ import { newestSet } from "../../../node-agent/core/ticket/in-sync-sites.ts"
 import type { Host } from "../../../node-agent/simulation/machine.ts"
 import type { SimulatorOptions } from "../../../node-agent/simulation/options.ts"
 import { startProcess, wallStart } from "../../../node-agent/simulation/process.ts"
-import { cutTo, lengthOf } from "../../../node-agent/simulation/replicas/writes.ts"
+import { cutTo, type Data, lengthOf } from "../../../node-agent/simulation/replicas/writes.ts"
 import { isActive } from "../../../node-agent/simulation/services.ts"
 import { type Cause, Simulator } from "../../../node-agent/simulation/simulator.ts"
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
@@ -46,6 +46,14 @@ export interface Answer {
   readonly result: CommandResult
 }
 
+/** A machine's disks at one moment. */
+export interface Snapshot {
+  readonly id: NodeId
+  readonly service: ServiceName
+  readonly data: Data
+  readonly state: Pick<Host, "disk">
+}
+
 export class World extends Simulator {
   readonly copies: WorldCopies
   readonly ringKeys: WorldRingKeys
@@ -76,6 +84,7 @@ export class World extends Simulator {
         const config = host.config.services.find(({ name }) => name === service)
         if (config !== undefined) this.books.checkCopies(config, write)
       },
+      replaced: (host, service, old) => this.books.replaced(host.id, service, old),
       replicated: () => this.books.check(),
     })
     const { around, hosts, witness } = this
@@ -94,7 +103,7 @@ export class World extends Simulator {
         startProcess(host, { ...this.options, instead: undefined, hold }, this.random, this.now),
     })
     const stores = { hosts, config: () => this.newest, witness: () => witness.state }
-    this.books = new Books(stores, (node, service) => this.replicas.instance(node, service).data, violated)
+    this.books = new Books(stores, (node, service) => this.replicas.instance(node, service), violated)
   }
 
   get cuts(): Set<string> {
@@ -265,6 +274,26 @@ export class World extends Simulator {
     this.books.broke(host.id, service)
     instance.end()
     instance.data = cutTo(instance.data, Math.max(0, lengthOf(instance.data) - count))
+  }
+
+  snapshot(node: number, service: ServiceName): Snapshot {
+    const { id, disk } = this.host(node)
+    return { id, service, data: this.replicas.instance(id, service).data, state: { disk } }
+  }
+
+  /** Powers the machine off and reverts it. It stays off. */
+  revert({ id, service, data, state }: Snapshot, what: "data" | "data-and-state"): void {
+    this.powerOff(id)
+    this.books.broke(id, service)
+    Object.assign(this.replicas.instance(id, service), { data, needsCopy: data === undefined })
+    if (what === "data") return
+    Object.assign(this.host(id), state)
+    this.#oracle.ended(this.host(id), true)
+  }
+
+  /** Powers the machine off and gives it an empty data disk. It stays off. */
+  wipe(id: number, service: ServiceName): void {
+    this.revert({ ...this.snapshot(id, service), data: undefined }, "data")
   }
 
   /** An operator accepts the loss of the writes that the named node is missing. */

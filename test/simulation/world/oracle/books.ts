@@ -33,6 +33,8 @@ interface AcceptedLoss {
   readonly node: NodeId
 }
 
+type DiskOf = (node: NodeId, service: ServiceName) => { data: Data; setAside: readonly Data[] }
+
 export class Books {
   /** The last acknowledged write of each service. */
   readonly #acknowledged = new Map<ServiceName, Write>()
@@ -40,21 +42,17 @@ export class Books {
   readonly #broken = new Set<string>()
   readonly #hosts: Stores["hosts"]
   readonly #voters: Voters
-  readonly #dataOf: (node: NodeId, service: ServiceName) => Data
+  readonly #diskOf: DiskOf
   readonly #violated: (rule: string, what: string) => void
   #sets: readonly InSyncSet[] | undefined
   /** All records of these services were lost, so the next activation may have a lower epoch (SPEC V12.10). */
   readonly #renumbered = new Set<ServiceName>()
   #accepted: readonly AcceptedLoss[] = []
 
-  constructor(
-    stores: Stores,
-    dataOf: (node: NodeId, service: ServiceName) => Data,
-    violated: (rule: string, what: string) => void,
-  ) {
+  constructor(stores: Stores, diskOf: DiskOf, violated: (rule: string, what: string) => void) {
     this.#hosts = stores.hosts
     this.#voters = new Voters(stores)
-    this.#dataOf = dataOf
+    this.#diskOf = diskOf
     this.#violated = violated
   }
 
@@ -107,6 +105,19 @@ export class Books {
   promoted(node: NodeId, service: ServiceName): void {
     if (!contains(this.#dataOf(node, service), this.#acknowledged.get(service)))
       this.#lost(node, service, "becomes primary")
+  }
+
+  /** The cluster has replaced the `old` data of a node. */
+  replaced(node: NodeId, service: ServiceName, old: Data): void {
+    const disks = [...this.#hosts.keys()].map((id) => this.#diskOf(id, service))
+    const copies = disks.flatMap(({ data, setAside }) => [data, ...setAside])
+    const needed = common(old, this.#acknowledged.get(service))
+    if (!copies.some((copy) => contains(copy, needed)))
+      this.#violated("I10", `node ${node} destroys the last copy of an acknowledged write of ${service}`)
+  }
+
+  #dataOf(node: NodeId, service: ServiceName): Data {
+    return this.#diskOf(node, service).data
   }
 
   /** Called often. Compares the stored sets with the data of their nodes. */
