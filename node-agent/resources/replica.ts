@@ -102,6 +102,14 @@ export interface Peer {
 export interface Progress {
   /** The offset of the primary's own data. */
   readonly offset: number
+  /**
+   * Becomes a high-water mark once `offset` and all awaited replicas have reached it (SPEC RS36). Their
+   * `position` must then be at least this, even after a power cut. 0: nothing to mark now. A driver that
+   * cannot promise this leaves it out, and a rollback of its data is not recognised.
+   */
+  readonly markable?: number | undefined
+  /** The `identity` of its position, for the marks. */
+  readonly identity?: string | undefined
   /** `applied`: how far a replica's readers see the data, where that can be less than it has stored. */
   readonly replicas: readonly { readonly name: string; readonly offset: number; readonly applied?: number }[]
 }

@@ -42,7 +42,7 @@ const conversions: readonly Conversion[] = [
     }),
   },
   { path: "", convert: added({ obstacles: new Map(), pauses: new Map() }) },
-  { path: "", convert: added({ replicas: new Map(), clones: new Map() }) },
+  { path: "", convert: added({ replicas: new Map(), clones: new Map(), highWater: new Map() }) },
   { path: "activations.*", convert: withCause },
   { path: "activations.*", convert: inPhases },
   { path: "activations.*", convert: added({ failedStops: 0 }) },

@@ -430,7 +430,7 @@ export class ReplicaKeeper {
           const node = this.#context.nodes().find((each) => each.name === name)?.id
           return node === undefined ? [] : [{ node, ...reached }]
         })
-        this.#report({ kind: "progress", offset, replicas: known })
+        this.#report({ kind: "progress", ...progress, replicas: known })
       }
       await this.#reportDetails()
       await sleep(this.#replica.progressInterval ?? progressInterval)
