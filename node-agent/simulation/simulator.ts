@@ -241,6 +241,11 @@ export class Simulator {
       case "persist":
         persist(host, effect, this.around, this.options.diskDelay)
         break
+      case "store-marks":
+        this.around.after(host, this.options.diskDelay, () => {
+          if (!host.diskFull) host.marks = effect.marks
+        })
+        break
       case "post-summary":
         this.uplink.post(host, effect)
         break

@@ -30,10 +30,11 @@ import { arbiterRules, type WitnessConfiguration } from "../arbiter/configuratio
 import { type CopyWatch, copiedNodes, noCopies, quietTime, screen } from "../arbiter/copies.ts"
 import type { LeaseEntry } from "../arbiter/lease-rules.ts"
 import { type Bindings, identify, withNodelist } from "../arbiter/machines.ts"
+import { type StoredMarks, withMarks } from "../arbiter/marks.ts"
 import { configurationInReply, registered } from "../arbiter/registration.ts"
 import { advanceRestore, heldKeepalive, type Restore } from "../arbiter/restore.ts"
 import type { Backlog } from "./budget/backlog.ts"
-import type { Budget } from "./budget/budget.ts"
+import { type Budget, sheddingOf } from "./budget/budget.ts"
 import type { DeletedCluster } from "./configuring.ts"
 import { withPostedOutline } from "./configuring.ts"
 import { emptyMeter, type Meter, metered, postingInterval, quotaNear, quotaPercent } from "./meter.ts"
@@ -55,6 +56,7 @@ export interface WitnessRecord {
   readonly restore?: Restore | undefined
   /** Only after the cluster was deleted (W24). */
   readonly deleted?: DeletedCluster | undefined
+  readonly marks?: StoredMarks | undefined
   readonly watch: Watch
   readonly meter: Meter
   /** As the cron trigger last brought it (A20). */
@@ -148,7 +150,9 @@ function decide(
   const { leases, lastDocuments } = arbitration.state
   const { watch, events: silences } = checkSilence(noted.watch, configuration, now)
   const restore = advanceRestore(record.restore, arbitration, summaries, now)
-  const next = { ...record, leases, lastDocuments, copies, restore, watch, meter: noted.meter }
+  const mayWrite = sheddingOf(record, now) !== "reserve"
+  const marks = withMarks(record.marks, summaries, arbitration, mayWrite ? now : undefined)
+  const next = { ...record, leases, lastDocuments, copies, restore, marks, watch, meter: noted.meter }
   const events = [
     ...leaseEvents(before, arbitration.state, now),
     ...current.flatMap((summary) => rollbackEvents(before, summary, now)),
@@ -289,7 +293,8 @@ function mustStore(
   { arbitration, current, now }: Receiving,
 ): boolean {
   if (arbitration.answers.flat().some(({ kind }) => kind !== "refused")) return true
-  if (next.leases !== record.leases || next.restore !== record.restore) return true
+  if (next.leases !== record.leases || next.restore !== record.restore || next.marks !== record.marks)
+    return true
   if (current.length === 0) return false
   if (fingerprintOf(next.watch) !== fingerprintOf(record.watch)) return true
   return !isQuiet(next) && Math.abs(now - record.storedAt) >= storedEveryMs
@@ -327,6 +332,7 @@ function outcomeOf(
     quiet: millis(quietTime(watch, summary.site, now, Math.floor(configuration.dead_man_ms / 3))),
     quotaPercent: quotaPercent(record.meter),
     configuration: configurationInReply(configuration, summary),
+    ...(record.marks && { marks: record.marks.envelopes }),
     ...(copies.length === 0 ? {} : { copies }),
     ...(arbitration.inadmissible[index] === "node-runs-elsewhere" ? { barred: true } : {}),
     ...(record.restore?.hold && { restored: record.restore.id, quiet: heldKeepalive }),

@@ -34,7 +34,8 @@ export interface EnvelopeKey {
 /** The key that seals frames, and during a rotation the other one (SPEC KR10). */
 export type EnvelopeKeys = readonly [EnvelopeKey, ...EnvelopeKey[]]
 
-export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, summary: Summary): Summary {
+export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, clear: Summary): Summary {
+  const summary = sealMarks(node, key, clear)
   const { registration } = summary
   const claims = summary.claims.map((claim) => sealClaim(node, key, claim))
   if (registration === undefined || registration.document === "") return { ...summary, claims }
@@ -45,6 +46,12 @@ export function sealSummary(node: QuorumState, [key]: EnvelopeKeys, summary: Sum
     claims,
     registration: { ...registration, document: formatEnvelope({ label, sealed }) },
   }
+}
+
+function sealMarks(node: QuorumState, key: EnvelopeKey, summary: Summary): Summary {
+  if (summary.marks === undefined) return summary
+  const text = formatEnvelope({ label: "", sealed: key.seal(marksBinding(node), summary.marks.text) })
+  return { ...summary, marks: { ...summary.marks, text } }
 }
 
 function sealClaim(node: QuorumState, key: EnvelopeKey, claim: LeaseClaim): LeaseClaim {
@@ -77,8 +84,16 @@ export function openReply(node: QuorumState, keys: EnvelopeKeys, reply: Reply): 
       if (answer.kind !== "refused") return opened(answer)
       return answer.current === undefined ? answer : { ...answer, current: opened(answer.current) }
     }),
+    ...(reply.marks && { marks: reply.marks.map((each) => openMarks(node, keys, each)) }),
     ...(reply.configuration && { configuration: openConfiguration(node, keys, reply.configuration) }),
   }
+}
+
+function openMarks(node: QuorumState, keys: EnvelopeKeys, { version, text }: Memo): Memo {
+  const envelope = parseEnvelope(text)
+  const opened = envelope && open(keys, marksBinding(node), envelope)
+  if (opened === undefined) return { version, text: "" }
+  return { version, text: opened.text, ...(opened.key !== keys[0] && { isStale: true }) }
 }
 
 function openConfiguration(
@@ -143,6 +158,11 @@ function labelOf({ name }: EnvelopeKey): string {
 /** Version and checksum follow from the content, and the core compares them with those of the reply. */
 function documentBinding({ config }: QuorumState, label: string): Binding {
   return { purpose: "document", context: JSON.stringify([config.name, label]) }
+}
+
+/** No version is authenticated, because a replayed mark is only lower. */
+function marksBinding({ config }: QuorumState): Binding {
+  return { purpose: "memo", context: JSON.stringify([config.name, "marks"]) }
 }
 
 interface MemoContext {

@@ -197,6 +197,6 @@ function parseRecord(record: string): DurableState | undefined {
   }
 }
 
-function digestLine(record: string): string {
+export function digestLine(record: string): string {
   return `sha256 ${createHash("sha256").update(record).digest("hex")}`
 }

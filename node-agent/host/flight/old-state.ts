@@ -107,6 +107,7 @@ const conversions: readonly Conversion[] = [
     path: "witness",
     convert: added({ quiet: undefined, shown: "", lost: false, unreachable: undefined, refused: [] }),
   },
+  { path: "witness", convert: added({ marks: undefined }) },
   { path: "witness", convert: renamed({ stranger: "unknownWitness", strangerSince: "unknownSince" }) },
 ]
 

@@ -23,12 +23,14 @@ import type { PostgresqlResource } from "./description.ts"
 import { installationOf, notInstalled } from "./installation.ts"
 import { Instance } from "./instance.ts"
 import { PostgresqlOperations } from "./operations/operations.ts"
+import { markableOf } from "./primary/markable.ts"
 import { isReplica, promote } from "./primary/promotion.ts"
 import { endInOrder } from "./primary/shutdown.ts"
 import { RoleCheck } from "./role-check.ts"
 import { hungDisk } from "./server.ts"
 import { ifNotAccepting, type Rows } from "./session.ts"
 import { reserveSlots } from "./slots/primary.ts"
+import { readControlFile } from "./standby/control-file.ts"
 import { noteSetAside } from "./standby/copying.ts"
 import { divergedData } from "./standby/diverged.ts"
 import { follow, followNobody, replicaName } from "./standby/following.ts"
@@ -181,8 +183,10 @@ export class PostgresqlReplica implements ReplicaResource {
 
   progress(): Promise<Progress> {
     return this.#ask(async () => {
-      const rows = await this.#instance.query(`SELECT '', pg_current_wal_flush_lsn(), NULL UNION ALL
-        SELECT application_name, flush_lsn, replay_lsn FROM pg_stat_replication WHERE flush_lsn IS NOT NULL`)
+      const rows =
+        await this.#instance.query(`SELECT '', pg_current_wal_flush_lsn(), pg_current_wal_insert_lsn(),
+        pg_size_bytes(current_setting('wal_segment_size')) UNION ALL
+        SELECT application_name, flush_lsn, replay_lsn, 0 FROM pg_stat_replication WHERE flush_lsn IS NOT NULL`)
       // Its standbys cannot follow such a server, and must not leave the in-sync set for that (SPEC PG21).
       if (!this.#isPromoting && (this.#check.promoted ?? this.#instance.pid) !== this.#instance.pid)
         throw new Error("the agent has not promoted this server")
@@ -194,7 +198,10 @@ export class PostgresqlReplica implements ReplicaResource {
         const [node = "", itsEpoch] = name.split(" ")
         return itsEpoch === this.#epoch ? [{ name: node, ...reached }] : []
       })
-      return { offset: all.find(({ name }) => name === "")?.offset ?? 0, replicas }
+      const [, flush = "", insert = "", segment] = rows.find(([name]) => name === "") ?? []
+      const [flushed, inserted] = [parsePosition(flush), parsePosition(insert)]
+      const markable = markableOf({ flushed, inserted, segmentBytes: Number(segment) })
+      return { offset: flushed, replicas, markable, identity: readControlFile(this.#instance.data).system }
     })
   }
 

@@ -1,6 +1,9 @@
 // Settings that operators change on a running primary, and with which its commits would stop waiting.
 
 import { afterEach, beforeEach, expect, it } from "vitest"
+import { LocalWal } from "../../../node-agent/resources/postgresql/standby/local-wal.ts"
+import { readRecord } from "../../../node-agent/resources/postgresql/standby/records.ts"
+import { fileAt, pageBytes } from "../../../node-agent/resources/postgresql/standby/wal.ts"
 import { signal } from "../../support/driver-context.ts"
 import { createServers, giveDatabase, removeServers, type Server } from "../../support/postgresql/servers.ts"
 
@@ -75,3 +78,43 @@ it("[PG12] a weak default is reported until its last session has ended", async (
   client.close()
   await expect.poll(unsafe, patiently).toBe("")
 })
+
+it("[PG22] each markable LSN is the end of a record, and the last commit is marked and survives a crash", async () => {
+  await a1.ask("SELECT pg_create_physical_replication_slot('kept', true)")
+  const samples = new Set<number>()
+  let isDone = false
+  const load = a1
+    .ask(`DO $$ BEGIN FOR n IN 1..300 LOOP
+      PERFORM pg_logical_emit_message(true, 'load', repeat('x', n * 331)), pg_sleep(0.005);
+      IF n % 100 = 0 THEN PERFORM pg_switch_wal(); ELSIF n < 100 THEN COMMIT; END IF;
+    END LOOP; END $$`)
+    .finally(() => {
+      isDone = true
+    })
+  while (!isDone) samples.add((await a1.resource.progress()).markable ?? 0)
+  await load
+  await a1.ask("SELECT pg_switch_wal()")
+  const { offset, markable = 0, identity } = await a1.resource.progress()
+  expect(markable).toBeGreaterThanOrEqual(offset)
+
+  const wal = new LocalWal(a1.data)
+  const [lineage, segmentBytes] = [wal.history(), Number((await a1.ask(segmentSize)).join())]
+  const pages = (at: number) =>
+    wal.part({ file: fileAt(lineage, at, segmentBytes), offset: at % segmentBytes, length: pageBytes })
+  expect(samples.size).toBeGreaterThan(3)
+  for (
+    let end: number | undefined = Math.min(...samples);
+    end;
+    end = readRecord(pages, end, segmentBytes)?.end
+  )
+    samples.delete(end)
+  expect([...samples]).toEqual([])
+
+  await a1.resource.stop(signal)
+  await a1.resource.start(signal)
+  await expect.poll(() => a1.resource.position(), patiently).toMatchObject({ epoch: first, identity })
+  expect((await a1.resource.position()).offset).toBeGreaterThanOrEqual(offset)
+  expect((await a1.ask("SELECT system_identifier FROM pg_control_system()")).join()).toBe(identity)
+})
+
+const segmentSize = "SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'"

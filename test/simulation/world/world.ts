@@ -51,7 +51,7 @@ export interface Snapshot {
   readonly id: NodeId
   readonly service: ServiceName
   readonly data: Data
-  readonly state: Pick<Host, "disk">
+  readonly state: Pick<Host, "disk" | "marks">
 }
 
 export class World extends Simulator {
@@ -277,8 +277,8 @@ export class World extends Simulator {
   }
 
   snapshot(node: number, service: ServiceName): Snapshot {
-    const { id, disk } = this.host(node)
-    return { id, service, data: this.replicas.instance(id, service).data, state: { disk } }
+    const { id, disk, marks } = this.host(node)
+    return { id, service, data: this.replicas.instance(id, service).data, state: { disk, marks } }
   }
 
   /** Powers the machine off and reverts it. It stays off. */

@@ -1,12 +1,17 @@
-/** High-water marks (SPEC RS36): which of them apply to a service's data. */
+/** High-water marks (SPEC RS36): how a primary makes them, and which of them apply to the data. */
+
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import type { SiteId } from "../../../../protocol/units.ts"
+import { elapsed, type SiteId } from "../../../../protocol/units.ts"
+import { sharesMarks } from "../../../../protocol/version.ts"
+import { isHigher, shareMark } from "../../quorum/high-water.ts"
 import { compareActivations } from "../../replicated/activation-epoch.ts"
-import type { HighWaterMark, KnownMark } from "../../step/replica.ts"
+import { ringVersion } from "../../ring/token.ts"
+import type { HighWaterMark, InSyncSet, InstanceReport, KnownMark } from "../../step/replica.ts"
 import { newestSet } from "../../ticket/in-sync-sites.ts"
 import { otherSitesOf } from "../../ticket/set-voters.ts"
-import type { ServiceState } from "../state.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
 import { hasLapsed, isEmpty } from "./set-scope.ts"
+import type { Instance } from "./state.ts"
 
 /**
  * The highest mark that the data of every in-sync node must have reached. Marks of earlier histories are
@@ -35,6 +40,63 @@ export function unheardMarks(node: ServiceState, service: ServiceConfig): readon
   const sites = otherSitesOf(node, service.ticket).filter(
     (site) => node.sites.get(site)?.replicas.has(service.name) !== true,
   )
-  const isUnheard = node.config.witness !== undefined && node.witness.lastReply === undefined
+  const isUnheard = node.config.witness !== undefined && node.witness.marks === undefined
   return isUnheard ? [...sites, "witness"] : sites
+}
+
+/** Minimum time in ms between two marks of a service. */
+const markInterval = 1_000
+
+/** Called with each progress report of the primary. */
+export function makeMark(
+  step: ServiceStep,
+  service: HighWaterMark["service"],
+  { waits, marking }: Instance,
+  { offset, replicas, markable, identity }: InstanceReport & { readonly kind: "progress" },
+): Instance["marking"] {
+  const { node, now } = step
+  const { phase, epoch, right } = node.activations.get(service) ?? {}
+  const isOpen = phase === "running" && epoch === waits?.epoch && right !== undefined && right.deadline > now
+  if (markable === undefined || waits?.history === undefined) return undefined
+  if (!isOpen || node.membership.kind !== "operational") return marking
+  const { nodes, history } = waits
+  const reached = Math.min(
+    offset,
+    ...nodes.map((id) =>
+      id === node.self.id ? offset : (replicas.find((each) => each.node === id)?.offset ?? 0),
+    ),
+  )
+  // Under load the replicas never have the newest offset, so an earlier one is kept until they have it.
+  const { pending = 0, madeAt } = marking ?? {}
+  const stored = Math.max(0, ...[pending, markable].filter((each) => each <= reached))
+  const mark = { service, history, epoch: waits.epoch, offset: stored, identity, nodes, time: node.wall }
+  const isNew = stored > 0 && isHigher(mark, node.highWater.get(service)?.highest)
+  if (!isNew) return { pending: pending > reached ? pending : markable, madeAt }
+  if (madeAt !== undefined && elapsed(madeAt, now) < markInterval) return { pending: stored, madeAt }
+  shareMark(step, mark, node.self.id)
+  return { pending: markable, madeAt: now }
+}
+
+/**
+ * Above every history that this node knows. The wall clock puts it above the others too. It is rounded,
+ * because a planned set must not change while it is written to the memo.
+ */
+export function newHistory(node: ServiceState, service: ServiceConfig): InSyncSet["history"] {
+  if (ringVersion(node) < sharesMarks) return undefined
+  const known = [newestSet(node, service)?.history, node.highWater.get(service.name)?.highest.history]
+  return Math.max(Math.floor(node.wall / 10_000) * 10, ...known.map((history = 0) => history + 1))
+}
+
+/** An open primary needs a new history if its set has none, or if its marks could never be the highest. */
+export function historyOfOpen(
+  node: ServiceState,
+  service: ServiceConfig,
+  { history }: InSyncSet,
+  epoch: string,
+): InSyncSet["history"] {
+  const mark = node.highWater.get(service.name)?.highest
+  if (history === undefined) return newHistory(node, service)
+  const isOutranked =
+    mark !== undefined && (mark.history - history || compareActivations(mark.epoch, epoch)) > 0
+  return isOutranked ? newHistory(node, service) : history
 }

@@ -26,6 +26,8 @@ export interface Instance {
   readonly progressAt: Instant | undefined
   /** As primary: the replication lag of each replica, as reported to the members. */
   readonly behind: readonly (readonly [NodeId, number])[]
+  /** As primary: the offset of the next high-water mark, and the time of the last. */
+  readonly marking: { readonly pending: number; readonly madeAt: Instant | undefined } | undefined
   readonly details: InstanceDetails | undefined
   /** Missing until the control process reports some. */
   readonly notes?: readonly InstanceNote[]
@@ -58,6 +60,7 @@ interface Waits {
   /** The activation of the primary. */
   readonly epoch: string
   readonly set: string
+  readonly history: number | undefined
   readonly nodes: readonly NodeId[]
   /** Replicas that have to be in sync before it acknowledges any write. */
   readonly missing: number
@@ -79,6 +82,7 @@ export const idle: Instance = {
   confirming: undefined,
   progressAt: undefined,
   behind: [],
+  marking: undefined,
   details: undefined,
   preparation: "none",
 }

@@ -1,7 +1,9 @@
 /** The position of a server: the end of the WAL that it has, whether or not it is replayed (SPEC PG8). */
+
 import type { Position } from "../../../core/step/replica.ts"
 import type { Instance } from "../instance.ts"
 import { NotAccepting } from "../session.ts"
+import { readControlFile } from "./control-file.ts"
 import { hasRecovered } from "./launch.ts"
 import { replayIfAnswered } from "./replay.ts"
 import { brokenPromise, epochOf, hasForeignTimeline } from "./timelines.ts"
@@ -9,10 +11,12 @@ import { endOf, type Lineage } from "./wal.ts"
 
 export async function positionOf(instance: Instance, signal: AbortSignal): Promise<Position> {
   const replay = await replayIfAnswered(instance)
+  const identity = readControlFile(instance.data).system
   if (replay?.isStandby === false && !instance.isManaged)
     return {
       epoch: checkPromotion(instance, instance.wal.history()) === undefined ? replay.epoch : "0",
       offset: replay.replayed,
+      identity,
     }
   // A server in crash recovery must not be preferred to a standby that could take over at once.
   if (replay === undefined && !(await hasRecovered(instance))) throw new NotAccepting()
@@ -20,7 +24,7 @@ export async function positionOf(instance: Instance, signal: AbortSignal): Promi
   // Without an epoch the data is below every floor, so only an operator can have it promoted (SPEC PG9).
   const epoch =
     checkPromotion(instance, lineage) === undefined ? epochOf(instance, lineage, replay?.epoch) : "0"
-  return { epoch, offset: endOf(lineage) }
+  return { epoch, offset: endOf(lineage), identity }
 }
 
 /** Returns how the last promotion may have discarded WAL, if it has, and shows that in the status. */

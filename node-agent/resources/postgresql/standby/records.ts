@@ -68,7 +68,7 @@ function pageAt(pages: Pages, address: number): Buffer | undefined {
   return isThere ? bytes : undefined
 }
 
-function headerBytesAt(address: number, segmentBytes: number): number {
+export function headerBytesAt(address: number, segmentBytes: number): number {
   return address % segmentBytes === 0 ? page.firstHeaderBytes : page.headerBytes
 }
 

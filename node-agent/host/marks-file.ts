@@ -1,0 +1,87 @@
+/**
+ * `<state dir>/marks.json`: the high-water marks that this node knows (SPEC D6). Nothing waits for a write,
+ * and a file that is old, damaged or missing only means lower marks.
+ */
+import { existsSync, readFileSync } from "node:fs"
+import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import { reasonOf } from "../../protocol/result.ts"
+import type { ServiceMarks } from "../core/step/replica.ts"
+import { replaceFile } from "./files/replace.ts"
+import { digestLine } from "./files/state.ts"
+
+/** Time in ms that a stopping agent waits for a disk that hangs. */
+const finishTimeout = 2_000
+
+export class MarksFile {
+  readonly #path: string
+  readonly #unusable: (file: string, reason: string) => void
+  #waiting: readonly ServiceMarks[] | undefined
+  #writing: Promise<void> | undefined
+  #mayWrite = true
+  #problem: string | undefined
+  #reported: string | undefined
+
+  constructor(directory: string, unusable: (file: string, reason: string) => void) {
+    this.#path = join(directory, "marks.json")
+    this.#unusable = unusable
+  }
+
+  read(): readonly ServiceMarks[] {
+    try {
+      if (!existsSync(this.#path)) return []
+      const [record = "", digest] = readFileSync(this.#path, "utf8").split("\n")
+      if (digest !== digestLine(record)) throw new Error("it is damaged")
+      const { format, marks } = JSON.parse(record)
+      if (format !== 1) throw new Error(`it has the unknown format ${format}`)
+      return marks
+    } catch (cause) {
+      this.#problem = `${reasonOf(cause)}; the marks are learnt again from the other nodes and the witness`
+      return []
+    }
+  }
+
+  /** Only the first write after each `check` begins immediately. */
+  write(marks: readonly ServiceMarks[]): void {
+    this.#waiting = marks
+    if (this.#mayWrite) void this.#flush()
+  }
+
+  /** Call about once a second. Reports a new problem, and retries a failed write. */
+  check(): void {
+    const problem = this.#problem
+    this.#problem = undefined
+    if (problem !== undefined && problem !== this.#reported) {
+      this.#reported = problem
+      this.#unusable(this.#path, problem)
+    }
+    void this.#flush()
+    this.#mayWrite = true
+  }
+
+  async finish(): Promise<void> {
+    const written = this.#flush().then(() => this.#flush())
+    await Promise.race([written, sleep(finishTimeout, undefined, { ref: false })])
+  }
+
+  async #flush(): Promise<void> {
+    if (this.#waiting !== undefined) this.#writing ??= this.#replace(this.#waiting)
+    await this.#writing
+  }
+
+  async #replace(marks: readonly ServiceMarks[]): Promise<void> {
+    this.#mayWrite = false
+    const record = JSON.stringify({ format: 1, marks })
+    try {
+      await replaceFile(this.#path, `${record}\n${digestLine(record)}\n`, {
+        mode: 0o600,
+        survives: "replacement",
+      })
+      if (this.#waiting === marks) this.#waiting = undefined
+      this.#reported = undefined
+    } catch (cause) {
+      this.#problem = reasonOf(cause)
+    }
+    this.#writing = undefined
+  }
+}

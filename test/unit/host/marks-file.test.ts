@@ -1,0 +1,63 @@
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { expect, onTestFinished, test } from "vitest"
+import type { ServiceMarks } from "../../../node-agent/core/step/replica.ts"
+import { MarksFile } from "../../../node-agent/host/marks-file.ts"
+import { serviceName, wallTime } from "../../../protocol/units.ts"
+
+function marksAt(offset: number): readonly ServiceMarks[] {
+  const mark = {
+    service: serviceName("db"),
+    history: 1,
+    epoch: "0.0.1.1",
+    offset,
+    nodes: [],
+    time: wallTime(0),
+  }
+  return [{ highest: { ...mark, source: "witness" } }]
+}
+
+async function written() {
+  const directory = mkdtempSync(join(tmpdir(), "marks-"))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const problems: string[] = []
+  const file = new MarksFile(directory, (_, reason) => problems.push(reason))
+  expect(file.read()).toEqual([])
+  for (const offset of [100, 200, 300]) file.write(marksAt(offset))
+  await file.finish()
+  return { file, problems, path: join(directory, "marks.json") }
+}
+
+test("[D6] the last marks are on disk when the agent stops", async () => {
+  const { file, problems } = await written()
+  expect(file.read()).toEqual(marksAt(300))
+  file.check()
+  expect(problems).toEqual([])
+})
+
+test.each<[string, (text: string) => string]>([
+  ["is empty", () => ""],
+  ["has a changed digit", (text) => text.replace("300", "900")],
+])("[D6] a file that %s gives no marks, and is reported", async (_, damage) => {
+  const { file, problems, path } = await written()
+  writeFileSync(path, damage(readFileSync(path, "utf8")))
+  expect(file.read()).toEqual([])
+  file.check()
+  expect(problems).toEqual([expect.stringContaining("damaged")])
+})
+
+test("[D6] a full disk keeps the old marks, is reported once, and the write is retried", async () => {
+  const { file, problems, path } = await written()
+  symlinkSync("/dev/full", `${path}.new`)
+  file.write(marksAt(400))
+  for (let second = 0; second < 3; second += 1) {
+    file.check()
+    await file.finish()
+  }
+  expect(problems).toEqual([expect.stringContaining("no space")])
+  expect(file.read()).toEqual(marksAt(300))
+  rmSync(`${path}.new`)
+  file.check()
+  await expect.poll(() => file.read(), { timeout: 20_000 }).toEqual(marksAt(400))
+})
