@@ -131,3 +131,16 @@ test.each([2 ** 48 - 1, 2 ** 52])("[W26] nodes recover from records with the num
   world.powerOff(1, 2, 3)
   expectActive(world, [4])
 })
+
+test("[W26] a stored false release does not cover the epochs that are claimed after a restart", () => {
+  const { world } = formed()
+  const releasedEpoch = epoch(60)
+  world.powerOff(1, 2, 3, 4)
+  for (const host of world.hosts.values()) {
+    const { disk } = host
+    host.disk = disk && { ...disk, tickets: disk.tickets.map((each) => ({ ...each, releasedEpoch })) }
+  }
+  world.start()
+  expectActive(world, [1, 2])
+  expect(world.core(1).tickets.get(main)?.epoch).toBeGreaterThan(releasedEpoch)
+})

@@ -94,6 +94,14 @@ describe("adopting", () => {
     expect(ticketOf(node)).toMatchObject({ knownEpoch: 7, heardEpoch: 7 })
   })
 
+  test("[W26] a released epoch counts as heard of", () => {
+    const from = nodeInView(config, [1])
+    from.tickets = new Map([[main, { ...ticketOf(from), releasedEpoch: epoch(60) }]])
+    const node = nodeInView(config, [1])
+    adoptMemo(stepAt(node, 2000), reported(from))
+    expect(ticketOf(node).heardEpoch).toBe(60)
+  })
+
   test("[VL4] a plan may have become an assignment that no member knows of: it must be fenced", () => {
     const node = changed(1, 5, 1, "running")
     adoptMemo(stepAt(node, 2000), reported(changed(1, 5, 2, "running"), [plan]))
