@@ -17,8 +17,9 @@ import { piecesMax, piecesOf } from "../replicated/messages.ts"
 import { enterGather } from "../ring/membership.ts"
 import { report } from "../step/notices.ts"
 import { log } from "../step/step.ts"
+import { awaitsStop } from "./change.ts"
 import { mayHaveLeftWitness } from "./lost-witness.ts"
-import { needsOwnRing, orderHere } from "./other-sites.ts"
+import { needsOwnRing, orderHere, standingBy } from "./other-sites.ts"
 import { portionPause } from "./sending.ts"
 import { collectSent, takeUp } from "./spread.ts"
 import type { ChangeStep } from "./state.ts"
@@ -69,7 +70,8 @@ export function onRegistered(step: ChangeStep, registered: RegisteredConfigurati
 /**
  * Returns the proposal that the witness has registered, because the witness sends no document to a node
  * that has it. A view with quorum orders `activate` instead. A removed node may miss that order, and its
- * previous peers do not answer it.
+ * previous peers do not answer it. Other nodes rely on the witness only if that can give them quorum
+ * (SPEC I8.3).
  */
 function proposalWithoutQuorum(
   { node, now }: ChangeStep,
@@ -77,7 +79,12 @@ function proposalWithoutQuorum(
 ): string | undefined {
   const { prepared } = node.configuration
   const isSame = prepared?.config.version === version && prepared.config.checksum === checksum
-  return isSame && !hasQuorum(node, now) ? prepared.document : undefined
+  if (!isSame || hasQuorum(node, now)) return undefined
+  const { view, self } = node
+  if (view !== undefined && awaitsStop(node, view, prepared)) return undefined
+  const isRemoved = !prepared.config.nodes.some(({ id }) => id === self.id)
+  const mayGetQuorum = view !== undefined && standingBy(prepared.config, node, view).kind !== "minority"
+  return isRemoved || mayGetQuorum ? prepared.document : undefined
 }
 
 function relayAndTakeUp(step: ChangeStep, config: ClusterConfig, document: string): void {
