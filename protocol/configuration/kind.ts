@@ -164,6 +164,10 @@ interface Replicas<Config, Draft> {
   readonly condition: { readonly text: string; holds(draft: Draft): boolean } | undefined
   /** Whether the primary can block writes while too few replicas are in sync (`alone = "wait"`). */
   readonly canBlockWrites: boolean
+  /** Whether each in-sync node has every acknowledged write. Otherwise only the most advanced one may. */
+  isSynchronous(config: Config): boolean
+  /** An offset as its operators know it. */
+  offsetText(offset: number): string
   /** Whether it also replicates the data of the later resources of its service. */
   isDisk(config: Config): boolean
   /** Whether another site can take over with all writes (`other_sites = "in-sync"`). */

@@ -186,6 +186,12 @@ export const catalogue = catalogueOf({
     advice: "`quorumbeat status` says what the fault means for a failover, and how to repair it.",
     manual: "services.md#services-with-replicas",
   }),
+  "writes-missing": opens("critical", "node", "has acknowledged writes that the primary lacks", {
+    advice:
+      "The primary runs on data that was rolled back. Run `quorumbeat service stop SERVICE`, then decide which history to keep.",
+    manual: "operating.md#the-primary-lacks-acknowledged-writes",
+  }),
+  "writes-settled": ends(["writes-missing"], "node", "no longer conflicts with the primary"),
   "data-diverged": opens("warning", "node", "has diverged data that may contain acknowledged writes", {
     advice: "Read the `README` in the directory that the event names, recover what you need, then delete it.",
     manual: "postgresql.md#diverged-data",

@@ -23,7 +23,7 @@ import { addService } from "./add-service.ts"
 import { Instances } from "./instances.ts"
 import { membershipOf } from "./membership.ts"
 import { removeNode } from "./remove-node.ts"
-import { reinitReplica, restartInstances } from "./replicas.ts"
+import { printCopies, reinitReplica, restartInstances } from "./replicas.ts"
 import { removeService } from "./services.ts"
 
 const untilAllMembers = "The command returns when all members of the site have received it."
@@ -74,13 +74,17 @@ and says where the service runs.`,
     }),
     "accept-loss": coreAction({
       summary: "continue with the data of NODE, which lacks writes, because no in-sync replica will return",
+      about: `Continues with the data of NODE, although it lacks acknowledged writes: after the loss of all in-sync replicas, or
+after a point-in-time restore. First shows where each copy ends. A node without usable data is refused.`,
       words: ["SERVICE", "NODE"],
+      options: { create: { about: "NODE has no data: start with an empty database" } },
       risk: ([name, target]) => `acknowledged writes to ${name} that ${target} does not have will be lost`,
-      command: async ([name, target], status) => ({
-        kind: "service-accept-loss",
-        service: serviceName(name),
-        node: findTarget(await status(), name, target),
-      }),
+      async command([name, target], fetch, { create }) {
+        const status = await fetch()
+        const node = findTarget(status, name, target)
+        printCopies(status.services.find((each) => each.name === name))
+        return { kind: "service-accept-loss", service: serviceName(name), node, ...(create && { create }) }
+      },
     }),
     restart: agentAction({
       summary: "restart the instances of a service with replicas one at a time, replicas first",

@@ -4,6 +4,9 @@ import { pendingRestart, settingsRejected } from "../../core/step/replica.ts"
 import { commandAgent, fetchConfiguration } from "../agent-client.ts"
 import { exitStatus, print, usageFailure } from "../command.ts"
 import { noteChange } from "../command-line/outcome.ts"
+import { dataWords } from "../status/copies.ts"
+import { aligned } from "../table.ts"
+import { secondText } from "../time.ts"
 import { confirmed } from "./action.ts"
 import { failure, type Instances, type Replica, replicaOn, type Service } from "./instances.ts"
 
@@ -16,6 +19,23 @@ const countInSync = ({ replicas = [] }: Service): number => replicas.filter((eac
 
 const noteOf = (replica: Replica | undefined, topic: string): string | undefined =>
   replica?.notes?.find((each) => each.topic === topic)?.text
+
+/** Shows what `accept-loss` chooses between. */
+export function printCopies(service: Service | undefined): void {
+  const { replicas = [], acknowledged: mark } = service ?? {}
+  if (replicas.length === 0 || replicas.some(({ role }) => role === "primary")) return
+  const rows = replicas.map((each) => [
+    each.node,
+    dataWords(each),
+    each.position ?? (each.flaw ? "-" : each.role === "away" ? "unknown (offline)" : "unknown"),
+  ])
+  print(aligned([["NODE", "DATA", "ENDS AT"], ...rows]).join("\n"))
+  print(
+    mark === undefined
+      ? "It is unknown how far writes were acknowledged."
+      : `Acknowledged up to at least ${mark.position}, at ${secondText(mark.at_ms)} (says ${mark.source}).`,
+  )
+}
 
 /**
  * Replicas restart first, because they must allow as much as the primary. A lower limit reaches them only

@@ -7,6 +7,7 @@ import type { ServiceOutlook } from "../../core/outlook.ts"
 import type { NodeHealth, NodeStatus } from "../../core/status.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { table } from "../table.ts"
+import { dataWords, undetectedWords } from "./copies.ts"
 import { eventLines, warningsIn } from "./events.ts"
 import { headline, withFix } from "./headline.ts"
 import { hostLines } from "./host.ts"
@@ -172,9 +173,9 @@ function servicesTable(answer: StatusAnswer): readonly string[] {
 
 /** The instances of services with replicas. */
 export function replicasTable({ services }: NodeStatus): readonly string[] {
-  const rows = services.flatMap(({ name, replicas = [] }) =>
-    replicas.map(({ node, role, in_sync, transition, behind, timeline, diverged, notes = [] }) => [
-      ...[name, node, role, in_sync ? "in sync" : `may lack writes${transition ? `, ${transition}` : ""}`],
+  const rows = services.flatMap(({ name, replicas = [], rollback_undetected: undetected }) =>
+    replicas.map(({ behind, timeline, diverged, notes = [], ...replica }) => [
+      ...[name, replica.node, replica.role, dataWords(replica)],
       behind === undefined ? "-" : behind === 0 ? "0" : `${behind / 2 ** 20} MiB`,
       timeline === undefined ? "-" : String(timeline),
       [
@@ -182,6 +183,7 @@ export function replicasTable({ services }: NodeStatus): readonly string[] {
           effect === "info" ? [fix ? `${text} (${fix})` : text] : [],
         ),
         ...(diverged === undefined ? [] : [`kept ${diverged.path}`]),
+        ...(undetected && replica.role === "primary" ? [undetectedWords[undetected]] : []),
       ].join("; "),
     ]),
   )

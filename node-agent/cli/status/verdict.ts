@@ -3,11 +3,13 @@
  * to fix it; would the cluster survive the next failure? `status`, `check`, `doctor`, the node's dashboard
  * and the metrics all show the result of `judge`, and derive no verdict of their own.
  */
+
 import type { Outcome, VerdictSummary } from "../../../protocol/verdict.ts"
 import { excludedText } from "../../core/service/coordinator/reasons.ts"
 import { holdText, type StartHold } from "../../core/step/start-hold.ts"
 import type { StatusAnswer } from "../../host/control/api/local-api.ts"
 import { unableAdvice } from "../explain/advice.ts"
+import { adviceForFlaws } from "./copies.ts"
 import { faultsIn, logAdvice } from "./faults.ts"
 import { doubtBetweenSites, withLinkDoubts } from "./links.ts"
 import { nextFailureOf, unknownBecause } from "./next-failure.ts"
@@ -222,7 +224,10 @@ function remedyFor(service: Service, status: StatusAnswer["status"]): string | u
   if (state === "blocked") return undefined
   // The reason says what to do, and no obstacle matters before that.
   if (reason_code === "stop-failed") return undefined
-  const forData = reason_code === "no-eligible-node" ? adviceWithoutData(service, status) : undefined
+  const forData =
+    reason_code === "no-eligible-node"
+      ? (adviceWithoutData(service, status) ?? adviceForFlaws(name, service))
+      : undefined
   if (forData !== undefined) return forData
   if (state === "starting" || reason_code === "starting") return undefined
   if (failures.length > 0)

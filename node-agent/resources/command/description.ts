@@ -52,6 +52,8 @@ export const command = describeKind({
     ownKeys: ["replica"],
     condition: { text: "with the key replica", holds: ({ table }) => has(table, "replica") },
     canBlockWrites: false,
+    isSynchronous: () => true,
+    offsetText: String,
     isDisk: () => false,
     otherSites: ({ name }) => ({
       kind: "conditional",

@@ -68,6 +68,8 @@ export const ocf = describeKind({
       holds: ({ agent }) => agent === undefined || replicatedAgents.includes(agent),
     },
     canBlockWrites: false,
+    isSynchronous: ({ agent }) => agent === replicatedDisk,
+    offsetText: String,
     isDisk: ({ agent }) => agent === replicatedDisk,
     otherSites: ({ agent }) => ({ kind: "unsupported", reason: `${agent} replicates within one site only` }),
   },

@@ -74,6 +74,9 @@ export const postgresql = describeKind({
     ownKeys: [],
     condition: undefined,
     canBlockWrites: true,
+    isSynchronous: () => true,
+    offsetText: (lsn) =>
+      `${Math.floor(lsn / 2 ** 32).toString(16)}/${(lsn % 2 ** 32).toString(16)}`.toUpperCase(),
     isDisk: () => false,
     otherSites: () => ({ kind: "supported" }),
   },

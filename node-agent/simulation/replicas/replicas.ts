@@ -192,6 +192,8 @@ export class WorldReplicas {
   #promote(host: Host, service: ServiceName, epoch: string, answer: (failure?: string) => void): void {
     const instance = this.instance(host.id, service)
     this.#around.hooks?.promoted(host, service)
+    const position = { epoch: instance.data?.epoch ?? "0", offset: lengthOf(instance.data) }
+    this.#tell(host, service, { kind: "fork", epoch, position })
     instance.promote(epoch)
     const { life } = instance
     this.#report(host, service, instance, life)

@@ -53,8 +53,19 @@ export type Exclusion =
   | { readonly code: "anti-affinity" | "colocation"; readonly service: ServiceName }
   | { readonly code: "unable"; readonly detail: string }
   | CheckExclusion
+  | DataFlaw
   | { readonly code: "awaiting-sites"; readonly sites: readonly SiteId[] }
   | { readonly code: "awaiting-nodes"; readonly nodes: readonly string[] }
+
+/** Why a node's data is refused (SPEC RS37). `source` is who remembers the mark. */
+export type DataFlaw =
+  | { readonly code: "no-data" | "other-database" | "data-lost" }
+  | {
+      readonly code: "rolled-back"
+      readonly position: string
+      readonly mark: string
+      readonly source: string
+    }
 
 export interface CheckExclusion {
   readonly code: "check-fails" | "check-pending"
@@ -155,6 +166,8 @@ const fixedExclusions = {
   "not-replicating": "is not replicating from the primary",
   "position-unknown": "has not reported its replication position",
   "data-lost": "has lost some of its data",
+  "no-data": "has no data",
+  "other-database": "has a different database",
   behind: "has older data",
 }
 
@@ -165,6 +178,8 @@ function exclusionText(exclusion: Exclusion): string {
       const times = exclusion.failures === 1 ? "once" : `${exclusion.failures} times`
       return `failed ${times} and is tried again in ${exclusion.seconds} s`
     }
+    case "rolled-back":
+      return `has lost some of its data (it ends at ${exclusion.position}; ${exclusion.source} remembers ${exclusion.mark})`
     case "anti-affinity":
       return `has ${exclusion.service} (anti-affinity)`
     case "colocation":

@@ -1,7 +1,7 @@
 /** An operator accepts that acknowledged writes are lost, because no in-sync node comes back (SPEC RS17). */
 
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { keepsInSyncSets, scopesSets } from "../../../../protocol/version.ts"
+import { keepsInSyncSets, scopesSets, sharesMarks } from "../../../../protocol/version.ts"
 import { ringVersion } from "../../ring/token.ts"
 import { type Refusal, refused } from "../../step/effects.ts"
 import type { OperatorCommand } from "../../step/events.ts"
@@ -10,13 +10,17 @@ import { isWithoutTicket, newestSet, siteOf } from "../../ticket/in-sync-sites.t
 import { isInReach } from "../../ticket/ticket-lease.ts"
 import type { Reason } from "../coordinator/reasons.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
-import { dataComparedOn } from "./candidates.ts"
+import { dataComparedOn, positionOf } from "./candidates.ts"
+import { isEmpty } from "./set-scope.ts"
 import { currentAssignment, noSet } from "./sets.ts"
 
 type AcceptLoss = OperatorCommand & { readonly kind: "service-accept-loss" }
 
 /** Binds the command to the current in-sync set, or explains why there is nothing to accept. */
-export function lossNow(step: ServiceStep, { ifComplete, ...command }: AcceptLoss): AcceptLoss | Refusal {
+export function lossNow(
+  step: ServiceStep,
+  { ifComplete, create, ...command }: AcceptLoss,
+): AcceptLoss | Refusal {
   const { node } = step
   if (ringVersion(node) < keepsInSyncSets)
     return refused("older-agent", "upgrade all agents of this site first")
@@ -36,15 +40,29 @@ export function lossNow(step: ServiceStep, { ifComplete, ...command }: AcceptLos
       "unable",
       `another site may still run ${command.service}; try again when its ticket is free`,
     )
+  const { view } = node
+  const name = nameOf(node, command.node)
+  const position = view && record && positionOf(node, { service, record, view }, command.node)
+  if (position !== undefined && ifComplete !== true && isEmpty(position) !== (create === true))
+    return refused(
+      "unable",
+      create === true
+        ? `${name} has data, and --create replaces none; leave it out to continue with that data`
+        : `${name} has no usable data; check that its disk is mounted, choose another node, or add --create to start empty`,
+    )
   if (ifComplete === true) {
-    const { view } = node
     const data = view && record ? dataComparedOn(node, { service, record, view }, command.node) : "unknown"
-    const name = nameOf(node, command.node)
     if (data === "lost") return refused("unable", `the data on ${name} lacks writes that it had before`)
     if (data === "unknown") return refused("busy", `${name} has not reported the state of its data`)
   }
   const isFinal = ifComplete === true && ringVersion(node) >= scopesSets
-  return { ...command, ...(isFinal && { ifComplete }), set: newestSet(node, service)?.number ?? noSet }
+  const consent = create === true && ringVersion(node) >= sharesMarks && { create }
+  return {
+    ...command,
+    ...consent,
+    ...(isFinal && { ifComplete }),
+    set: newestSet(node, service)?.number ?? noSet,
+  }
 }
 
 /** Why the service does not run at this site. */

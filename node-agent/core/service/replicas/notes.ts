@@ -45,7 +45,7 @@ export function takeNotes(
 /** Called in each step. Orders one topic that the members know differently. */
 export function sendNotes(step: ServiceStep, service: ServiceName): void {
   const { node } = step
-  const own = node.replicas.get(service)?.notes ?? []
+  const own = ownNotes(node, service)
   const known = node.view?.notes?.get(service)?.get(node.self.id) ?? []
   const noteIn = (notes: readonly InstanceNote[], topic: string) => notes.find((each) => each.topic === topic)
   const changed = [...own, ...known].find(
@@ -54,6 +54,15 @@ export function sendNotes(step: ServiceStep, service: ServiceName): void {
   if (changed === undefined || node.membership.kind !== "operational") return
   if (ringVersion(node) < sharesInstanceNotes || !beginAct(node, `note:${service}`)) return
   order(step, { kind: "note", service, topic: changed.topic, note: noteIn(own, changed.topic) })
+}
+
+function ownNotes({ replicas }: ServiceState, service: ServiceName): readonly InstanceNote[] {
+  const { notes = [], finding } = replicas.get(service) ?? {}
+  return finding === undefined ? notes : [finding, ...notes]
+}
+
+export function hasNote(node: ServiceState, { name }: ServiceConfig, id: NodeId, topic: string): boolean {
+  return notesOn(node, name, id).some((each) => each.topic === topic)
 }
 
 export function onNoteDelivered(
@@ -97,8 +106,7 @@ export function notesIn(
 export function notesOn(node: ServiceState, service: ServiceName, id: NodeId): readonly InstanceNote[] {
   const site = siteOf(node, id)
   if (site === undefined || site === node.self.site) {
-    const here =
-      id === node.self.id ? node.replicas.get(service)?.notes : node.view?.notes?.get(service)?.get(id)
+    const here = id === node.self.id ? ownNotes(node, service) : node.view?.notes?.get(service)?.get(id)
     return here?.toSorted(worstFirst) ?? []
   }
   return ((isHeard(node, site) && node.sites.get(site)?.notes) || [])

@@ -30,6 +30,8 @@ export function hasLapsed(node: Described, service: ServiceConfig, set: InSyncSe
   return set?.isFinal === true || isOfOtherData(node, service, set)
 }
 
+export const noPosition: Position = { epoch: "0", offset: 0 }
+
 export function isEmpty({ epoch, offset }: Position): boolean {
   return epoch === "0" && offset === 0
 }

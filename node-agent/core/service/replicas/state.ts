@@ -1,7 +1,8 @@
 /** The state of this node's own instance of a service with replicas (SPEC RS). */
-import type { Instant, NodeId, WallTime } from "../../../../protocol/units.ts"
+import type { Instant, NodeId, ServiceName, WallTime } from "../../../../protocol/units.ts"
 import type { ReplicaReport } from "../../replicated/messages.ts"
-import type { InstanceDetails, InstanceNote, Position } from "../../step/replica.ts"
+import type { HighWaterMark, InstanceDetails, InstanceNote, Position } from "../../step/replica.ts"
+import { withEntry } from "../../step/step.ts"
 
 export interface Instance {
   /** The latest order to follow a primary, as text. Undefined if the control process has none. */
@@ -10,6 +11,14 @@ export interface Instance {
   readonly asked: string | undefined
   /** The answer, until all members have it. */
   readonly position: ReplicaReport | undefined
+  /** The epoch of the last primary that this agent has seen open. */
+  readonly seenEpoch?: string | undefined
+  /** While another node is the primary. */
+  readonly inspection?: Inspection | undefined
+  /** The result of the inspection, if the members should know it. */
+  readonly finding?: InstanceNote | undefined
+  /** As primary: the position at which it was promoted. */
+  readonly fork?: Position | undefined
   /** As primary: the replicas that writes have to wait for. */
   readonly waits: Waits | undefined
   /** As primary: the latest set in force, and the position that all its nodes have reached. */
@@ -35,6 +44,19 @@ export interface Instance {
   readonly preparation: "none" | "ordered" | "done"
   /** The control process was told that the service is in maintenance. */
   readonly isMaintained?: boolean
+}
+
+export interface Inspection {
+  /** The activation of the primary. */
+  readonly epoch: string
+  /** The highest mark when the replica started, or this primary became known. */
+  readonly mark: HighWaterMark | undefined
+  /** Decides what may become of the data. Undefined until the first answer. */
+  readonly position: Position | undefined
+  /** The latest answer has not reached the mark. */
+  readonly isBehind: boolean
+  /** Undefined while a request is open. */
+  readonly answeredAt: Instant | undefined
 }
 
 /** A node's observations of a service with replicas at several sites. No decision depends on them. */
@@ -67,6 +89,8 @@ interface Waits {
   /** The state of the in-sync set that was last reported to operators. */
   readonly company: Redundancy
   readonly isOrdered: boolean
+  /** What its data must reach to be promoted. */
+  readonly needed?: Position | undefined
   /** The primary's position before it was ordered to wait. */
   readonly position: Position
 }
@@ -75,6 +99,10 @@ export const idle: Instance = {
   followed: undefined,
   asked: undefined,
   position: undefined,
+  seenEpoch: undefined,
+  inspection: undefined,
+  finding: undefined,
+  fork: undefined,
   waits: undefined,
   proven: undefined,
   offset: 0,
@@ -85,4 +113,16 @@ export const idle: Instance = {
   marking: undefined,
   details: undefined,
   preparation: "none",
+}
+
+interface WithInstances {
+  replicas: ReadonlyMap<ServiceName, Instance>
+}
+
+export function instanceOf({ replicas }: WithInstances, service: ServiceName): Instance {
+  return replicas.get(service) ?? idle
+}
+
+export function update(node: WithInstances, service: ServiceName, change: Partial<Instance>): void {
+  node.replicas = withEntry(node.replicas, service, { ...instanceOf(node, service), ...change })
 }

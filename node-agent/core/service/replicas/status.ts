@@ -3,15 +3,21 @@
 import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
 import { ticketMajority } from "../../../../protocol/configuration/votes.ts"
 import type { Instant, NodeId, SiteId } from "../../../../protocol/units.ts"
+import { sharesMarks } from "../../../../protocol/version.ts"
 import type { ServiceRecord } from "../../replicated/state.ts"
+import { ringVersion } from "../../ring/token.ts"
 import type { InSyncSet, InstanceNote, PrimaryReport } from "../../step/replica.ts"
 import { nameOf } from "../../step/step.ts"
 import { isWithoutTicket, newestSet, primaryElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
 import { isAtVoters, silentVoters } from "../../ticket/set-voters.ts"
 import { unheardSites } from "../../ticket/words.ts"
+import type { DataFlaw } from "../coordinator/reasons.ts"
 import type { ServiceState } from "../state.ts"
+import { dataOn, positionOf } from "./candidates.ts"
+import { highestMark } from "./marks.ts"
 import { notesOn } from "./notes.ts"
-import { isOfOtherData } from "./set-scope.ts"
+import { flawOf, positionText, sourceOf } from "./proof.ts"
+import { isEmpty, isOfOtherData } from "./set-scope.ts"
 import { missingReplicas, primaryHere, reportedBy } from "./sets.ts"
 import { type SiteLoss, siteLossOf } from "./site-loss.ts"
 import { type Stall, stallOf } from "./site-watch.ts"
@@ -32,6 +38,10 @@ export interface ReplicaStatus {
    * Known for replicas that are connected, at the site of the primary.
    */
   readonly behind?: number
+  /** Where its data ends, for people. Known at the node's own site while there is no primary. */
+  readonly position?: string
+  /** Why its data is refused, whether or not it is listed as in sync. Known like `position`. */
+  readonly flaw?: DataFlaw["code"]
   /** PostgreSQL only. Known at the node's own site. */
   readonly timeline?: number
   /** Data that only this node had, kept until an operator removes it. */
@@ -44,6 +54,12 @@ export interface ReplicaStatus {
 export interface ReplicationStatus {
   /** The instances, one for each node of the service. Older agents do not send them. */
   readonly replicas?: readonly ReplicaStatus[]
+  /** While there is no primary: the highest high-water mark, and who remembers it. */
+  readonly acknowledged?:
+    | { readonly position: string; readonly at_ms: number; readonly source: string }
+    | undefined
+  /** Why data that was rolled back could be promoted. Known while there is a primary. */
+  readonly rollback_undetected?: "older-agents" | "no-marks" | undefined
   /** The node that is the primary, or was last. Left out before the first start. */
   readonly last_primary?: string | undefined
   /**
@@ -73,6 +89,7 @@ export function replicationStatus(
   const awaited = isWithoutTicket(node, service) ? [] : unheardSites(node, service)
   return {
     replicas: replicasOf(node, service, record, set),
+    ...proofStatus(node, service, record),
     last_primary: set?.nodes[0] && nameOf(node, set.nodes[0]),
     writes_wait_for: isWaiting ? missing : undefined,
     stalled: stallOf(node, service),
@@ -80,6 +97,40 @@ export function replicationStatus(
     needs_decision: awaited.length > 0 && hasTooFewWords(node, service, awaited) ? true : undefined,
     site_loss: siteLossOf(node, service, now),
   }
+}
+
+function proofStatus(
+  node: ServiceState,
+  service: ServiceConfig,
+  record: ServiceRecord,
+): Pick<ReplicationStatus, "acknowledged" | "rollback_undetected"> {
+  const mark = highestMark(node, service)
+  if (service.nodes.some((id) => roleOf(node, service, record, id) === "primary")) {
+    if (ringVersion(node) < sharesMarks) return { rollback_undetected: "older-agents" }
+    return mark?.epoch === newestSet(node, service)?.floor.epoch ? {} : { rollback_undetected: "no-marks" }
+  }
+  if (mark === undefined) return {}
+  return {
+    acknowledged: {
+      position: positionText(node, service, mark),
+      at_ms: mark.time,
+      source: sourceOf(node, mark),
+    },
+  }
+}
+
+function dataOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  record: ServiceRecord,
+  id: NodeId,
+): Pick<ReplicaStatus, "position" | "flaw"> {
+  const situation = node.view && { service, record, view: node.view }
+  const position = situation && positionOf(node, situation, id)
+  if (!situation || !position || roleOf(node, service, record, id) !== "waiting") return {}
+  if (isEmpty(position)) return { flaw: "no-data" }
+  const flaw = dataOn(node, situation, id) === "lost" ? flawOf(node, service, position)?.code : undefined
+  return { position: positionText(node, service, position), ...(flaw && { flaw }) }
 }
 
 function hasTooFewWords(node: ServiceState, service: ServiceConfig, awaited: readonly SiteId[]): boolean {
@@ -107,6 +158,7 @@ function replicasOf(
     ...(set?.joining.includes(id) ? ({ transition: "joining" } as const) : {}),
     ...(set?.leaving?.includes(id) ? ({ transition: "leaving" } as const) : {}),
     ...detailsOf(node, service, record, id),
+    ...dataOf(node, service, record, id),
     ...notesOf(node, service, id),
   }))
 }

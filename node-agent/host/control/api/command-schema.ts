@@ -20,7 +20,13 @@ const commandSchema = v.variant("kind", [
     service,
   }),
   v.object({ kind: v.literal("service-move"), service, to: node, once: v.optional(v.boolean()) }),
-  v.object({ kind: v.literal("service-accept-loss"), service, node, ifComplete: v.optional(v.boolean()) }),
+  v.object({
+    kind: v.literal("service-accept-loss"),
+    service,
+    node,
+    ifComplete: v.optional(v.boolean()),
+    create: v.optional(v.boolean()),
+  }),
   v.object({
     kind: v.literal("ticket-move"),
     ticket: v.pipe(name, v.transform(ticketName)),

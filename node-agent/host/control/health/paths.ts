@@ -4,7 +4,7 @@
  */
 
 import type { ReplicaStatus } from "../../../core/service/replicas/status.ts"
-import { readerTopics } from "../../../core/step/replica.ts"
+import { belowMark, readerTopics } from "../../../core/step/replica.ts"
 
 export type Role =
   | { readonly role: "primary"; readonly epoch: string }
@@ -54,7 +54,7 @@ export function replicaRoleOf(node: string, replicas: readonly ReplicaStatus[]):
   // A replica that is connected but does not keep up is `waiting`, and its distance is known.
   const receives = own.role === "following" || (own.role === "waiting" && own.behind !== undefined)
   const reports = (topic: string): boolean => own.notes?.some((note) => note.topic === topic) === true
-  if (!receives || reports(readerTopics.closed)) return { role: "none" }
+  if (!receives || reports(readerTopics.closed) || reports(belowMark)) return { role: "none" }
   const stale = reports(readerTopics.stale) ? ({ stale: true } as const) : {}
   return { role: "replica", in_sync: own.in_sync, behind: own.behind, ...stale }
 }

@@ -15,6 +15,7 @@ import { Notes } from "../../../resources/notes.ts"
 import type { Operations, Peer, ReplicaResource, RoleFinding } from "../../../resources/replica.ts"
 import { failureOf } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
+import { provenPosition } from "./proven-position.ts"
 
 export const jobKinds = ["restart", "reinit", "release"] as const
 export type JobKind = (typeof jobKinds)[number]
@@ -90,6 +91,10 @@ export class InstanceJobs {
 
   get isPrimaryDown(): boolean {
     return this.notes.some(({ topic }) => topic === primaryDown)
+  }
+
+  get isReinitialising(): boolean {
+    return this.#job?.kind === "reinit" && this.#job.state === "running"
   }
 
   get isHolding(): boolean {
@@ -209,7 +214,9 @@ export class InstanceJobs {
     // The shutdown works without the preparation, only more slowly.
     await failureOf(this.#replica.prepare?.() ?? Promise.resolve())
     await this.#withPrimaryDown("it is restarting", async (right, signal) => {
+      const written = this.#kept.written()
       await operations.restart(right, signal)
+      if (written !== undefined) await provenPosition(this.#replica, written)
       await operations.reopen(right, signal)
     })
   }

@@ -1,5 +1,5 @@
 /** Reports the notes about the local instance to the core: the driver's, and why it fails to replicate. */
-import type { InstanceNote } from "../../../core/step/replica.ts"
+import { type InstanceNote, startTopics } from "../../../core/step/replica.ts"
 import type { ReplicaResource } from "../../../resources/replica.ts"
 
 /** Time in ms between two looks at the driver's notes. */
@@ -9,6 +9,8 @@ const interval = 1_000
 const failingMin = 10_000
 
 export class InstanceNotes {
+  /** A start is in progress. The driver ends one that stands still. */
+  isStarting = false
   readonly #timer: NodeJS.Timeout
   #failure: string | undefined
   /** Time in ms since attempts began to fail. */
@@ -37,8 +39,10 @@ export class InstanceNotes {
   }
 
   #failureNotes(): readonly InstanceNote[] {
+    if (this.isStarting && this.#failure === undefined)
+      return [{ topic: startTopics.recovering, effect: "info", text: "is starting" }]
     if (this.#failure === undefined || this.#failingFor < failingMin) return []
     const fix = "Correct the cause; the agent retries every second. Its log has more."
-    return [{ topic: "replication", effect: "slow-failover", text: this.#failure, fix }]
+    return [{ topic: startTopics.failing, effect: "slow-failover", text: this.#failure, fix }]
   }
 }

@@ -18,6 +18,7 @@ import { monotonicNow } from "../../kernel/clock.ts"
 import type { ControlEvent } from "../messages.ts"
 import { InstanceJobs } from "./instance-jobs.ts"
 import { InstanceNotes } from "./instance-notes.ts"
+import { provenPosition } from "./proven-position.ts"
 
 type Follow = ReplicaOrder & { readonly kind: "follow" }
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
@@ -117,8 +118,8 @@ export class ReplicaKeeper {
       },
       isFollowing: () => this.#following?.primary !== undefined && this.#following === this.#followed,
       source: () => {
-        const { primary, mayReplace } = this.#followed ?? {}
-        return mayReplace && this.#role === "replica"
+        const { primary, mayReplace, isHeld } = this.#followed ?? {}
+        return (mayReplace || isHeld) && this.#role === "replica"
           ? primary && this.#peer(primary.node, primary.epoch)
           : undefined
       },
@@ -230,6 +231,9 @@ export class ReplicaKeeper {
     try {
       await this.#ensureStarted()
       await this.#waitBefore(right.epoch, signal)
+      const needed = this.#waited?.needed
+      const position = needed && (await provenPosition(this.#replica, needed))
+      if (position) this.#report({ kind: "fork", epoch: right.epoch, position })
       void this.#reportProgress(right.epoch)
       await this.#exclusively((own) => {
         // The start may have been cancelled while the promotion waited for its turn.
@@ -338,7 +342,9 @@ export class ReplicaKeeper {
 
   #startBy(start: () => Promise<void>): Promise<void> {
     this.#following = undefined
+    this.#notes.isStarting = true
     this.#starting ??= start().finally(() => {
+      this.#notes.isStarting = false
       this.#starting = undefined
     })
     return this.#starting
@@ -392,7 +398,8 @@ export class ReplicaKeeper {
       this.#exclusively((signal) => this.#replica.follow(primary, signal)).catch(failedIn("follow"))
     let followed = await follow()
     if (followed === "diverged") {
-      if (isOver() || !order.mayReplace || primary === undefined) return
+      const mayReplace = order.mayReplace || (order.isHeld === true && this.jobs.isReinitialising)
+      if (isOver() || !mayReplace || primary === undefined) return
       if (this.jobs.isMaintained)
         throw new Error(`its data does not match that of ${primary.name}, and is replaced after maintenance`)
       this.#context.log(`its data does not match that of ${primary.name} and will be replaced`)

@@ -71,7 +71,7 @@ export async function compare<T>(
     const other = await askPrimary(there)
     if (own.facts.system !== other.facts.system)
       throw new Error(
-        `${instance.data} holds a different database than the primary at ${source.host}; if it is not needed, replace it with quorumbeat service reinit SERVICE NODE`,
+        `${instance.data} holds a different database than the primary at ${source.host}; find out which is the real one: service stop and accept-loss return to this one, and service reinit sets it aside`,
       )
     return await work(own, other)
   } finally {

@@ -1,0 +1,100 @@
+/** When the local replica is asked for its position, and what becomes of the answer (SPEC RS7, RS37). */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { ringKey, type ServiceName } from "../../../../protocol/units.ts"
+import { sharesMarks } from "../../../../protocol/version.ts"
+import type { View } from "../../quorum/state.ts"
+import { compareActivations } from "../../replicated/activation-epoch.ts"
+import type { ServiceRecord } from "../../replicated/state.ts"
+import { ringVersion } from "../../ring/token.ts"
+import type { InstanceReport, Primary } from "../../step/replica.ts"
+import { isDataLost, isSuccessorSought, isWithoutTicket } from "../../ticket/in-sync-sites.ts"
+import type { ServiceState, ServiceStep } from "../state.ts"
+import { inspect, noteAfter, questionFor, withPosition } from "./inspection.ts"
+import { highestMark } from "./marks.ts"
+import { flawOf } from "./proof.ts"
+import { needsAllPositions } from "./set-scope.ts"
+import { currentAssignment, noSet, setOf } from "./sets.ts"
+import { instanceOf, update } from "./state.ts"
+
+/** Called in each step in which the instance is a replica. It answers only the latest request. */
+export function watchPosition(
+  step: ServiceStep,
+  service: ServiceConfig,
+  record: ServiceRecord,
+  primary: Primary | undefined,
+): void {
+  const { node } = step
+  const { view } = node
+  const before = instanceOf(node, service.name)
+  const isSought = view !== undefined && isPositionSought(node, service, record, view)
+  if (isSought && node.membership.kind === "operational") askPosition(step, service, view)
+  const inspection = isSought
+    ? undefined
+    : primary === undefined
+      ? before.inspection
+      : inspect(step, service, primary.epoch, before.inspection)
+  const finding = noteAfter(step, service, inspection, before.finding)
+  if (inspection !== before.inspection || finding !== before.finding)
+    update(node, service.name, { inspection, finding, ...(inspection && { asked: undefined }) })
+}
+
+/**
+ * While there is no primary, the members have to know each replica's position. At a site without the ticket,
+ * the replicas still receive, unless the holder is lost or looks for a successor (SPEC RS21.3).
+ */
+function isPositionSought(
+  node: ServiceState,
+  service: ServiceConfig,
+  record: ServiceRecord,
+  view: View,
+): boolean {
+  // A primary that shuts down cleanly is still sending, so positions would differ only temporarily.
+  if (currentAssignment(record, view) !== undefined) return false
+  const set = setOf(node, service)
+  if (!isWithoutTicket(node, service) || set === undefined) return true
+  if (needsAllPositions(node, service, set) && !isServedElsewhere(node, service)) return true
+  return isSuccessorSought(node, service) || isDataLost(node, service)
+}
+
+function isServedElsewhere({ sites }: ServiceState, { name }: ServiceConfig): boolean {
+  return [...sites.values()].some(({ replicas }) => replicas.get(name)?.isPrimaryGone === false)
+}
+
+function askPosition({ node, effects }: ServiceStep, service: ServiceConfig, view: View): void {
+  const asked = questionOf(node, service, view)
+  if (instanceOf(node, service.name).asked === asked) return
+  update(node, service.name, { asked, position: undefined })
+  const order = { kind: "tell-position", set: setOf(node, service)?.number ?? noSet } as const
+  effects.push({ kind: "replicate", service: service.name, order })
+}
+
+/**
+ * A position is valid only for the membership, the mark and the set for which it was requested. An old
+ * primary may have sent more, and marked it, after the position was measured.
+ */
+export function questionOf(node: ServiceState, service: ServiceConfig, { ring }: View): string {
+  const mark = node.highWater.get(service.name)?.highest
+  return `${ringKey(ring)}${mark ? `/${mark.offset}` : ""} ${setOf(node, service)?.number ?? noSet}`
+}
+
+export function onPosition(
+  { node, now }: ServiceStep,
+  name: ServiceName,
+  { set, position }: InstanceReport & { readonly kind: "position" },
+): void {
+  const service = node.config.services.find((each) => each.name === name)
+  const { asked, inspection, seenEpoch = "0" } = instanceOf(node, name)
+  if (service === undefined) return
+  if (inspection !== undefined && set === questionFor(inspection.epoch))
+    return update(node, name, { inspection: withPosition(node, service, inspection, position, now) })
+  // A late answer to an earlier request must not replace the current one.
+  if (asked?.endsWith(` ${set}`) !== true) return
+  const isCold = compareActivations(seenEpoch, setOf(node, service)?.floor.epoch ?? "0") < 0
+  // An older coordinator knows no marks, but refuses data without an epoch.
+  const isHidden =
+    ringVersion(node) < sharesMarks &&
+    highestMark(node, service) !== undefined &&
+    flawOf(node, service, position) !== undefined
+  const shown = isHidden ? { ...position, epoch: "0" } : position
+  update(node, name, { position: { set, position: shown, ...(isCold && { isCold }) } })
+}

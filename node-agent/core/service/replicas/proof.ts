@@ -1,0 +1,87 @@
+/** Whether a copy of the data has every write that is known to be acknowledged (SPEC RS37, RS38). Pure. */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { kindNamedBy } from "../../../../protocol/configuration/kind.ts"
+import { compareActivations } from "../../replicated/activation-epoch.ts"
+import { comparePositions, reaches } from "../../replicated/in-sync.ts"
+import type { InSyncSet, KnownMark, Position } from "../../step/replica.ts"
+import { nameOf } from "../../step/step.ts"
+import { newestSet } from "../../ticket/in-sync-sites.ts"
+import type { DataFlaw } from "../coordinator/reasons.ts"
+import type { ServiceState } from "../state.ts"
+import { highestMark } from "./marks.ts"
+import { isEmpty, noPosition } from "./set-scope.ts"
+
+/** Why data at this position is not that of an in-sync node. Undefined if it may be. */
+export function flawOf(node: ServiceState, service: ServiceConfig, position: Position): DataFlaw | undefined {
+  const { floor = noPosition, history } = newestSet(node, service) ?? {}
+  const mark = highestMark(node, service)
+  const missesMark =
+    mark !== undefined && (!reaches(position, mark) || mark.history > (history ?? mark.history))
+  if (!missesMark && reaches(position, floor)) return undefined
+  if (isEmpty(position)) return { code: "no-data" }
+  if (!missesMark) return { code: "data-lost" }
+  if (!reaches({ ...mark, identity: position.identity }, mark)) return { code: "other-database" }
+  return {
+    code: "rolled-back",
+    position: positionText(node, service, position),
+    mark: positionText(node, service, mark),
+    source: sourceOf(node, mark),
+  }
+}
+
+/**
+ * What the data must show at the moment of its promotion. `chosen` is the position that it was chosen for.
+ * Undefined if the driver makes no marks, and has no directory that could be found empty.
+ */
+export function neededToPromote(
+  node: ServiceState,
+  service: ServiceConfig,
+  { floor, data }: InSyncSet,
+  chosen: Position | undefined,
+): Position | undefined {
+  const mark = highestMark(node, service)
+  if (mark !== undefined && comparePositions(mark, floor) >= 0)
+    return { epoch: mark.epoch, offset: mark.offset, identity: mark.identity }
+  if (mark === undefined && data === undefined) return undefined
+  if (!isEmpty(floor)) return floor
+  return chosen !== undefined && isEmpty(chosen) ? undefined : anyData
+}
+
+const anyData: Position = { epoch: "0", offset: 1 }
+
+/** Sets must fit into datagrams. */
+const forksMax = 3
+
+/**
+ * The forks of the set that follows `set` with this floor. `fork` is where its primary was promoted. The list
+ * has no gaps, so it begins again after a promotion that no set has recorded.
+ */
+export function forksAfter(
+  set: InSyncSet | undefined,
+  floor: Position,
+  fork?: Position,
+): Pick<InSyncSet, "forks"> {
+  if (set === undefined || isEmpty(floor) || isEmpty(set.floor)) return {}
+  if (floor.epoch === set.floor.epoch) return set.forks === undefined ? {} : { forks: set.forks }
+  if (fork === undefined) return {}
+  const earlier = (fork.epoch === set.floor.epoch && set.forks) || []
+  return { forks: [...earlier, [fork.epoch, fork.offset] as const].slice(-forksMax) }
+}
+
+/** Up to where the primary has what was written until the end of an earlier epoch. Undefined if unknown. */
+export function forkOf({ forks }: InSyncSet, epoch: string): Position | undefined {
+  const fork = forks?.findLast(([each]) => compareActivations(each, epoch) <= 0)
+  return fork && { epoch: fork[0], offset: fork[1] }
+}
+
+export function positionText(
+  { kinds }: ServiceState,
+  { resources }: ServiceConfig,
+  { epoch, offset }: Position,
+): string {
+  return `${kindNamedBy(resources[0], kinds)?.replicas?.offsetText(offset) ?? offset} in epoch ${epoch}`
+}
+
+export function sourceOf(node: ServiceState, { source }: KnownMark): string {
+  return source === "witness" ? "the witness" : nameOf(node, source)
+}
