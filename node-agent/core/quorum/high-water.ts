@@ -2,9 +2,12 @@
  * Learns high-water marks, and passes them on to the members and the witness (SPEC RS36, W29). The highest
  * mark wins, so marks may arrive late, twice or in any order.
  */
+
 import { sharesMarks } from "../../../protocol/version.ts"
 import type { Memo } from "../../../protocol/witness/lease.ts"
 import type { Reply, Summary } from "../../../protocol/witness/summaries.ts"
+import { versionWith } from "../link/session.ts"
+import { sendSiteMessage } from "../link/site-messages.ts"
 import { comparePositions } from "../replicated/in-sync.ts"
 import { order, ringVersion } from "../ring/token.ts"
 import { asciiJson } from "../step/json.ts"
@@ -40,6 +43,20 @@ export function shareMark(
   if (mark === undefined || !learnMark(step, mark, source)) return
   if (step.node.membership.kind === "operational" && ringVersion(step.node) >= sharesMarks)
     order(step, { kind: "mark", mark, source })
+  else sendMark(step, mark, "this-site")
+}
+
+/** Sends the mark in a datagram of its own, to the peers that can read it. */
+export function sendMark(
+  step: QuorumStep,
+  mark: HighWaterMark | undefined,
+  to: "this-site" | "other-sites",
+): void {
+  if (mark === undefined) return
+  for (const [id, { sameSite }] of step.node.peers) {
+    if (sameSite === (to === "this-site") && (versionWith(step.node.sessions, id) ?? 0) >= sharesMarks)
+      sendSiteMessage(step, id, { kind: "mark", mark })
+  }
 }
 
 /** Whether `mark` is of a later history than `other`, or further in the same one. */

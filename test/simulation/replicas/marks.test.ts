@@ -1,9 +1,12 @@
 /** Making, spreading and storing high-water marks (SPEC RS36, W29). The database is the model. */
+
 import { describe, expect, test } from "vitest"
+import { above } from "../../../node-agent/core/above.ts"
 import { comparePositions } from "../../../node-agent/core/replicated/in-sync.ts"
-import { highestMark } from "../../../node-agent/core/service/replicas/marks.ts"
+import { highestMark, makeMark } from "../../../node-agent/core/service/replicas/marks.ts"
+import { idle } from "../../../node-agent/core/service/replicas/state.ts"
 import type { KnownMark } from "../../../node-agent/core/step/replica.ts"
-import { nodeId } from "../../../protocol/units.ts"
+import { instant, nodeId } from "../../../protocol/units.ts"
 import { protocolVersions } from "../../../protocol/version.ts"
 import type { Reply } from "../../../protocol/witness/summaries.ts"
 import { calmRing } from "../../support/calm.ts"
@@ -88,16 +91,34 @@ describe("[RS36] a mark", () => {
     expect(world.runUntil(() => isActive(world, 2, 3), 30_000)).toBe(true)
   })
 
-  test("is not ordered in a ring with an older agent", () => {
+  test("reaches only the newer members of a ring with an older agent", () => {
     const world = running("1x3")
     world.powerOff(3)
     world.host(3).versions = { ...protocolVersions, max: 4 }
     world.start(3)
     world.run(5_000)
-    const before = storedOn(world, 3)
+    const [before, written] = [storedOn(world, 3), lengthOn(world, 1)]
     world.run(3_000)
     expect(storedOn(world, 3)).toBe(before)
-    expect(storedOn(world, 1)).toBeGreaterThan(before)
+    expect(storedOn(world, 2)).toBeGreaterThanOrEqual(written)
+  })
+
+  test("waits for the replica, rises under load, and covers the end of a burst", () => {
+    const world = running("1x2")
+    const node = world.core(1)
+    const base = lengthOn(world, 1)
+    let instance = { ...idle, waits: node.replicas.get(ledger)?.waits }
+    const report = (ago: number, own: number, replica: number): number => {
+      const step = { node, now: instant(node.steppedAt - ago), effects: [], above }
+      const replicas = [{ node: nodeId(2), offset: base + replica }]
+      const progress = { kind: "progress", offset: base + own, markable: base + own, replicas } as const
+      instance = { ...instance, marking: makeMark(step, ledger, instance, progress) }
+      return (markAt(world, 1)?.offset ?? 0) - base
+    }
+    expect(report(2_000, 100, 50)).toBeLessThanOrEqual(0)
+    expect(report(1_800, 200, 150)).toBe(100)
+    expect(report(1_600, 300, 300)).toBe(100)
+    expect(report(0, 300, 300)).toBe(300)
   })
 })
 
