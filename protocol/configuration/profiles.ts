@@ -4,7 +4,7 @@
  * timings (SPEC T). The figures on lateness were measured on a loaded guest with two CPUs.
  */
 
-import { millis } from "../units.ts"
+import { type Millis, millis } from "../units.ts"
 import type { ClusterConfig, LinkThresholds, ProfileName, Timings } from "./cluster.ts"
 
 /** Leases between sites and at the witness depend on the speed of the Internet, not on the ring. */
@@ -216,9 +216,19 @@ export function linkThresholdsOf(config: ClusterConfig): LinkThresholds {
  */
 export const clockLimit = millis(50)
 
+/**
+ * Time that writes wait for a silent replica at another site (SPEC RS10). TCP doubles its retransmission
+ * timeout, so an outage of 2 s can stall a connection for more than 4 s.
+ */
+export function wanPatience({ wanSilent }: Timings, patience: Millis | undefined): Millis {
+  return patience ?? millis(Math.min(Math.max(wanSilent, 5_000), 60_000))
+}
+
 export const defaults = {
   /** Time that writes wait for a replica that does not confirm them (SPEC RS10). */
   patience: millis(1_000),
+  /** Time that writes wait for a replica that is behind and makes progress. */
+  maxLag: millis(60_000),
   profile: "industrial",
   /** Half a site does nothing without the witness's vote, which is what operators expect. */
   policy: "split",

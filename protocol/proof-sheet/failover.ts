@@ -18,7 +18,7 @@ import type {
   Timings,
 } from "../configuration/cluster.ts"
 import type { Kinds } from "../configuration/kind.ts"
-import { defaults } from "../configuration/profiles.ts"
+import { defaults, wanPatience } from "../configuration/profiles.ts"
 import { siteLayout, standingIn, ticketVoters } from "../configuration/votes.ts"
 import { outlasted, restMax, slowdownMax } from "../handover.ts"
 import { type Millis, millis, type NodeId, stretched } from "../units.ts"
@@ -148,7 +148,7 @@ function otherStarts({ services }: ClusterConfig, service: ServiceConfig): numbe
 }
 
 /** How long a primary takes no writes after it lost a replica that it waits for. */
-export function writePause(timings: Timings, { patience = defaults.patience }: ServiceConfig): number {
+export function writePause(timings: Timings, patience = defaults.patience): number {
   return patience + 2 * progressInterval + leavingOf(ringTimesOf(timings))
 }
 
@@ -456,7 +456,8 @@ function withoutOtherSite(
   stays: string,
 ): Omit<FaultBound, "fault"> {
   if (service.otherSites === undefined) return { outcome: stays, worst: millis(0), figures: "" }
-  const { alone, synchronous = 1, patience = defaults.patience } = service
+  const { alone, synchronous = 1 } = service
+  const patience = wanPatience(config.timings, service.patience)
   const nodes = config.nodes.filter(({ id }) => service.nodes.includes(id))
   const fewest = Math.min(...sites.map(({ name }) => nodes.filter(({ site }) => site !== name).length))
   if (alone === "wait" && fewest <= synchronous)
@@ -464,7 +465,7 @@ function withoutOtherSite(
   const set = leavingOf(times)
   return {
     outcome: `${stays}, and writes pause`,
-    worst: millis(writePause(config.timings, service)),
+    worst: millis(writePause(config.timings, patience)),
     figures: `patience ${figure(patience)} + progress ${figure(2 * progressInterval)} + set ${figure(set)}`,
   }
 }

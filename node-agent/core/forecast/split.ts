@@ -3,12 +3,13 @@
 import { addressBytes } from "../../../protocol/configuration/address.ts"
 import { virtualIpsOf } from "../../../protocol/configuration/checks/reserved-addresses.ts"
 import type { VirtualIp } from "../../../protocol/configuration/cluster.ts"
+import { wanPatience } from "../../../protocol/configuration/profiles.ts"
 import { viewBound, writePause } from "../../../protocol/proof-sheet/failover.ts"
 import type { NodeId, ServiceName } from "../../../protocol/units.ts"
 import { awaitedIn } from "../replicated/in-sync.ts"
 import { configInForce } from "../service/grade.ts"
 import { nameOf } from "../step/step.ts"
-import { isHeard, newestSet } from "../ticket/in-sync-sites.ts"
+import { isHeard, newestSet, siteOf } from "../ticket/in-sync-sites.ts"
 import { type Failovers, failoversAfter } from "./failovers.ts"
 import { otherSites, takenOver } from "./other-sites.ts"
 import {
@@ -97,9 +98,12 @@ export function withoutRights(scene: Scene, { service }: Running, trouble: Troub
 export function staying(scene: Scene, each: Running, lost: readonly NodeId[]): Fate {
   const { node } = scene
   const { service, owner } = each
-  const isAwaited =
-    service.replicas === true && awaitedIn(newestSet(node, service)).some((id) => lost.includes(id))
-  const within_ms = isAwaited ? Math.ceil(writePause(node.config.timings, service)) : 0
+  const { timings } = node.config
+  const awaited = service.replicas === true ? awaitedIn(newestSet(node, service)) : []
+  const sites = awaited.filter((id) => lost.includes(id)).map((id) => siteOf(node, id))
+  const isFar = sites.some((site) => site !== siteOf(node, owner))
+  const patience = isFar ? wanPatience(timings, service.patience) : service.patience
+  const within_ms = sites.length > 0 ? Math.ceil(writePause(timings, patience)) : 0
   return withoutWrites(scene, each, lost) ?? { outcome: "survived", within_ms, nodes: [nameOf(node, owner)] }
 }
 

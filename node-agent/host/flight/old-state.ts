@@ -43,6 +43,8 @@ const conversions: readonly Conversion[] = [
   },
   { path: "", convert: added({ obstacles: new Map(), pauses: new Map() }) },
   { path: "", convert: added({ replicas: new Map(), clones: new Map(), highWater: new Map() }) },
+  { path: "replicas.*", convert: added({ lags: new Map(), standing: undefined }) },
+  { path: "replicas.*.waits", convert: added({ detached: [] }) },
   { path: "activations.*", convert: withCause },
   { path: "activations.*", convert: inPhases },
   { path: "activations.*", convert: added({ failedStops: 0 }) },

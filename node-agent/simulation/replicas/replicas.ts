@@ -100,7 +100,7 @@ export class WorldReplicas {
   }
 
   /** Retries until there is a newer order, because the primary may open later. */
-  #follow(host: Host, service: ServiceName, order: Follow): void {
+  #follow(host: Host, service: ServiceName, order: Follow, reported?: boolean): void {
     const instance = this.instance(host.id, service)
     if (this.#followed.get(instance) !== order || instance.role === "primary") return
     if (instance.role === "off" && this.unstartable.has(`${host.id}:${service}`))
@@ -108,11 +108,14 @@ export class WorldReplicas {
     if (instance.role === "off") instance.role = "replica"
     instance.source = order.primary
     const data = this.#sourceOf(host, service, order.primary)?.data
+    const isPromotable = data && instance.canFollow(data)
+    if (order.primary !== undefined && isPromotable !== undefined && isPromotable !== reported)
+      this.#tell(host, service, { kind: "standing", standing: { epoch: order.primary.epoch, isPromotable } })
     if (order.mayReplace && data !== undefined && !instance.canFollow(data)) {
       instance.source = undefined
       return this.#byControl(host, () => this.#rejoin(host, service, order), rejoinTime)
     }
-    this.#byControl(host, () => this.#follow(host, service, order), 300)
+    this.#byControl(host, () => this.#follow(host, service, order, isPromotable), 300)
   }
 
   #rejoin(host: Host, service: ServiceName, order: Follow): void {
@@ -217,7 +220,8 @@ export class WorldReplicas {
     const look = (): void => {
       if (instance.life !== life) answer("ended")
       else if (instance.isWith(lengthOf(first))) {
-        this.#around.hooks?.opened(host, service, first)
+        // The first write holds no data of a client, and a detached node lacks it (SPEC RS40).
+        this.#around.hooks?.opened(host, service, instance.isHeld ? first?.before : first)
         answer()
       } else this.#byControl(host, look, period)
     }

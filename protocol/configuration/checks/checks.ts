@@ -180,7 +180,7 @@ function checkReplicas({ table, clone, replicas, resources }: ServiceDraft, kind
   if (replicas !== true) {
     // In a clone, these keys have an error of their own.
     if (clone === true) return
-    for (const key of ["synchronous", "patience_ms", "alone", "other_sites"])
+    for (const key of ["synchronous", "patience_ms", "max_lag_ms", "alone", "other_sites"])
       if (has(table, key)) refuse(table, key, "[C16] found here, expected only with replicas = true")
     return
   }

@@ -26,7 +26,10 @@ export function quorumbeat({ name, title, layout, profile, program }: Quorumbeat
     period: 1_000,
     addresses: () => prepared().addresses,
     async begin({ machines, directory }) {
-      const ofSites = sites && { hasWitness: true, serviceKeys: { other_sites: "in-sync" } }
+      const ofSites = sites && {
+        hasWitness: true,
+        serviceKeys: { other_sites: "in-sync", patience_ms: 1_000 },
+      }
       const plan = { machines, directory, program, profile, settings: {}, ...ofSites }
       database = await QuorumbeatDatabase.prepare(plan)
       database.cluster.startAgents()

@@ -294,7 +294,7 @@ test("[RS24] [RS27] nodes of a silent site keep no other node from joining", () 
   const world = inSync("2x2")
   for (const id of [3, 4, 2]) world.replicas.cuts.add(`1>${id}`)
   world.kill(3, 4)
-  expect(world.runUntil(() => setAt(world, 1).length === 1, 5_000)).toBe(true)
+  expect(world.runUntil(() => setAt(world, 1).length === 1, 7_000)).toBe(true)
   world.replicas.cuts.clear()
   expect(world.runUntil(() => setAt(world, 1).includes(2), 8_000)).toBe(true)
   world.powerOff(1)
@@ -303,7 +303,8 @@ test("[RS24] [RS27] nodes of a silent site keep no other node from joining", () 
 
 test("[RS27] `synchronous` applies per site", () => {
   const world = inSync("2x3", { keys: { synchronous: 1 }, size: 3 })
-  world.run(6_000)
+  // The witness's vote is awake after the first start.
+  world.run(16_000)
   expect(setAt(world, 1)).toEqual([1, 2, 4])
   world.powerOff(1, 2, 3)
   writesOn(world, [4], 6_000)

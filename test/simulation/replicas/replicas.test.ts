@@ -82,8 +82,7 @@ test.each([false, true])(
     expect(setIn(world)).toEqual([1, 2])
     world.start(3)
     world.run(4_000)
-    expect(setIn(world)).toEqual([1, 2])
-    expect(world.runUntil(() => setIn(world).length === (isMaintained ? 2 : 3), 10_000)).toBe(true)
+    expect(setIn(world)).toEqual(isMaintained ? [1, 2] : [1, 2, 3])
     expect(world.violations).toEqual([])
   },
 )
@@ -113,7 +112,7 @@ test("[RS11] with `alone = wait`, a primary without replicas takes no writes unt
     world.log.findLast(({ event }) => /^service-(alone|waits|in-sync)$/.test(event))?.event
   const shown = () => statusOf(world.core(1), localTime(world.host(1), world.now)).services[0]
   world.powerOff(2)
-  expect(world.runUntil(() => setIn(world).length === 1, 5_000)).toBe(true)
+  expect(world.runUntil(() => reported() === "service-waits", 5_000)).toBe(true)
   world.run(100)
   const before = written(world)
   world.run(5_000)
@@ -122,7 +121,7 @@ test("[RS11] with `alone = wait`, a primary without replicas takes no writes unt
   expect(shown()?.writes_wait_for).toBe(1)
   expect(reported()).toBe("service-waits")
   world.start(2)
-  expect(world.runUntil(() => setIn(world).length === 2, 30_000)).toBe(true)
+  expect(world.runUntil(() => reported() !== "service-waits", 30_000)).toBe(true)
   world.run(1_000)
   expect(written(world)).toBeGreaterThan(before)
   expect(shown()?.writes_wait_for).toBeUndefined()
@@ -201,6 +200,7 @@ test("[RS7] [RS9] a node that joined while the primary had not made its first wr
   world.replicas.unopened.add(`2:${ledger}`)
   world.powerOff(1)
   expect(world.runUntil(() => setIn(world).join() === "2,3", 20_000)).toBe(true)
+  world.replicas.cuts.add("2>1")
   world.start(1)
   world.run(3_000)
   world.powerOff(2)

@@ -204,11 +204,16 @@ function onlyPrimary(config: ClusterConfig): string | undefined {
 /** [RS11] The same after a takeover: the new primary has no replica from the start. */
 function onlySuccessor(config: ClusterConfig): string | undefined {
   const world = inSyncWorld(waiting(config))
+  // The old primary diverges, and so has to leave the set and join it again.
+  world.replicas.cuts.add("1>2")
+  world.run(100)
   world.powerOff(1)
   if (!world.runUntil(() => world.active(ledger)[0] === 2, 20_000)) return "the replica did not take over"
   world.run(2_000)
   const before = world.books.count(ledger)
+  world.replicas.cuts.clear()
   world.start(1)
+  if (!world.runUntil(() => setIn(world).length === 1, 60_000)) return "diverged data stays in the set"
   if (!world.runUntil(() => setIn(world).length === 2, 60_000))
     return "the former primary is not in sync again"
   const isEarly = world.books.count(ledger) > before

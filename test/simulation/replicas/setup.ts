@@ -1,6 +1,6 @@
 /** Setup and queries shared by the schedules for services with replicas. */
 import type { ClusterConfig } from "../../../protocol/configuration/cluster.ts"
-import { nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
+import { millis, nodeId, serviceName, siteId, ticketName } from "../../../protocol/units.ts"
 import { calmRing } from "../../support/calm.ts"
 import { World } from "../world/world.ts"
 import { replicated } from "./chaos.ts"
@@ -14,7 +14,9 @@ export const threeSites = { ...singles, layout: "3x1" } as const
 
 /** Starts all nodes, with replicas for the service. `sharesNetwork`: a cut also stops replication. */
 export function started(config: ClusterConfig, { seed = 1, sharesNetwork = false } = {}): World {
-  const world = new World(replicated(config), { seed })
+  // The schedules need a node of another site to leave before its site is silent and the votes expire.
+  const services = config.services.map((each) => ({ ...each, patience: millis(1_000) }))
+  const world = new World(replicated({ ...config, services }), { seed })
   world.replicas.sharesNetwork = sharesNetwork
   world.start()
   return world

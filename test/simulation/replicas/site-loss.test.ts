@@ -8,7 +8,7 @@ import type { InstanceNote } from "../../../node-agent/core/step/replica.ts"
 import type { StatusAnswer } from "../../../node-agent/host/control/api/local-api.ts"
 import { localTime } from "../../../node-agent/simulation/machine.ts"
 import type { ClusterConfig, ServiceConfig } from "../../../protocol/configuration/cluster.ts"
-import { nodeId, serviceName } from "../../../protocol/units.ts"
+import { millis, nodeId, serviceName } from "../../../protocol/units.ts"
 import { calmConfigOf } from "../../support/calm.ts"
 import type { LayoutName } from "../../support/layouts.ts"
 import { checkedWhatIf } from "../world/what-if.ts"
@@ -119,7 +119,7 @@ test("without the key the status says that a takeover needs accept-loss, and sta
 })
 
 test("after a cut no site reports survived, and the alert is resolved when the other site is in sync again", () => {
-  const world = started("2x1")
+  const world = started("2x1", { ...inSync, patience: millis(1_000) })
   world.cut(2, "@witness")
   cutWan(world)
   world.run(2_600)
@@ -272,7 +272,7 @@ const adviceAt = (world: World, id: number) => judge(answerAt(world, id)).not_ru
 function withoutData(keys: Partial<ServiceConfig>): World {
   const world = sharing("2x1", keys)
   world.replicas.cuts.add("1>2").add("2>1")
-  world.run(5_000)
+  world.run(7_000)
   for (const name of ["n1", "north"]) expect(forecastAt(world, 1, name)?.outcome).toBe("not-survived")
   world.powerOff(1)
   until(world, () => world.active("web")[0] === 2 && answerAt(world, 2).status.services[0]?.down === true)

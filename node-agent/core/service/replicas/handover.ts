@@ -19,6 +19,7 @@ import {
   isHeard,
   lacksData,
   newestSet,
+  primaryElsewhere,
   sendHeartbeatNow,
 } from "../../ticket/in-sync-sites.ts"
 import { isTermsOpen } from "../../ticket/open-terms.ts"
@@ -32,7 +33,7 @@ import type { Reason } from "../coordinator/reasons.ts"
 import { hasLasted } from "../since.ts"
 import type { ServiceState, ServiceStep } from "../state.ts"
 import { awaitedPositions, dataOn, startedWithin } from "./candidates.ts"
-import { currentAssignment } from "./sets.ts"
+import { currentAssignment, standingsHere } from "./sets.ts"
 
 /** Time in ms that an instance has to start and report its position, while another site is ready. */
 const answeredWithin = millis(5_000)
@@ -191,6 +192,7 @@ export function abilityOf(node: ServiceState, service: ServiceConfig, now: Insta
     isPaused: isPaused(node, situation) ? true : undefined,
     seeksFor: state?.handover !== undefined && state.gainedAt !== undefined ? number : undefined,
     readyFor: isReady ? number : undefined,
+    standings: standingsHere(node, service, primaryElsewhere(node, service)?.epoch ?? ""),
   }
 }
 

@@ -1,7 +1,7 @@
 /** The state of this node's own instance of a service with replicas (SPEC RS). */
 import type { Instant, NodeId, ServiceName, WallTime } from "../../../../protocol/units.ts"
 import type { ReplicaReport } from "../../replicated/messages.ts"
-import type { HighWaterMark, InstanceDetails, InstanceNote, Position } from "../../step/replica.ts"
+import type { HighWaterMark, InstanceDetails, InstanceNote, Position, Standing } from "../../step/replica.ts"
 import { withEntry } from "../../step/step.ts"
 
 export interface Instance {
@@ -25,8 +25,10 @@ export interface Instance {
   readonly proven: { readonly set: string; readonly position: Position } | undefined
   /** As primary: its current write position. */
   readonly offset: number
-  /** As primary: per replica, a past write position and its time. Advances when the replica reaches it. */
-  readonly marks: ReadonlyMap<NodeId, { readonly offset: number; readonly at: Instant }>
+  /** As primary: how each replica keeps up. */
+  readonly lags: ReadonlyMap<NodeId, Lag>
+  /** As replica: the result of its latest attempt to follow. */
+  readonly standing: Standing | undefined
   /** As primary: the replicas that confirm its writes in time. Undefined until its first report. */
   readonly confirming: readonly NodeId[] | undefined
   /** As primary: those of them that have not connected yet. Undefined if there are none. */
@@ -78,12 +80,27 @@ export interface SiteWatch {
  */
 export type Redundancy = "in-sync" | "alone" | "too-small"
 
-interface Waits {
+export interface Lag {
+  /** Offsets of the primary that the replica has yet to confirm, the oldest first. */
+  readonly samples: readonly { readonly offset: number; readonly at: Instant }[]
+  /** The first sample. The lag of a replica that has not reached it is unknown. */
+  readonly firstOffset: number
+  /** The highest offset that the replica has confirmed, or -1, and when that last rose. */
+  readonly highest: number
+  readonly movedAt: Instant
+  readonly isConfirming: boolean
+  /** When it recently stopped confirming while writes waited for it. */
+  readonly failures: readonly Instant[]
+}
+
+export interface Waits {
   /** The activation of the primary. */
   readonly epoch: string
   readonly set: string
   readonly history: number | undefined
   readonly nodes: readonly NodeId[]
+  /** Those of `nodes` that the instance is not told to wait for (SPEC RS40). */
+  readonly detached: readonly NodeId[]
   /** Replicas that have to be in sync before it acknowledges any write. */
   readonly missing: number
   /** The state of the in-sync set that was last reported to operators. */
@@ -106,7 +123,8 @@ export const idle: Instance = {
   waits: undefined,
   proven: undefined,
   offset: 0,
-  marks: new Map(),
+  lags: new Map(),
+  standing: undefined,
   confirming: undefined,
   progressAt: undefined,
   behind: [],

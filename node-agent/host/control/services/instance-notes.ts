@@ -42,7 +42,7 @@ export class InstanceNotes {
     if (this.isStarting && this.#failure === undefined)
       return [{ topic: startTopics.recovering, effect: "info", text: "is starting" }]
     if (this.#failure === undefined || this.#failingFor < failingMin) return []
-    const fix = "Correct the cause; the agent retries every second. Its log has more."
+    const fix = "Correct the cause; the agent keeps retrying. Its log has more."
     return [{ topic: startTopics.failing, effect: "slow-failover", text: this.#failure, fix }]
   }
 }

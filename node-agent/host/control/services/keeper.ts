@@ -16,11 +16,12 @@ import type { Peer, ReplicaResource, RoleFinding } from "../../../resources/repl
 import { type Finding, failedCheck, failedIn, failureOf, type Resource } from "../../../resources/resource.ts"
 import { monotonicNow } from "../../kernel/clock.ts"
 import type { ControlEvent } from "../messages.ts"
+import { detailsReporter } from "./details.ts"
 import { InstanceJobs } from "./instance-jobs.ts"
 import { InstanceNotes } from "./instance-notes.ts"
 import { provenPosition } from "./proven-position.ts"
+import { type Follow, Rejoins, supersedes } from "./rejoins.ts"
 
-type Follow = ReplicaOrder & { readonly kind: "follow" }
 type WaitFor = ReplicaOrder & { readonly kind: "wait-for" }
 
 /** Delay in ms before a failed action is retried. */
@@ -75,9 +76,9 @@ export class ReplicaKeeper {
   #isOpen = false
   /** The offset in the latest progress report of this promotion. */
   #offset: number | undefined
+  readonly #rejoins = new Rejoins()
   readonly #notes: InstanceNotes
-  #reportedDetails = ""
-  #nextDetails = monotonicNow()
+  readonly #reportDetails: () => Promise<void>
 
   constructor(
     options: KeeperOptions,
@@ -92,6 +93,7 @@ export class ReplicaKeeper {
     this.jobs = this.#createJobs(config)
     const noted = { notes: () => [...this.jobs.notes, ...(replica.notes?.() ?? [])] }
     this.#notes = new InstanceNotes(noted, (notes) => this.#report({ kind: "notes", notes }))
+    this.#reportDetails = detailsReporter(replica, this.#interval, (each) => this.#report(each))
     this.primary = {
       config,
       start: (right, signal) => this.#start(right, signal),
@@ -125,6 +127,8 @@ export class ReplicaKeeper {
       },
       interrupt: () => {
         this.#following = undefined
+        this.#reportStanding(this.#followed, false)
+        this.#rejoins.reset()
         this.#cancel()
       },
       exclusively: (verb) => this.#exclusively(verb),
@@ -137,10 +141,14 @@ export class ReplicaKeeper {
     switch (order.kind) {
       case "maintain":
         this.jobs.isMaintained = order.isOn
+        this.#rejoins.reset()
         return this.#replica.maintain?.(order.isOn)
       case "follow":
+        if (supersedes(order, this.#followed)) {
+          this.#rejoins.reset()
+          if (this.#role === "replica") this.#preempt()
+        }
         this.#followed = order
-        if (this.#role === "replica") this.#preempt()
         return this.#reconcileAfter(0)
       case "wait-for":
         this.#waited = order
@@ -378,38 +386,51 @@ export class ReplicaKeeper {
       if (order === undefined || this.#role !== "replica") return
       const failure = await failureOf(this.#reconcile(order))
       await this.#reportDetails()
-      if (order === this.#followed && this.#role === "replica") this.#notes.noteAttempt(failure)
-      if (failure !== undefined && order === this.#followed) this.#context.log(failure)
       // A newer order has already set the timer again.
-      if (order === this.#followed) this.#reconcileAfter(failure === undefined ? this.#interval : retryAfter)
+      if (order !== this.#followed) return
+      if (this.#role === "replica") this.#notes.noteAttempt(failure)
+      if (failure !== undefined) this.#context.log(failure)
+      const retry = Math.max(retryAfter, Math.min(this.#rejoins.dueIn, this.#interval))
+      this.#reconcileAfter(failure === undefined ? this.#interval : retry)
     }, delay)
   }
 
   /** Throws if the instance cannot follow as ordered. */
   async #reconcile(order: Follow): Promise<void> {
     const isOver = (): boolean => this.#role !== "replica" || order !== this.#followed || this.jobs.isHolding
+    await this.#rejoins.idle
     const found = await this.#find()
     // The service's monitor finds and stops a primary that has no right (SPEC S22).
     if (isOver() || found.kind === "primary" || this.jobs.leavesAlone(found)) return
     await this.#ensureStarted()
     if (isOver() || order === this.#following) return
     const primary = order.primary && this.#peer(order.primary.node, order.primary.epoch)
-    const follow = (): Promise<"following" | "diverged"> =>
-      this.#exclusively((signal) => this.#replica.follow(primary, signal)).catch(failedIn("follow"))
-    let followed = await follow()
-    if (followed === "diverged") {
-      const mayReplace = order.mayReplace || (order.isHeld === true && this.jobs.isReinitialising)
-      if (isOver() || !mayReplace || primary === undefined) return
-      if (this.jobs.isMaintained)
-        throw new Error(`its data does not match that of ${primary.name}, and is replaced after maintenance`)
-      this.#context.log(`its data does not match that of ${primary.name} and will be replaced`)
-      await this.#exclusively((signal) => this.#replica.rejoin(primary, signal, order.keep ?? "all")).catch(
-        failedIn("rejoin"),
+    const follows = async (): Promise<boolean> => {
+      const result = await this.#exclusively((own) => this.#replica.follow(primary, own)).catch(
+        failedIn("follow"),
       )
-      if (isOver()) return
-      followed = await follow()
+      if (isOver()) return true
+      this.#reportStanding(order, result === "following")
+      if (result === "following") this.#following = order
+      return result === "following"
     }
-    if (followed === "following" && !isOver()) this.#following = order
+    const mayReplace = order.mayReplace || (order.isHeld === true && this.jobs.isReinitialising)
+    // A diverged node leaves the set because of its report, and then gets the order to replace its data.
+    if ((await follows()) || !mayReplace || primary === undefined) return
+    const mismatch = `its data does not match that of ${primary.name}`
+    if (this.jobs.isMaintained) throw new Error(`${mismatch}, and is replaced after maintenance`)
+    await this.#rejoins.attempt(async () => {
+      this.#context.log(`${mismatch} and will be replaced`)
+      await this.#exclusively(async (signal) => {
+        if (!isOver()) await this.#replica.rejoin(primary, signal, order.keep ?? "all")
+      }).catch(failedIn("rejoin"))
+      if (!isOver() && !(await follows())) throw new Error(`${mismatch}, even after a rejoin`)
+    })
+  }
+
+  #reportStanding(order: Follow | undefined, isPromotable: boolean): void {
+    const epoch = order?.primary?.epoch
+    if (epoch !== undefined) this.#report({ kind: "standing", standing: { epoch, isPromotable } })
   }
 
   /** Retries until the instance answers, or the core asks about another set. */
@@ -442,16 +463,6 @@ export class ReplicaKeeper {
       await this.#reportDetails()
       await sleep(this.#replica.progressInterval ?? progressInterval)
     }
-  }
-
-  async #reportDetails(): Promise<void> {
-    if (this.#replica.details === undefined || monotonicNow() < this.#nextDetails) return
-    this.#nextDetails = after(monotonicNow(), this.#interval)
-    const details = await this.#replica.details().catch(() => undefined)
-    if (details === undefined) return
-    const text = JSON.stringify(details)
-    if (text !== this.#reportedDetails) this.#report({ kind: "details", details })
-    this.#reportedDetails = text
   }
 
   #report(reported: InstanceReport): void {

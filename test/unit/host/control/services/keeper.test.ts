@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
-import { expect, test } from "vitest"
+import { expect, onTestFinished, test, vi } from "vitest"
 import type { NodeStatus } from "../../../../../node-agent/core/status.ts"
 import type { InstanceReport, ReplicaOrder } from "../../../../../node-agent/core/step/replica.ts"
 import { ReplicaKeeper } from "../../../../../node-agent/host/control/services/keeper.ts"
@@ -153,6 +153,51 @@ test("[RS16] diverged data are replaced only if the order allows it", async () =
   keeper.end()
 })
 
+test.each([
+  ["the node enters the set", { primary, mayReplace: false, isInSet: true }, false],
+  ["the data must be kept", { primary, mayReplace: false }, true],
+  ["the primary changes", { primary: { ...primary, epoch: "0.0.1.3" }, mayReplace: true }, true],
+] as const)("[RS39] a rejoin during which %s (%j) is cancelled: %s", async (_, order, isCancelled) => {
+  const rejoined = Promise.withResolvers<void>()
+  const signals: AbortSignal[] = []
+  const { keeper, told, diverged } = keeperOf({
+    rejoin: (_primary, signal) => {
+      signals.push(signal)
+      return rejoined.promise
+    },
+  })
+  const standings = () =>
+    told.flatMap((each) => (each.kind === "standing" ? [each.standing.isPromotable] : []))
+  diverged.add(`n1 ${address} 0.0.1.2`)
+  keeper.follow(follow(true))
+  keeper.beReplica()
+  await eventually(() => signals[0])
+  keeper.follow({ kind: "follow", ...order })
+  expect([signals[0]?.aborted, standings()]).toEqual([isCancelled, [false]])
+  rejoined.resolve()
+  await eventually(() => standings()[1] || undefined)
+  keeper.end()
+})
+
+test("[RS39] failed rejoins back off for up to five minutes, until there is a new primary", async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const times: number[] = []
+  const { keeper } = keeperOf({
+    follow: async () => "diverged",
+    rejoin: async () => void times.push(performance.now()),
+  })
+  keeper.follow(follow(true))
+  keeper.beReplica()
+  await vi.advanceTimersByTimeAsync(1_200_000)
+  const pauses = times.slice(1).map((time, index) => Math.round((time - (times[index] ?? 0)) / 1_000))
+  expect(pauses).toEqual([1, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300])
+  keeper.follow({ kind: "follow", primary: { ...primary, epoch: "0.0.1.3" }, mayReplace: true })
+  await vi.advanceTimersByTimeAsync(10)
+  expect(times).toHaveLength(13)
+  keeper.end()
+})
+
 test("[RS7] an instance that was started again tells its position again, because its data may be others", async () => {
   const { keeper, told, crash } = keeperOf()
   keeper.follow(follow())
@@ -163,7 +208,7 @@ test("[RS7] an instance that was started again tells its position again, because
   crash()
   keeper.follow(follow(true))
   await eventually(() => told.length > before || undefined)
-  expect(told.at(-1)).toMatchObject({ kind: "position", set: "0.1.1" })
+  expect(told.slice(before)).toContainEqual(expect.objectContaining({ kind: "position", set: "0.1.1" }))
   keeper.end()
 })
 

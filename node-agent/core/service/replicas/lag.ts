@@ -1,0 +1,80 @@
+/** Which replicas keep up with the primary on this node, judging by its progress reports (SPEC RS10). Pure. */
+import type { ServiceConfig } from "../../../../protocol/configuration/cluster.ts"
+import { defaults, wanPatience } from "../../../../protocol/configuration/profiles.ts"
+import { elapsed, type Instant, type NodeId } from "../../../../protocol/units.ts"
+import { isHeard, isPresentElsewhere, siteOf } from "../../ticket/in-sync-sites.ts"
+import type { ServiceState } from "../state.ts"
+import { standingOf } from "./sets.ts"
+import type { Lag, Waits } from "./state.ts"
+
+/** Time in ms that writes wait for a replica whose node has left the membership. */
+const absentReplicaTimeout = 100
+
+/** A replica is flapping if it fails twice within this many ms. */
+const flappingWithin = 60_000
+
+/** The lag is measured to this fraction of its limit, which bounds the number of samples. */
+const samplesMax = 16
+
+interface Observation {
+  readonly id: NodeId
+  /** The primary's offset. */
+  readonly offset: number
+  /** The replica's offset. Undefined if it is not connected. */
+  readonly reached: number | undefined
+  readonly now: Instant
+}
+
+export function lagAfter(
+  node: ServiceState,
+  service: ServiceConfig,
+  waits: Waits,
+  { id, offset, reached = -1, now }: Observation,
+): Lag {
+  const before = node.replicas.get(service.name)?.lags.get(id)
+  const isAwaited = waits.nodes.includes(id) && !waits.detached.includes(id)
+  const highest = Math.max(reached, before?.highest ?? -1)
+  const movedAt = highest === before?.highest ? before.movedAt : now
+  const limits = limitsOf(node, service, id, isAwaited && highest >= 0)
+  const age = (sample?: { readonly at: Instant }): number => elapsed(sample?.at ?? now, now)
+
+  const unconfirmed = before?.samples.filter((sample) => sample.offset > reached) ?? []
+  // Of the samples that are older than the limit, the newest one is enough.
+  const samples = unconfirmed.filter((_, index) => age(unconfirmed[index + 1]) <= limits.lag)
+  if (samples.length === 0 || age(samples.at(-1)) >= limits.lag / samplesMax)
+    samples.push({ offset, at: now })
+  const lag = age(samples[0])
+  const isInTime = lag <= limits.lag && Math.min(lag, elapsed(movedAt, now)) <= limits.standstill
+
+  const firstOffset = before?.firstOffset ?? offset
+  const isOpen = node.activations.get(service.name)?.phase === "running"
+  const isUnusable = isOpen && standingOf(node, service, id, waits.epoch) === "unusable"
+  const isConfirming = isInTime && !isUnusable && (isAwaited || highest >= firstOffset)
+  const hasFailed = isAwaited && before?.isConfirming === true && !isConfirming
+  const failures = [...(before?.failures ?? []), ...(hasFailed ? [now] : [])]
+    .filter((at) => elapsed(at, now) < flappingWithin)
+    .slice(-2)
+  return { samples, firstOffset, highest, movedAt, isConfirming, failures }
+}
+
+export function isFlapping({ failures }: Lag): boolean {
+  return failures.length > 1
+}
+
+/** `isSynchronous`: writes wait for the replica, and it has connected to this primary. */
+function limitsOf(
+  node: ServiceState,
+  service: ServiceConfig,
+  id: NodeId,
+  isSynchronous: boolean,
+): { readonly standstill: number; readonly lag: number } {
+  const site = siteOf(node, id) ?? node.self.site
+  const isLocal = site === node.self.site
+  if (isLocal && node.view?.members.includes(id) !== true)
+    return { standstill: absentReplicaTimeout, lag: absentReplicaTimeout }
+  const patience = service.patience ?? defaults.patience
+  const isGone = !isLocal && isHeard(node, site) && !isPresentElsewhere(node, id)
+  if (!isSynchronous || isGone) return { standstill: patience, lag: patience }
+  const standstill = isLocal ? patience : wanPatience(node.config.timings, service.patience)
+  return { standstill, lag: Math.max(standstill, service.maxLag ?? defaults.maxLag) }
+}
