@@ -3,7 +3,7 @@
  * resource with replicas goes through its keeper, so "running" means that it is the primary.
  */
 import "../runner/keep-compiled.ts"
-import { createKeeper } from "../../../node-agent/host/control/services/keeper.ts"
+import { createKeeper } from "../../../node-agent/host/control/services/replica/keeper.ts"
 import { driverOf } from "../../../node-agent/resources/drivers.ts"
 import { failedCheck, failureOf, type Resource } from "../../../node-agent/resources/resource.ts"
 import type { ResourceConfig } from "../../../protocol/configuration/cluster.ts"

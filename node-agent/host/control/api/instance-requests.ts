@@ -1,6 +1,6 @@
 /** Requests about the local instance of a service with replicas, from this node or another (SPEC LN13). */
 import * as v from "valibot"
-import { type JobsReport, jobKinds } from "../services/instance-jobs.ts"
+import { type JobsReport, jobKinds } from "../services/replica/instance-jobs.ts"
 
 export const instanceRequestSchema = v.object({
   kind: v.literal("instance"),

@@ -37,11 +37,11 @@ import type { ControlEvent } from "../messages.ts"
 import { type ActivationPhase, readActivation, removeActivation, writeActivation } from "./activation-file.ts"
 import { isDrained } from "./drain.ts"
 import { inTurn } from "./first-checks.ts"
-import { createKeeper, type ReplicaKeeper } from "./keeper.ts"
 import { Monitors } from "./monitors.ts"
 import type { PointerTimes } from "./pointer-keeper.ts"
 import { Pointers } from "./pointers.ts"
 import { Prechecks } from "./prechecks.ts"
+import { createKeeper, type ReplicaKeeper } from "./replica/keeper.ts"
 
 export interface ServiceOptions extends Omit<ServiceContext, "service" | "serviceNodes"> {
   readonly service: ServiceConfig | (CloneConfig & { readonly replicas?: undefined })

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest"
 import type { InstanceNote } from "../../../../../node-agent/core/step/replica.ts"
-import { InstanceNotes } from "../../../../../node-agent/host/control/services/instance-notes.ts"
+import { InstanceNotes } from "../../../../../node-agent/host/control/services/replica/instance-notes.ts"
 import { Notes } from "../../../../../node-agent/resources/notes.ts"
 import type { ReplicaResource } from "../../../../../node-agent/resources/replica.ts"
 

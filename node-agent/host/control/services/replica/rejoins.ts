@@ -2,9 +2,9 @@
  * The attempts to replace a replica's data: which orders cancel one, and when a failed one is repeated (SPEC
  * RS39). Each attempt may cost the primary a checkpoint and a full copy.
  */
-import { isSameData } from "../../../../protocol/canonical.ts"
-import type { ReplicaOrder } from "../../../core/step/replica.ts"
-import { failureOf } from "../../../resources/resource.ts"
+import { isSameData } from "../../../../../protocol/canonical.ts"
+import type { ReplicaOrder } from "../../../../core/step/replica.ts"
+import { failureOf } from "../../../../resources/resource.ts"
 
 export type Follow = ReplicaOrder & { readonly kind: "follow" }
 

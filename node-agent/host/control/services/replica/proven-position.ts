@@ -1,8 +1,8 @@
 /** The last look at the data before a promotion. It may have been exchanged meanwhile (SPEC RS37.3). */
-import { reaches } from "../../../core/replicated/in-sync.ts"
-import type { Position } from "../../../core/step/replica.ts"
-import type { ReplicaResource } from "../../../resources/replica.ts"
-import { failedIn } from "../../../resources/resource.ts"
+import { reaches } from "../../../../core/replicated/in-sync.ts"
+import type { Position } from "../../../../core/step/replica.ts"
+import type { ReplicaResource } from "../../../../resources/replica.ts"
+import { failedIn } from "../../../../resources/resource.ts"
 
 /** Throws if the data does not reach `needed`. Changes nothing. */
 export async function provenPosition(replica: ReplicaResource, needed: Position): Promise<Position> {

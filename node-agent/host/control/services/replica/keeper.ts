@@ -6,16 +6,22 @@
  * retries failed actions and reports the results to the core.
  */
 import { setTimeout as sleep } from "node:timers/promises"
-import { assert } from "../../../../protocol/assert.ts"
-import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { after, type Millis, type NodeId, type SiteId } from "../../../../protocol/units.ts"
-import type { InstanceReport, ReplicaOrder } from "../../../core/step/replica.ts"
-import type { DriverContext, Right } from "../../../resources/context.ts"
-import { driverOf } from "../../../resources/drivers.ts"
-import type { Peer, ReplicaResource, RoleFinding } from "../../../resources/replica.ts"
-import { type Finding, failedCheck, failedIn, failureOf, type Resource } from "../../../resources/resource.ts"
-import { monotonicNow } from "../../kernel/clock.ts"
-import type { ControlEvent } from "../messages.ts"
+import { assert } from "../../../../../protocol/assert.ts"
+import type { ResourceConfig } from "../../../../../protocol/configuration/cluster.ts"
+import { after, type Millis, type NodeId, type SiteId } from "../../../../../protocol/units.ts"
+import type { InstanceReport, ReplicaOrder } from "../../../../core/step/replica.ts"
+import type { DriverContext, Right } from "../../../../resources/context.ts"
+import { driverOf } from "../../../../resources/drivers.ts"
+import type { Peer, ReplicaResource, RoleFinding } from "../../../../resources/replica.ts"
+import {
+  type Finding,
+  failedCheck,
+  failedIn,
+  failureOf,
+  type Resource,
+} from "../../../../resources/resource.ts"
+import { monotonicNow } from "../../../kernel/clock.ts"
+import type { ControlEvent } from "../../messages.ts"
 import { detailsReporter } from "./details.ts"
 import { InstanceJobs } from "./instance-jobs.ts"
 import { InstanceNotes } from "./instance-notes.ts"

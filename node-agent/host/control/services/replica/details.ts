@@ -1,8 +1,8 @@
 /** Reports the details of the local instance to the core when they change. */
-import { after, type Millis } from "../../../../protocol/units.ts"
-import type { InstanceReport } from "../../../core/step/replica.ts"
-import type { ReplicaResource } from "../../../resources/replica.ts"
-import { monotonicNow } from "../../kernel/clock.ts"
+import { after, type Millis } from "../../../../../protocol/units.ts"
+import type { InstanceReport } from "../../../../core/step/replica.ts"
+import type { ReplicaResource } from "../../../../resources/replica.ts"
+import { monotonicNow } from "../../../kernel/clock.ts"
 
 /** The returned function asks the instance at most once per `interval`. */
 export function detailsReporter(

@@ -1,6 +1,6 @@
 /** Reports the notes about the local instance to the core: the driver's, and why it fails to replicate. */
-import { type InstanceNote, startTopics } from "../../../core/step/replica.ts"
-import type { ReplicaResource } from "../../../resources/replica.ts"
+import { type InstanceNote, startTopics } from "../../../../core/step/replica.ts"
+import type { ReplicaResource } from "../../../../resources/replica.ts"
 
 /** Time in ms between two looks at the driver's notes. */
 const interval = 1_000

@@ -5,16 +5,16 @@
  * A job runs in this process, so it continues if the command that ordered it is interrupted.
  */
 import { setTimeout as sleep } from "node:timers/promises"
-import type { ResourceConfig } from "../../../../protocol/configuration/cluster.ts"
-import { reasonOf } from "../../../../protocol/result.ts"
-import { comparePositions } from "../../../core/replicated/in-sync.ts"
-import type { NodeStatus } from "../../../core/status.ts"
-import { type InstanceNote, type Position, primaryDown } from "../../../core/step/replica.ts"
-import type { Right } from "../../../resources/context.ts"
-import { Notes } from "../../../resources/notes.ts"
-import type { Operations, Peer, ReplicaResource, RoleFinding } from "../../../resources/replica.ts"
-import { failureOf } from "../../../resources/resource.ts"
-import { monotonicNow } from "../../kernel/clock.ts"
+import type { ResourceConfig } from "../../../../../protocol/configuration/cluster.ts"
+import { reasonOf } from "../../../../../protocol/result.ts"
+import { comparePositions } from "../../../../core/replicated/in-sync.ts"
+import type { NodeStatus } from "../../../../core/status.ts"
+import { type InstanceNote, type Position, primaryDown } from "../../../../core/step/replica.ts"
+import type { Right } from "../../../../resources/context.ts"
+import { Notes } from "../../../../resources/notes.ts"
+import type { Operations, Peer, ReplicaResource, RoleFinding } from "../../../../resources/replica.ts"
+import { failureOf } from "../../../../resources/resource.ts"
+import { monotonicNow } from "../../../kernel/clock.ts"
 import { provenPosition } from "./proven-position.ts"
 
 export const jobKinds = ["restart", "reinit", "release"] as const
