@@ -84,11 +84,14 @@ export interface Operations {
   restart(right: Right | undefined, signal: AbortSignal): Promise<void>
   /** Promotes a primary that was restarted, in the same activation and with the same nodes to wait for. */
   reopen(right: Right, signal: AbortSignal): Promise<void>
-  /** Gives the data up for good if the primary answers, so that `follow` leads to a full copy. */
-  discard(primary: Peer, signal: AbortSignal): Promise<void>
+  /** Replaces the data with a full copy of the primary's, even if the instance does not start. */
+  reinit(primary: Peer, how: Reinit, signal: AbortSignal): Promise<void>
   /** Stops the instance, so that it takes writes when it is started by hand. Returns advice on that start. */
   release(signal: AbortSignal): Promise<string>
 }
+
+/** Whether the old data stays until the copy is complete (SPEC I10), or an operator has given it up. */
+export type Reinit = "beside" | "delete-first"
 
 /** A node of the service and the address of its instance, which is never a virtual IP (SPEC RS15). */
 export interface Peer {

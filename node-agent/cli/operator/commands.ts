@@ -95,13 +95,20 @@ sync before the next. A PostgreSQL primary restarts in place. Any other primary 
       run: ([name, only], directory) => restartInstances(new Instances(name, directory), only),
     }),
     reinit: action({
-      summary: "delete the PostgreSQL replica on NODE, and copy it from the primary again",
+      summary: "replace the PostgreSQL replica on NODE with a new copy of the primary",
       changes: true,
       words: ["SERVICE", "NODE"],
-      options: { ...confirmation, ...agentOption },
+      options: {
+        "delete-first": { about: "delete the old data before the copy, if there is no room for both" },
+        ...confirmation,
+        ...agentOption,
+      },
       examples: ["service reinit accounts a2"],
       run: ({ words: [name, target], values }) =>
-        reinitReplica(new Instances(name, values["runtime-dir"]), target, values.yes === true),
+        reinitReplica(new Instances(name, values["runtime-dir"]), target, {
+          yes: values.yes === true,
+          deletesFirst: values["delete-first"] === true,
+        }),
     }),
     add: addService,
     remove: agentAction({

@@ -119,7 +119,11 @@ async function switchOver(instances: Instances, from: string): Promise<void> {
 }
 
 /** The node's agent checks all of this again, at the moment when it discards the data (SPEC RS33). */
-export async function reinitReplica(instances: Instances, node: string, yes: boolean): Promise<number> {
+export async function reinitReplica(
+  instances: Instances,
+  node: string,
+  { yes, deletesFirst }: { readonly yes: boolean; readonly deletesFirst: boolean },
+): Promise<number> {
   const { name } = instances
   const current = await instances.service()
   if (current.replicas !== undefined) refuseUnknown(current, node)
@@ -133,10 +137,13 @@ export async function reinitReplica(instances: Instances, node: string, yes: boo
   const { services } = await fetchConfiguration(instances.runtimeDirectory)
   const blocks = services.find((each) => each.name === name)?.alone === "wait"
   const meanwhile = blocks ? "writes wait" : "no failover is possible"
-  const risk = `the data of ${name} on ${node} will be deleted and copied from ${service.primary}`
+  const fate = deletesFirst
+    ? "deleted, with any writes that only it has, and then copied"
+    : "replaced with a copy"
+  const risk = `the data of ${name} on ${node} will be ${fate} from ${service.primary}`
   if (!yes) await confirmed(isLast ? `${risk}, and ${meanwhile} until the copy is complete` : risk)
   print(`${node}: copying from ${service.primary}; this continues if you interrupt the command`)
-  await instances.run(node, "reinit")
+  await instances.run(node, deletesFirst ? "reinit-delete-first" : "reinit")
   const isBack = (now: Service): boolean => replicaOn(now, node)?.in_sync === true
   const after =
     (await instances.until(`${node} to catch up`, isBack, joinTimeout)) ?? (await instances.service())

@@ -1,8 +1,12 @@
 /**
  * A PostgreSQL server with replicas, and the settings that replication without lost writes needs (SPEC C17).
  */
+
+import { bounds } from "../../../protocol/configuration/bounds.ts"
+import { isTable } from "../../../protocol/configuration/errors.ts"
 import { type ConfigOf, describeKind } from "../../../protocol/configuration/kind.ts"
 import {
+  entries,
   list,
   optional,
   refuse,
@@ -10,7 +14,7 @@ import {
   single,
   withDefault,
 } from "../../../protocol/configuration/schema.ts"
-import { argument, directoryPath, integer, variables } from "../../../protocol/configuration/values.ts"
+import { argument, directoryPath, integer, pattern } from "../../../protocol/configuration/values.ts"
 import { millis } from "../../../protocol/units.ts"
 
 export type PostgresqlResource = ConfigOf<typeof postgresql>
@@ -30,13 +34,40 @@ const initdbOption = single(
   },
 )
 
+const settingName = pattern(
+  /^[A-Za-z_]\w{0,63}(\.[A-Za-z_]\w{0,63}){0,3}$/,
+  "a setting's name, for example work_mem or pg_stat_statements.max",
+)
+const flatSettings = entries(bounds.variables, settingName, argument)
+
+/** TOML reads a dotted name without quotes as nested tables. */
+function flattened(found: unknown, path: readonly string[] = []): readonly (readonly [string, unknown])[] {
+  const members = isTable(found) ? Object.entries(found) : []
+  if (members.length === 0 && path.length > 0) return [[path.join("."), found]]
+  return members.flatMap(([name, member]) => flattened(member, [...path, name]))
+}
+
+const settingsTable: typeof flatSettings = {
+  ...flatSettings,
+  read(found, at) {
+    const all = flattened(found)
+    const twice = all.find(([name], index) => all.findIndex(([other]) => other === name) < index)
+    if (twice !== undefined) at.errors.push({ path: at.path, message: `${twice[0]} is set twice` })
+    return flatSettings.read(isTable(found) ? Object.fromEntries(all) : found, at)
+  },
+  addition: (found) =>
+    flattened(found).some(([name]) => name.includes("."))
+      ? { name: "a setting with a dot in its name", since: 5 }
+      : undefined,
+}
+
 export const postgresql = describeKind({
   keys: {
     data: required("data", directoryPath, "Data directory of PostgreSQL, the same on each node."),
     port: withDefault("port", integer(1, 65_535), 5432, "Port of the server."),
     settings: withDefault(
       "settings",
-      variables(argument),
+      settingsTable,
       {},
       'PostgreSQL settings that override its configuration files. Values are strings, for example `{ shared_buffers = "8GB" }`.',
     ).with({ isSecret: true, liveSince: 4 }),
@@ -133,6 +164,7 @@ export function settingProblem(name: string, value: string): string | undefined 
   const required = requiredSettings[key]
   if (key === "listen_addresses" && ["", "localhost"].includes(value))
     return `${name} is "${value}", so no standby could connect`
+  if (key.startsWith("quorumbeat.")) return `${name} cannot be set here: the agent keeps its own state there`
   const isRestore = key.startsWith("recovery_target") && required === undefined
   const owner = isRestore ? decided.recovery_target : decided[key]
   if (owner !== undefined) return `${name} cannot be set here: ${owner}`

@@ -44,7 +44,8 @@ export function installationOf({ data, binDir }: Located, places = usualPlaces):
   const installed = binDir === undefined ? binariesIn(places) : withVersion(binDir)
   const [newest] = installed.toSorted((a, b) => Number(b.version) - Number(a.version))
   const named = installed.find((each) => data.split("/").includes(each.version))
-  const version = readOwned(join(data, "PG_VERSION"))?.trim() ?? (named ?? newest)?.version
+  // An interrupted rewind can leave the file empty.
+  const version = readOwned(join(data, "PG_VERSION"))?.trim() || (named ?? newest)?.version
   const folder = installed.find((each) => each.version === version)?.folder
   if (version === undefined || folder === undefined) return undefined
   const cluster = clusterOf(data, version, places)

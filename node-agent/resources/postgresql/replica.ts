@@ -9,7 +9,7 @@
 import { addressesOf } from "../../../protocol/configuration/node-addresses.ts"
 import type { Millis } from "../../../protocol/units.ts"
 import type { Obstacle } from "../../core/step/obstacle.ts"
-import type { InstanceDetails, InstanceNote, Position } from "../../core/step/replica.ts"
+import type { InstanceDetails, InstanceNote, Keep, Position } from "../../core/step/replica.ts"
 import type { DriverContext, Right } from "../context.ts"
 import type { Peer, Progress, ReplicaResource, RoleFinding } from "../replica.ts"
 import { Adoption } from "./adoption/adoption.ts"
@@ -18,7 +18,9 @@ import { needsOf } from "./adoption/listening.ts"
 import { missing } from "./agent-settings.ts"
 import { Consumers } from "./consumers.ts"
 import { provideDirectory } from "./data/beside.ts"
+import { divergedData } from "./data/diverged.ts"
 import { assertEmpty, fullFolderOf } from "./data/layout.ts"
+import { defectOf, isRecoverable, noteOnData, recover } from "./data/recovery.ts"
 import type { PostgresqlResource } from "./description.ts"
 import { installationOf, notInstalled } from "./installation.ts"
 import { Instance } from "./instance.ts"
@@ -32,10 +34,9 @@ import { ifNotAccepting, type Rows } from "./session.ts"
 import { reserveSlots } from "./slots/primary.ts"
 import { readControlFile } from "./standby/control-file.ts"
 import { noteSetAside } from "./standby/copying.ts"
-import { divergedData } from "./standby/diverged.ts"
 import { follow, followNobody, replicaName } from "./standby/following.ts"
 import { positionOf } from "./standby/position.ts"
-import { rejoin } from "./standby/rejoining.ts"
+import { Rejoining } from "./standby/rejoining.ts"
 import { parsePosition } from "./standby/wal.ts"
 import { cancellable, limited, question } from "./verbs.ts"
 import { Work } from "./work.ts"
@@ -49,6 +50,7 @@ export class PostgresqlReplica implements ReplicaResource {
   readonly #consumers: Consumers
   readonly #timeLimit: Millis
   readonly #work: Work
+  readonly #rejoining: Rejoining
   /** The instance was started without data. */
   #waitsForData = false
   /** Whether there was data when the position was last reported. */
@@ -79,12 +81,15 @@ export class PostgresqlReplica implements ReplicaResource {
     this.#consumers = new Consumers(this.#instance)
     this.#adoption = new Adoption(this.#instance)
     this.#work = new Work(context, this.#instance.notes)
+    this.#rejoining = new Rejoining(this.#instance, this.#work, context.service)
     this.#timeLimit = config.monitorTimeout
     this.operations = new PostgresqlOperations({
       instance: this.#instance,
       work: this.#work,
       context,
       verbs: this,
+      reinit: (primary, how, signal) =>
+        this.#replace(signal, () => this.#rejoining.reinit(primary, how, signal)),
     })
   }
 
@@ -99,6 +104,7 @@ export class PostgresqlReplica implements ReplicaResource {
 
   start(signal: AbortSignal): Promise<void> {
     return cancellable(signal, async () => {
+      await recover(this.#instance, this.#work, signal)
       if (!this.#instance.hasData) {
         this.#waitsForData = true
         return
@@ -128,7 +134,7 @@ export class PostgresqlReplica implements ReplicaResource {
   monitor(): Promise<RoleFinding> {
     return this.#ask(async () => {
       if (!this.#isPromoting) this.operations.pending.look()
-      const isReady = this.#waitsForData && !this.#instance.hasData
+      const isReady = this.#waitsForData && !this.#instance.hasData && !isRecoverable(this.#instance)
       if (!this.#instance.isRunning) {
         this.#check.replay.clear()
         this.#consumers.close()
@@ -146,7 +152,10 @@ export class PostgresqlReplica implements ReplicaResource {
   follow(primary: Peer | undefined, signal: AbortSignal): Promise<"following" | "diverged"> {
     return cancellable(signal, async () => {
       this.#check.followed = undefined
+      const { isUnfinished } = this.#instance
+      await recover(this.#instance, this.#work, signal)
       if (!this.#instance.hasData) return "diverged"
+      if (isUnfinished && !this.#instance.isRunning) await this.#instance.start(signal)
       const isUnmanaged = this.#adoption.isPending
       if (primary === undefined) {
         if (!isUnmanaged) followNobody(this.#instance)
@@ -159,19 +168,28 @@ export class PostgresqlReplica implements ReplicaResource {
         (own) => follow(this.#instance, primary, own),
       )
       if (relation.kind !== "contained") return "diverged"
-      this.#instance.notes.set("promotion", undefined)
+      for (const topic of ["promotion", "room"]) this.#instance.notes.set(topic, undefined)
       this.#check.followed = primary
       return "following"
     })
   }
 
-  rejoin(primary: Peer, signal: AbortSignal): Promise<void> {
+  rejoin(primary: Peer, signal: AbortSignal, keep: Keep): Promise<void> {
+    return this.#replace(signal, () => this.#rejoining.rejoin(primary, keep, signal))
+  }
+
+  async #replace(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+    const note = (): void => this.#instance.notes.set("data", noteOnData(this.#instance))
     this.#reported = 0
-    return cancellable(signal, () => rejoin(this.#instance, primary, this.#work, signal))
+    this.#check.followed = undefined
+    note()
+    await cancellable(signal, work).finally(note)
   }
 
   position(): Promise<Position> {
     return this.#ask(async (signal) => {
+      // The keeper asks again, and then gets the position of the recovered data.
+      if (isRecoverable(this.#instance)) throw new Error("the data is being replaced")
       this.#hadData = this.#instance.hasData
       // Without a position the cluster chooses no primary (SPEC RS18).
       if (this.#adoption.isPending) await this.#adoption.assertPossible()
@@ -209,6 +227,7 @@ export class PostgresqlReplica implements ReplicaResource {
     return this.#ask(async () => {
       const diverged = divergedData(this.#instance)
       noteSetAside(this.#instance)
+      this.#instance.notes.set("data", noteOnData(this.#instance))
       // On other nodes this is an obstacle. A primary runs on until it needs another WAL segment.
       const full = this.#check.promoted === undefined ? undefined : fullFolderOf(this.#instance.data)
       const text = `no space left in ${full}, so writes may fail`
@@ -243,6 +262,11 @@ export class PostgresqlReplica implements ReplicaResource {
       // After a crash the server is a standby again, and must not connect to its old primary.
       this.#check.followed = undefined
       try {
+        const defect = defectOf(this.#instance)
+        if (defect !== undefined) throw new Error(defect)
+        // A copy may have been cancelled for this promotion.
+        await recover(this.#instance, this.#work, signal)
+        this.#instance.notes.set("room", undefined)
         // The cluster chose this node because of that data.
         if (this.#hadData && !this.#instance.hasData)
           throw new Error(`the data in ${this.#instance.data} has disappeared`)

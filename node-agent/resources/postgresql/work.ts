@@ -20,7 +20,7 @@ export class Work {
     this.#notes = notes
   }
 
-  /** Runs a shell script as the owner of the data. */
+  /** Runs a shell script as the owner of the data, who may have no access to the current directory. */
   script(
     what: string,
     owner: Owner,
@@ -28,7 +28,7 @@ export class Work {
     words: readonly string[],
     signal?: AbortSignal,
   ): Promise<void> {
-    return this.run(what, asOwner(owner, ["sh", "-c", script, "sh", ...words]), signal)
+    return this.run(what, asOwner(owner, ["sh", "-c", `cd / || exit\n${script}`, "sh", ...words]), signal)
   }
 
   /** If the command fails, throws the reason that it printed. `what` labels progress and errors. */

@@ -196,15 +196,16 @@ describe("a takeover", () => {
     expect(existsSync(join(`${a2.data}.diverged`, data, "data/PG_VERSION"))).toBe(true)
   })
 
-  it("[PG4] re-clones a replica whose rewind was interrupted", async () => {
+  it("[PG4] [PG26] returns to the old data after a cancelled rewind, and rewinds again", async () => {
     await formPair()
     await a2.resource.follow(undefined, signal)
     await takesWrites(a1)
     await a1.resource.stop(signal)
     await a2.promote(second)
     await a1.resource.start(signal)
+    const before = await a1.resource.position()
     const interruption = new AbortController()
-    const rejoin = failureOf(a1.resource.rejoin(a2.peer(second), interruption.signal))
+    const rejoin = failureOf(a1.resource.rejoin(a2.peer(second), interruption.signal, "diverged-writes"))
     await waitFor(
       { what: "the rewind", limit: 20_000, interval: 1 },
       () => existsSync(`${a1.data}.unfinished`) || undefined,
@@ -214,10 +215,11 @@ describe("a takeover", () => {
     a1.replaceAgent()
     expect(await a1.resource.monitor()).toEqual({ kind: "stopped" })
     await a1.resource.start(signal)
-    expect(await a1.resource.position()).toEqual({ epoch: "0", offset: 0 })
+    expect((await a1.resource.position()).offset).toBeGreaterThanOrEqual(before.offset)
+    expect(await numbers(a1)).toEqual([-1])
     expect(await a1.resource.follow(a2.peer(second), signal)).toBe("diverged")
-    await a1.resource.rejoin(a2.peer(second), signal)
-    expect(a1.said.join()).toContain("copying")
+    await a1.resource.rejoin(a2.peer(second), signal, "diverged-writes")
+    expect(a1.said.join()).not.toContain("copying")
     expect(await numbers(a1)).toEqual([])
   })
 
@@ -426,6 +428,6 @@ describe("a replica", () => {
     await a3.resource.start(signal)
     const refused = "holds a different database than the primary"
     await expect(a3.resource.follow(a1.peer(first), signal)).rejects.toThrow(refused)
-    await expect(a3.resource.rejoin(a1.peer(first), signal)).rejects.toThrow(refused)
+    await expect(a3.resource.rejoin(a1.peer(first), signal, "all")).rejects.toThrow(refused)
   })
 })

@@ -5,7 +5,13 @@ import { basename, dirname, join } from "node:path"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import { ownerOf } from "../../../node-agent/resources/postgresql/owner.ts"
 import { signal } from "../../support/driver-context.ts"
-import { createServers, giveDatabase, removeServers, type Server } from "../../support/postgresql/servers.ts"
+import {
+  createServers,
+  giveDatabase,
+  programs,
+  removeServers,
+  type Server,
+} from "../../support/postgresql/servers.ts"
 
 const { user, group } = ownerOf("/")
 const first = "0.0.1.1"
@@ -75,7 +81,7 @@ it("[PG19] saved data has its own WAL and tablespaces, and a server on it shows 
   execFileSync("rm", [join(copy, "standby.signal")])
   const printed = execFileSync(
     "runuser",
-    ["-u", "postgres", "--", "/usr/lib/postgresql/15/bin/postgres", "--single", "-D", copy, "postgres"],
+    ["-u", "postgres", "--", `${programs}/postgres`, "--single", "-D", copy, "postgres"],
     { input: "SELECT max(number) FROM written", encoding: "utf8", cwd: "/", stdio: "pipe" },
   )
   expect(printed).toContain('max = "2"')

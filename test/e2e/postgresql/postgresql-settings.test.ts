@@ -42,9 +42,10 @@ it("[PG16] a change is reloaded, wins over ALTER SYSTEM, and a rejected setting 
   const { pid } = a1
   const text = "it's \\ #secret"
   await a1.ask("ALTER SYSTEM SET work_mem = '5MB'")
-  a1.configure({ Work_Mem: "8MB", log_line_prefix: text })
+  a1.configure({ Work_Mem: "8MB", log_line_prefix: text, "auto_explain.log_analyze": "on" })
   await expect.poll(() => shown(a1, "work_mem"), patiently).toBe("8MB")
   expect(await shown(a1, "log_line_prefix")).toBe(text)
+  expect(await shown(a1, "auto_explain.log_analyze")).toBe("on")
   a1.configure({ work_mem: "secret", wrok_mem: "1MB", include: "/dev/null", temp_buffers: "9MB" })
   await expect.poll(() => shown(a1, "temp_buffers"), patiently).toBe("9MB")
   expect(await noted(a1)).toEqual([expect.stringContaining("value of include, work_mem, wrok_mem in")])

@@ -121,7 +121,7 @@ export class Server {
   async join(primary: Server, epoch: string): Promise<"following" | "diverged"> {
     await this.resource.start(signal)
     const relation = await this.resource.follow(primary.peer(epoch), signal)
-    if (relation === "diverged") await this.resource.rejoin(primary.peer(epoch), signal)
+    if (relation === "diverged") await this.resource.rejoin(primary.peer(epoch), signal, "diverged-writes")
     return relation
   }
 

@@ -1,6 +1,20 @@
 /** The parts of a database that lie outside its data directory: tablespaces, and WAL on another disk. */
 import { existsSync, lstatSync, readdirSync, readlinkSync, statfsSync } from "node:fs"
 import { dirname, join, resolve } from "node:path"
+import { wallNow } from "../../../host/kernel/clock.ts"
+import { readOwned } from "../owner.ts"
+
+/** Holds a new copy beside the old data. PostgreSQL leaves names with this prefix out of base backups. */
+export const staging = "pgsql_tmp.quorumbeat"
+
+export const timeInName = (): string => new Date(wallNow()).toISOString().replace(/\W/g, "")
+
+/** The existing directories that hold the files of a database. The data directory comes last. */
+export function partsOf(data: string): readonly string[] {
+  const version = readOwned(join(data, "PG_VERSION")) ?? ""
+  const tablespaces = tablespacesOf(data).flatMap(({ location }) => foldersIn(location, version))
+  return [...tablespaces, linkedWalOf(data) ?? "", data].filter(existsSync)
+}
 
 export interface Tablespace {
   /** Its name in `pg_tblspc`. */

@@ -7,14 +7,27 @@ import { provideFile, withdrawFile } from "./beside.ts"
 import { linkedWalOf } from "./layout.ts"
 
 const walLabel = "WAL directory: "
+/** Release 0.3.0 rewrites the mark without this line before it deletes anything. */
+const recoverable = "A complete copy exists, and the agent puts it in place. Do not remove this file."
+
+/** An empty mark was interrupted while it was written, so nothing has been changed under it. */
+export function isMarkedRecoverable({ unfinished }: Instance): boolean {
+  const text = readOwned(unfinished)
+  return text === "" || text?.includes(recoverable) === true
+}
 
 /** The mark names the target of `pg_wal`, because a copy removes that symlink. */
-export async function markAsUnfinished(instance: Instance, work: Work): Promise<void> {
+export async function markAsUnfinished(
+  instance: Instance,
+  work: Work,
+  state: "recoverable" | "lost",
+): Promise<void> {
   const { data, owner, unfinished } = instance
   const wal = ownWalOf(instance)
   const text = [
     `${data} is being copied from the primary and is unusable until the copy is complete.`,
     ...(wal === undefined ? [] : [walLabel + wal]),
+    ...(state === "recoverable" ? [recoverable] : []),
   ].join("\n")
   if (readOwned(unfinished) === `${text}\n`) return
   provideFile(owner, unfinished)
@@ -25,7 +38,8 @@ export async function markAsUnfinished(instance: Instance, work: Work): Promise<
 
 export async function markAsComplete({ owner, unfinished }: Instance, work: Work): Promise<void> {
   withdrawFile(unfinished)
-  await work.script("marking the data as complete", owner, 'rm --force -- "$1"', [unfinished])
+  const script = 'rm --force -- "$1" && { [ ! -w "$2" ] || sync -- "$2"; }'
+  await work.script("marking the data as complete", owner, script, [unfinished, dirname(unfinished)])
 }
 
 /** The directory outside the data directory that is known to hold this instance's WAL. */

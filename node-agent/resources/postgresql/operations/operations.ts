@@ -3,13 +3,12 @@ import { basename, dirname, join } from "node:path"
 import { reasonOf } from "../../../../protocol/result.ts"
 import { monotonicNow } from "../../../host/kernel/clock.ts"
 import type { DriverContext, Right } from "../../context.ts"
-import type { Operations, Peer, ReplicaResource } from "../../replica.ts"
+import type { Operations, Peer, Reinit, ReplicaResource } from "../../replica.ts"
 import { failureOf } from "../../resource.ts"
 import { unheard } from "../adoption/listening.ts"
 import { nextStart } from "../adoption/start-settings.ts"
 import { setUntilRestart } from "../adoption/until-restart.ts"
 import { withoutAgentSettings } from "../agent-settings.ts"
-import { markAsUnfinished } from "../data/unfinished.ts"
 import type { Instance } from "../instance.ts"
 import { asOwner, editOwned } from "../owner.ts"
 import { isReplica, problemsOf } from "../primary/promotion.ts"
@@ -25,6 +24,7 @@ interface Parts {
   readonly instance: Instance
   readonly work: Work
   readonly context: DriverContext
+  readonly reinit: Operations["reinit"]
   readonly verbs: Pick<ReplicaResource, "demote" | "promote">
 }
 
@@ -118,18 +118,8 @@ export class PostgresqlOperations implements Operations {
     await failureOf(this.pending.update().then(() => undefined))
   }
 
-  discard(primary: Peer, signal: AbortSignal): Promise<void> {
-    const instance = this.#instance
-    return cancellable(signal, async () => {
-      const session = instance.connectTo(await instance.sourceAt(primary.address))
-      const [[isStandby] = []] = await session
-        .query("SELECT pg_is_in_recovery()")
-        .finally(() => session.close())
-      if (isStandby !== "f") throw new Error(`the server of ${primary.name} is not a primary`)
-      signal.throwIfAborted()
-      await markAsUnfinished(instance, this.#parts.work)
-      await instance.end()
-    })
+  reinit(primary: Peer, how: Reinit, signal: AbortSignal): Promise<void> {
+    return this.#parts.reinit(primary, how, signal)
   }
 
   release(signal: AbortSignal): Promise<string> {

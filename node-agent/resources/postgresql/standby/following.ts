@@ -6,6 +6,7 @@ import { connectionString } from "../agent-settings.ts"
 import type { Instance, Source } from "../instance.ts"
 import { editOwned, readOwned, removeOwned } from "../owner.ts"
 import { signalProcess } from "../server.ts"
+import type { Session } from "../session.ts"
 import { until } from "../until.ts"
 import {
   type AskedPrimary,
@@ -40,7 +41,7 @@ export function followNobody(instance: Instance): void {
 }
 
 /** Stops streaming, because WAL that arrived from an old primary after the comparison would go unchecked. */
-async function stopStreaming(instance: Instance, signal: AbortSignal): Promise<void> {
+export async function stopStreaming(instance: Instance, signal: AbortSignal): Promise<void> {
   instance.change({ source: "" })
   await until(signal, () => !signalProcess(instance.data, "walreceiver", "SIGTERM") || undefined)
 }
@@ -55,10 +56,7 @@ export async function compare<T>(
   signal: AbortSignal,
   work: (own: AskedServer, other: AskedPrimary) => Promise<T>,
 ): Promise<T> {
-  const there = instance.connectTo(source)
-  const close = (): void => there.close()
-  signal.addEventListener("abort", close, { once: true })
-  try {
+  return await withPrimary(instance, source, signal, async (there) => {
     // Read the local WAL while the remote one is being promoted.
     const [own] = await Promise.all([
       askLocal(instance, signal),
@@ -74,7 +72,24 @@ export async function compare<T>(
         `${instance.data} holds a different database than the primary at ${source.host}; find out which is the real one: service stop and accept-loss return to this one, and service reinit sets it aside`,
       )
     return await work(own, other)
+  })
+}
+
+/** Runs `work` with a connection that ends when the verb is cancelled. */
+export async function withPrimary<T>(
+  instance: Instance,
+  source: Source,
+  signal: AbortSignal,
+  work: (session: Session) => Promise<T>,
+): Promise<T> {
+  signal.throwIfAborted()
+  const session = instance.connectTo(source)
+  const close = (): void => session.close()
+  signal.addEventListener("abort", close, { once: true })
+  try {
+    return await work(session)
   } finally {
+    signal.removeEventListener("abort", close)
     close()
   }
 }

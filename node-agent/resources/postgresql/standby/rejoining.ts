@@ -1,122 +1,139 @@
 /**
  * Resynchronises this node with the primary (SPEC PG4): with `pg_rewind`, or with `pg_basebackup` if there is
- * no data or a rewind is not possible.
+ * no data or a rewind is not possible. A failed attempt leaves the old data, and the keeper retries.
  */
-import type { Peer } from "../../replica.ts"
-import { connectionString } from "../agent-settings.ts"
-import { markAsComplete, markAsUnfinished } from "../data/unfinished.ts"
-import type { Instance, Source } from "../instance.ts"
-import { optionsOf, sessionSettings } from "../session.ts"
-import { until } from "../until.ts"
+import { existsSync } from "node:fs"
+import { join } from "node:path"
+import { reasonOf } from "../../../../protocol/result.ts"
+import type { Keep } from "../../../core/step/replica.ts"
+import type { Peer, Reinit } from "../../replica.ts"
+import { closePending, type Kept, keepWal, roomForWal, whatToKeep } from "../data/diverged.ts"
+import { entriesOf } from "../data/layout.ts"
+import { recover } from "../data/recovery.ts"
+import { assertRoom, NoRoom } from "../data/room.ts"
+import { removeStaged } from "../data/swap.ts"
+import { isMarkedRecoverable, markAsComplete } from "../data/unfinished.ts"
+import type { Instance } from "../instance.ts"
 import type { Work } from "../work.ts"
-import { copyAll } from "./copying.ts"
-import { checkRoom, keepEverything, keepWal, whatToKeep } from "./diverged.ts"
-import { compare, prepareConnection } from "./following.ts"
-import { type AskedPrimary, type AskedServer, relationOf } from "./lineage.ts"
-import { parsePosition } from "./wal.ts"
+import { type Attempt, copyAll } from "./copying.ts"
+import { compare, prepareConnection, stopStreaming, withPrimary } from "./following.ts"
+import { askPrimary, relationOf } from "./lineage.ts"
+import { CannotRewind, checkpointSource, rewind } from "./rewinding.ts"
+import { surveySource } from "./source-files.ts"
 
-/** On success the server is a standby that streams from the primary. */
-export async function rejoin(
-  instance: Instance,
-  primary: Peer,
-  work: Work,
-  signal: AbortSignal,
-): Promise<void> {
-  const source = await instance.sourceAt(primary.address)
-  const isRewound = instance.hasData && (await keepAndRewind(instance, primary, source, work, signal))
-  if (!isRewound) await copyAll(instance, source, work, signal)
-  instance.write({ waitsFor: [], complete: undefined })
-  await instance.start(signal, prepareConnection(instance, primary, source))
-  // The data is consistent only now, because after a rewind it needs WAL from the primary.
-  await markAsComplete(instance, work)
-}
+/** After this many failed rewinds in a row, the cause is taken to be lasting. */
+const rewindsMax = 3
+/** Time in ms that a cancelled attempt spends on cleaning up. The next verb does the rest. */
+const cleanUpTimeout = 2_000
 
-/** Returns `false` if a base backup is needed. The server is then stopped, and diverged data is saved. */
-async function keepAndRewind(
-  instance: Instance,
-  primary: Peer,
-  source: Source,
-  work: Work,
-  signal: AbortSignal,
-): Promise<boolean> {
-  // This also runs crash recovery, without which a crashed server cannot be rewound.
-  if (!instance.isRunning) await instance.start(signal)
-  const { own, relation } = await compare(instance, source, signal, async (own, other) => {
-    const relation = await relationOf(own, other)
-    if (relation.kind === "diverged") await checkpointSource(other, signal)
-    return { own, relation }
-  })
-  const kept = whatToKeep(relation, instance.settings().complete, primary.name)
-  await checkRoom(instance, own, relation, kept)
-  await instance.shutDown(signal)
-  if (kept === "everything") await keepEverything(instance, own, work, signal)
-  if (kept === "journal" && "from" in relation) await keepWal(instance, own, relation.from, work, signal)
-  if (relation.kind === "contained") return true
-  await markAsUnfinished(instance, work)
-  if (relation.kind !== "diverged") return false
-  try {
-    await endTimeline(instance, own, relation.from, work, signal)
-    await rewind(instance, source, work, signal)
-    return true
-  } catch (cause) {
-    signal.throwIfAborted()
-    instance.options.printed(`${String(cause)}; taking a base backup instead`)
-    return false
+export class Rejoining {
+  readonly #instance: Instance
+  readonly #work: Work
+  readonly #service: string
+  #failedRewinds = 0
+
+  constructor(instance: Instance, work: Work, service: string) {
+    this.#instance = instance
+    this.#work = work
+    this.#service = service
   }
-}
 
-/**
- * `pg_rewind` detects divergence from the last checkpoint. A server that stopped soon after its promotion has
- * no checkpoint on its timeline, and a standby writes none of its own, so `pg_rewind` would find nothing to
- * do. The server is therefore run once as a primary, in single-user mode, and shut down.
- */
-async function endTimeline(
-  instance: Instance,
-  { facts }: AskedServer,
-  from: number,
-  work: Work,
-  signal: AbortSignal,
-): Promise<void> {
-  const control = await instance.control()
-  const isOnTimeline =
-    control.get("Latest checkpoint's TimeLineID") === String(facts.lineage.at(-1)?.timeline)
-  if (isOnTimeline && parsePosition(control.get("Latest checkpoint location") ?? "") > from) return
-  const { configuration } = instance.installation
-  const file = configuration === undefined ? [] : ["-c", `config_file=${configuration}`]
-  instance.removeReplicaMark()
-  // `pg_rewind` reads the WAL from the last common checkpoint, so none of it may be removed. Without
-  // `wal_log_hints`, `pg_rewind` refuses a data directory that has no checksums.
-  const settings = ["-c", "wal_keep_size=1TB", "-c", "wal_log_hints=on"]
-  const options = ["--single", "-D", instance.data, ...file, ...settings]
-  const single = instance.command("postgres", ...options, "postgres")
-  await work.run("writing a checkpoint on the old timeline", single, signal)
-}
-
-/**
- * `pg_rewind` reads the source's timeline from its last checkpoint. The checkpoint after a promotion takes
- * minutes unless an immediate one is requested.
- */
-async function checkpointSource({ session, facts }: AskedPrimary, signal: AbortSignal): Promise<void> {
-  const current = String(facts.lineage.at(-1)?.timeline)
-  const isCheckpointed = async (): Promise<boolean> => {
-    const [[timeline] = []] = await session.query("SELECT timeline_id FROM pg_control_checkpoint()")
-    return timeline === current
+  /** On success the server is a standby that streams from the primary. */
+  rejoin(primary: Peer, keep: Keep, signal: AbortSignal): Promise<void> {
+    const instance = this.#instance
+    return this.#replace(primary, signal, async (attempt) => {
+      if (instance.hasData) return await this.#rewindOrCopy(attempt, primary, keep)
+      if (!instance.isUnfinished) return await copyAll(attempt, "nothing")
+      if (isMarkedRecoverable(instance) && entriesOf(instance.data).length === 0)
+        throw new Error(`${instance.data} is empty: mount its disk, or run quorumbeat service reinit`)
+      // A base backup writes this file last. With it, the data may be sound under a stale mark of 0.3.0.
+      if (!existsSync(join(instance.data, "global/pg_control"))) return await copyAll(attempt, "delete-first")
+      await copyAll(attempt, keep === "all" ? "everything" : "nothing")
+    })
   }
-  if (await isCheckpointed()) return
-  // Before version 15 this needs a superuser. The checkpoint then completes later.
-  await session.query("CHECKPOINT").catch(() => undefined)
-  await until(signal, async () => (await isCheckpointed()) || undefined)
-}
 
-async function rewind(instance: Instance, source: Source, work: Work, signal: AbortSignal): Promise<void> {
-  const { password, ...target } = source
-  const settings = optionsOf(sessionSettings(instance.installation.version))
-  const connection = connectionString({ ...target, dbname: "postgres", options: settings })
-  const options = [
-    `--target-pgdata=${instance.data}`,
-    `--source-server=${connection}`,
-    "--progress",
-    "--no-ensure-shutdown",
-  ]
-  await work.run("rewinding", instance.command("pg_rewind", ...options), signal, { PGPASSWORD: password })
+  /** Always makes a full copy. Data that is damaged, or of another database, cannot be compared, so is kept. */
+  reinit(primary: Peer, how: Reinit, signal: AbortSignal): Promise<void> {
+    const instance = this.#instance
+    return this.#replace(primary, signal, async (attempt) => {
+      if (how === "delete-first") return await copyAll(attempt, how)
+      const unknown: Kept = entriesOf(instance.data).length > 0 ? "everything" : "nothing"
+      const relation = await compare(instance, attempt.source, signal, relationOf).catch(() => undefined)
+      await copyAll(attempt, relation ? whatToKeep(relation, "all", undefined, primary.name) : unknown)
+    })
+  }
+
+  async #replace(
+    primary: Peer,
+    signal: AbortSignal,
+    replace: (attempt: Attempt) => Promise<void>,
+  ): Promise<void> {
+    const [instance, work] = [this.#instance, this.#work]
+    try {
+      await recover(instance, work, signal)
+      const attempt = await this.#prepare(primary, signal)
+      instance.notes.set("room", undefined)
+      await replace(attempt)
+      instance.write({ waitsFor: [], complete: undefined })
+      await instance.start(signal, prepareConnection(instance, primary, attempt.source))
+      if (instance.isUnfinished) await markAsComplete(instance, work)
+      this.#failedRewinds = 0
+    } catch (cause) {
+      if (!(cause instanceof NoRoom)) throw cause
+      const command = `quorumbeat service reinit ${this.#service} ${instance.options.network.node} --delete-first`
+      const fix = `Free up space, or give the old data up: ${command}`
+      instance.notes.set("room", { effect: "fault", text: cause.message, fix })
+      throw new Error(`${cause.message}. ${fix}`)
+    } finally {
+      await recover(instance, work, signal.aborted ? AbortSignal.timeout(cleanUpTimeout) : signal).catch(
+        (cause) => instance.options.printed(reasonOf(cause)),
+      )
+    }
+  }
+
+  async #prepare(primary: Peer, signal: AbortSignal): Promise<Attempt> {
+    const [instance, work] = [this.#instance, this.#work]
+    const source = await instance.sourceAt(primary.address)
+    if (instance.hasData && instance.isManaged) await stopStreaming(instance, signal)
+    const found = await withPrimary(instance, source, signal, async (session) => {
+      const [[isStandby] = []] = await session.query("SELECT pg_is_in_recovery()")
+      if (isStandby !== "f") throw new Error(`the server of ${primary.name} is not a primary`)
+      return { sizes: await surveySource(session), facts: (await askPrimary(session)).facts }
+    })
+    // Recovery must not take the leftovers of an earlier attempt for those of this one.
+    await removeStaged(instance, work, signal)
+    if (instance.hasData) await closePending(instance, work, signal)
+    return { instance, work, signal, source, ...found }
+  }
+
+  async #rewindOrCopy(attempt: Attempt, primary: Peer, keep: Keep): Promise<void> {
+    const { instance, work, signal } = attempt
+    // This also runs crash recovery, without which a crashed server cannot be rewound.
+    if (!instance.isRunning) await instance.start(signal)
+    const { own, relation } = await compare(instance, attempt.source, signal, async (own, other) => {
+      const relation = await relationOf(own, other)
+      if (relation.kind === "diverged") await checkpointSource(other, signal)
+      return { own: own.facts, relation }
+    })
+    if (relation.kind === "contained") return await instance.shutDown(signal)
+    const kept = whatToKeep(relation, keep, instance.settings().complete, primary.name)
+    if (kept === "journal" && "from" in relation) {
+      assertRoom([roomForWal(instance, own, relation.from)])
+      await keepWal(instance, own, relation.from, work, signal)
+    }
+    if (relation.kind === "diverged" && this.#failedRewinds < rewindsMax) {
+      // It counts as failed until its result is consistent.
+      this.#failedRewinds += 1
+      try {
+        return await rewind(attempt, own, relation.from, kept)
+      } catch (cause) {
+        if (signal.aborted || cause instanceof CannotRewind) this.#failedRewinds -= 1
+        if (!(cause instanceof CannotRewind)) throw cause
+        instance.options.printed(`${cause.message}; taking a base backup instead`)
+      }
+      await closePending(instance, work, signal)
+      if (!instance.isRunning) await instance.start(signal)
+    }
+    await copyAll(attempt, kept)
+  }
 }

@@ -17,6 +17,7 @@ describe("[C17] settings of PostgreSQL", () => {
     ["recovery_target_time", "2026-01-01", "restore a backup by hand"],
     ["archive_mode", "always", "standbys must not archive WAL"],
     ["listen_addresses", "localhost", "no standby could connect"],
+    ["Quorumbeat.phase", "open", "the agent keeps its own state there"],
     ["port", "5433", "use the key port"],
   ])("%s = %s is refused", (name, value, reason) => {
     expect(settingProblem(name, value)).toContain(reason)

@@ -3,8 +3,8 @@ import { userInfo } from "node:os"
 import { join } from "node:path"
 import { expect, it } from "vitest"
 import { Notes } from "../../../../node-agent/resources/notes.ts"
+import { keepWal, whatToKeep } from "../../../../node-agent/resources/postgresql/data/diverged.ts"
 import type { Instance } from "../../../../node-agent/resources/postgresql/instance.ts"
-import { keepWal, whatToKeep } from "../../../../node-agent/resources/postgresql/standby/diverged.ts"
 import type { AskedServer } from "../../../../node-agent/resources/postgresql/standby/lineage.ts"
 import { Work } from "../../../../node-agent/resources/postgresql/work.ts"
 import { contextOf, signal } from "../../../support/driver-context.ts"
@@ -24,7 +24,11 @@ it.each([
   ["a primary that was alone and away for long", tooOld, [], "everything"],
   ["a primary whose successor has everything", { kind: "contained" } as const, [], "nothing"],
 ])("%s", (_, relation, complete, kept) => {
-  expect(whatToKeep(relation, complete, "a2")).toBe(kept)
+  expect(whatToKeep(relation, "diverged-writes", complete, "a2")).toBe(kept)
+  // Without the core's proof, having waited for the successor means nothing.
+  expect(whatToKeep(relation, "all", complete, "a2"), "[I10]").toBe(
+    relation.kind === "contained" ? "nothing" : "everything",
+  )
 })
 
 it("[RS16] what cannot be kept takes no room, and neither does what an interrupted attempt has left", async () => {
@@ -44,6 +48,6 @@ it("[RS16] what cannot be kept takes no room, and neither does what an interrupt
     facts: { lineage: [{ timeline: 1, begin: 0, end: 48 }], segmentBytes: 16 },
   } as unknown as AskedServer
   const work = new Work(contextOf(directory), new Notes())
-  await expect(keepWal(instance, server, 16, work, signal)).rejects.toThrow("cp: ")
+  await expect(keepWal(instance, server.facts, 16, work, signal)).rejects.toThrow("cp: ")
   expect(readdirSync(`${data}.diverged`)).toEqual([])
 })

@@ -12,12 +12,12 @@ import type { NodeStatus } from "../../../../core/status.ts"
 import { type InstanceNote, type Position, primaryDown } from "../../../../core/step/replica.ts"
 import type { Right } from "../../../../resources/context.ts"
 import { Notes } from "../../../../resources/notes.ts"
-import type { Operations, Peer, ReplicaResource, RoleFinding } from "../../../../resources/replica.ts"
+import type { Operations, Peer, Reinit, ReplicaResource, RoleFinding } from "../../../../resources/replica.ts"
 import { failureOf } from "../../../../resources/resource.ts"
 import { monotonicNow } from "../../../kernel/clock.ts"
 import { provenPosition } from "./proven-position.ts"
 
-export const jobKinds = ["restart", "reinit", "release"] as const
+export const jobKinds = ["restart", "reinit", "reinit-delete-first", "release"] as const
 export type JobKind = (typeof jobKinds)[number]
 
 export interface Job {
@@ -175,8 +175,9 @@ export class InstanceJobs {
     }
     if (operations === undefined) return `resources of kind ${this.#config.kind} do not support this`
     if (kind === "restart") return this.#run(kind, () => this.#restartPrimary(operations))
-    if (kind === "reinit")
-      return isPrimary ? "it has the primary" : this.#run(kind, () => this.#reinit(operations))
+    const how = kind === "reinit" ? "beside" : "delete-first"
+    if (kind !== "release")
+      return isPrimary ? "it has the primary" : this.#run(kind, () => this.#reinit(operations, how))
     if (!this.#mayRelease()) return "the service is not stopped, or this is not the only node in sync"
     return this.#run(kind, () => this.#release(operations))
   }
@@ -270,7 +271,7 @@ export class InstanceJobs {
    * SPEC RS33. While the node leaves the in-sync set, its instance keeps running, so it can still be promoted
    * if the primary fails.
    */
-  async #reinit(operations: Operations): Promise<void> {
+  async #reinit(operations: Operations, how: Reinit): Promise<void> {
     const kept = this.#kept
     const timeout = AbortSignal.timeout(leaveTimeout)
     this.#hold = "reinit"
@@ -279,12 +280,12 @@ export class InstanceJobs {
       // A damaged instance cannot take the order, and confirms nothing either.
       if (kept.source() === undefined)
         await failureOf(kept.exclusively((signal) => this.#replica.follow(undefined, signal)))
-      for (let isDiscarded = false; !isDiscarded; await sleep(poll)) {
+      for (let isCopied = false; !isCopied; await sleep(poll)) {
         if (kept.role() !== "replica" || this.#isMaintained || timeout.aborted)
           throw new Error("the node has not left the in-sync set of a running primary, so its data is kept")
-        isDiscarded = await kept.exclusively(async (signal) => {
+        isCopied = await kept.exclusively(async (signal) => {
           const source = kept.source()
-          if (source !== undefined) await operations.discard(source, signal)
+          if (source !== undefined) await operations.reinit(source, how, signal)
           return source !== undefined
         })
       }

@@ -311,8 +311,8 @@ test("[DR2] while a service without a right stops, a disk holds no write back", 
 function operationsOf(verbs: string[]): Pick<ReplicaResource, "operations"> {
   const record = (verb: string) => async () => void verbs.push(verb)
   const release = async () => String(verbs.push("release"))
-  const [restart, reopen, discard] = [record("restart"), record("reopen"), record("discard")]
-  return { operations: { checkRestart: async () => undefined, restart, reopen, discard, release } }
+  const [restart, reopen, reinit] = [record("restart"), record("reopen"), record("reinit")]
+  return { operations: { checkRestart: async () => undefined, restart, reopen, reinit, release } }
 }
 
 test.each([
@@ -397,7 +397,7 @@ test("[RS33] data is discarded only after the node has left the in-sync set", as
   expect(done).toEqual([])
   keeper.follow(follow(true))
   await eventually(() => keeper.jobs.report.job?.state === "done" || undefined)
-  expect(done).toEqual(["discard"])
+  expect(done).toEqual(["reinit"])
   keeper.end()
 })
 
