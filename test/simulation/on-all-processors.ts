@@ -3,11 +3,16 @@
  */
 import { availableParallelism } from "node:os"
 import { parentPort, Worker } from "node:worker_threads"
+import { runDiskSeed } from "./faults/disk-run.ts"
 import { type RunOptions, type RunResult, runSeed } from "./faults/run.ts"
+
+type Seed = RunOptions & { readonly hasDiskFaults?: boolean }
+
+export const runOne = (seed: Seed): RunResult => (seed.hasDiskFaults ? runDiskSeed(seed) : runSeed(seed))
 
 /** Calls `each` for every result, in the order in which they come. */
 export async function runOnAllProcessors(
-  seeds: readonly RunOptions[],
+  seeds: readonly Seed[],
   each: (result: RunResult) => void,
 ): Promise<void> {
   const waiting = seeds.values()
@@ -15,7 +20,7 @@ export async function runOnAllProcessors(
   await Promise.all(Array.from({ length: threads }, () => runThread(waiting, each)))
 }
 
-function runThread(waiting: Iterator<RunOptions>, each: (result: RunResult) => void): Promise<void> {
+function runThread(waiting: Iterator<Seed>, each: (result: RunResult) => void): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const thread = new Worker(new URL(import.meta.url))
   const next = (): void => {
@@ -32,4 +37,4 @@ function runThread(waiting: Iterator<RunOptions>, each: (result: RunResult) => v
   return promise
 }
 
-parentPort?.on("message", (options: RunOptions) => parentPort?.postMessage(runSeed(options)))
+parentPort?.on("message", (seed: Seed) => parentPort?.postMessage(runOne(seed)))

@@ -113,6 +113,7 @@ export class WorldReplicas {
       this.#tell(host, service, { kind: "standing", standing: { epoch: order.primary.epoch, isPromotable } })
     if (order.mayReplace && data !== undefined && !instance.canFollow(data)) {
       instance.source = undefined
+      instance.rejoinStep = "check"
       return this.#byControl(host, () => this.#rejoin(host, service, order), rejoinTime)
     }
     this.#byControl(host, () => this.#follow(host, service, order, isPromotable), 300)
@@ -121,8 +122,7 @@ export class WorldReplicas {
   #rejoin(host: Host, service: ServiceName, order: Follow): void {
     const instance = this.instance(host.id, service)
     const source = this.#sourceOf(host, service, order.primary)
-    const keep = "keep" in order && order.keep === "diverged-writes" ? order.keep : "all"
-    const steps = source && rejoin(instance, source, keep)
+    const steps = source && rejoin(instance, source, order.keep ?? "all")
     const { life } = instance
     const take = (step: RejoinStep | undefined): void => {
       instance.rejoinStep = undefined

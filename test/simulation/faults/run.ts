@@ -10,6 +10,7 @@ import { World } from "../world/world.ts"
 import { Changes } from "./changes.ts"
 import { overviewOf } from "./chaos.ts"
 import { misplacedByChecks, upsetChecks, withChecks } from "./checks.ts"
+import { type DiskFaultKind, upsetCopies } from "./disks.ts"
 import { documentOf, readDocument, type Tables } from "./documents.ts"
 import { type EditName, Edits } from "./edits.ts"
 import { Faults } from "./faults.ts"
@@ -39,12 +40,15 @@ export interface RunOptions {
   readonly isFast?: boolean
   /** Whether the witness lies for 5 s in every 15, though not about its votes; false by default. */
   readonly hasLiar?: boolean
+  /** Whether a database also has batch jobs, slow replicas and rejoins that fail; false by default. */
+  readonly hasSlowCopies?: boolean
   /** Which settings are edited by hand; all by default. */
   readonly edits?: readonly EditName[]
 }
 
 export interface RunResult {
   readonly seed: number
+  readonly hasDiskFaults?: true
   readonly topology: string
   readonly violations: readonly string[]
   /** Which services were not active within the bound, and where every node stood; undefined: all were. */
@@ -55,7 +59,7 @@ export interface RunResult {
   /** True time simulated in all, in ms. */
   readonly simulated: number
   readonly steps: number
-  readonly faults: ReadonlyMap<FaultKind, number>
+  readonly faults: ReadonlyMap<FaultKind | DiskFaultKind, number>
   readonly views: number
   /** How often a service was active on another node than before. */
   readonly takeovers: number
@@ -77,11 +81,15 @@ export const isFastIn = (seed: number): boolean => seed % 29 === 0
 /** One of seven fresh seeds has a lying witness. */
 export const hasLiarIn = (seed: number): boolean => seed % 7 === 4
 
+/** Half of the fresh seeds with a database have slow copies. */
+export const hasSlowCopiesIn = (seed: number): boolean => seed % 4 < 2
+
 export function runSeed(options: RunOptions): RunResult {
   const { seed, duration, ledger = "plain", hasChecks = false } = options
   const random = createRandom(Math.imul(seed, 0x9e3779b1) ^ 0x51ed270b)
   const further = seed % 8 === 7 ? "in-order" : seed % 4 === 3 ? "independent" : "none"
   const ofChecks = createRandom(Math.imul(seed, 0x2545f491) ^ 0x3c6ef372)
+  const ofCopies = createRandom(Math.imul(seed, 0x27d4eb2f) ^ 0x510e527f)
   const plain = drawTopology(random, further, ledger, options.isFast)
   const drawn = seed % 10 === 9 ? withMetro(plain) : plain
   const { config, tables } = hasChecks ? withChecks(ofChecks, drawn.tables) : drawn
@@ -101,6 +109,7 @@ export function runSeed(options: RunOptions): RunResult {
       world.run(Math.min(duration, 20 + 2 * pace * draw(random)))
       faults.next()
       if (liar) liar.lies = world.now % 15_000 < 5000 ? liesWithHonestVotes : []
+      if (options.hasSlowCopies && ledger === "replicas" && draw(ofCopies) < 0.3) upsetCopies(world, ofCopies)
       if (hasChecks && draw(ofChecks) < 0.4) upsetChecks(world, ofChecks)
     }
   })
@@ -140,7 +149,7 @@ export function runSeed(options: RunOptions): RunResult {
 }
 
 /** A failed assertion would have stopped the node. */
-function whatBreaks(play: () => void): readonly string[] {
+export function whatBreaks(play: () => void): readonly string[] {
   try {
     play()
     return []
@@ -191,7 +200,7 @@ function pick<T>(random: Random, from: readonly [T, ...T[]]): T {
 }
 
 /** Starts of a service on another node than before. */
-function takeoversIn(world: World): number {
+export function takeoversIn(world: World): number {
   const last = new Map<unknown, NodeId>()
   let count = 0
   for (const { event, fields, node } of world.log) {

@@ -296,6 +296,13 @@ export class World extends Simulator {
     this.revert({ ...this.snapshot(id, service), data: undefined }, "data")
   }
 
+  /** `service reinit`: the data is set aside, and a full copy follows. */
+  reinit(id: NodeId, service: ServiceName): void {
+    const instance = this.replicas.instance(id, service)
+    instance.setAside = [...instance.setAside, instance.data]
+    instance.data = undefined
+  }
+
   /** An operator accepts the loss of the writes that the named node is missing. */
   #acceptLoss(
     core: NodeState,

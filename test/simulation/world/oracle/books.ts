@@ -6,6 +6,8 @@
  *   What a client can read from a primary is treated as acknowledged.
  * - I7: after a write of one activation, an earlier activation acknowledges only what the later one has. The
  *   last confirmation of the new primary may still have been on its way.
+ * - I9: that also holds for a node whose disk went back, unless the test says that nobody can remember.
+ * - I10: a rejoin leaves its node with data, and some disk with each write that was ever acknowledged.
  * - RS11: with `alone = "wait"`, an acknowledged write is on the disks of enough replicas.
  * - Each node of the newest in-sync set on any disk has every acknowledged write, whether alive or not. So does
  *   each node that some majority of the voters could promote by an older set. This exposes an error long
@@ -47,6 +49,12 @@ export class Books {
   #sets: readonly InSyncSet[] | undefined
   /** All records of these services were lost, so the next activation may have a lower epoch (SPEC V12.10). */
   readonly #renumbered = new Set<ServiceName>()
+  /** Keys `node:service`: its promotion may lose writes. */
+  readonly #excused = new Set<string>()
+  /** Such a promotion has happened. */
+  hasExcusedLoss = false
+  /** The last write of each history that was acknowledged and then given up. */
+  readonly #givenUp: Data[] = []
   #accepted: readonly AcceptedLoss[] = []
 
   constructor(stores: Stores, diskOf: DiskOf, violated: (rule: string, what: string) => void) {
@@ -102,17 +110,31 @@ export class Books {
     this.#broken.add(`${node}:${service}`)
   }
 
+  /** The node went back, and nothing within its reach remembers the later writes (docs/limits.md). */
+  excuse(node: NodeId, service: ServiceName): void {
+    this.#excused.add(`${node}:${service}`)
+  }
+
+  endExcuses(): void {
+    this.#excused.clear()
+    this.hasExcusedLoss = false
+  }
+
   promoted(node: NodeId, service: ServiceName): void {
-    if (!contains(this.#dataOf(node, service), this.#acknowledged.get(service)))
-      this.#lost(node, service, "becomes primary")
+    if (contains(this.#dataOf(node, service), this.#acknowledged.get(service))) return
+    if (!this.#excused.delete(`${node}:${service}`)) return this.#lost(node, service, "becomes primary")
+    this.hasExcusedLoss = true
+    this.#keepOnly(node, service)
   }
 
   /** The cluster has replaced the `old` data of a node. */
   replaced(node: NodeId, service: ServiceName, old: Data): void {
     const disks = [...this.#hosts.keys()].map((id) => this.#diskOf(id, service))
     const copies = disks.flatMap(({ data, setAside }) => [data, ...setAside])
-    const needed = common(old, this.#acknowledged.get(service))
-    if (!copies.some((copy) => contains(copy, needed)))
+    const needed = [this.#acknowledged.get(service), ...this.#givenUp].map((last) => common(old, last))
+    if (this.#dataOf(node, service) === undefined)
+      this.#violated("I10", `node ${node} is left without data of ${service}`)
+    if (!needed.every((write) => copies.some((copy) => contains(copy, write))))
       this.#violated("I10", `node ${node} destroys the last copy of an acknowledged write of ${service}`)
   }
 
@@ -140,8 +162,9 @@ export class Books {
   }
 
   #checkNode(node: NodeId, { service, number }: InSyncSet): void {
-    if (contains(this.#dataOf(node, service), this.#acknowledged.get(service))) return
-    if (!this.#broken.has(`${node}:${service}`))
+    if (contains(this.#dataOf(node, service), this.#acknowledged.get(service)))
+      this.#broken.delete(`${node}:${service}`)
+    else if (!this.#broken.has(`${node}:${service}`))
       this.#violated("I6", `set ${number} has node ${node}, which lacks acknowledged writes of ${service}`)
   }
 
@@ -152,11 +175,15 @@ export class Books {
   #settle({ service, set, node }: AcceptedLoss): boolean {
     const next = this.#voters.setAt(this.#hosts.get(node)?.site, service)
     if (next === undefined || compareSetNumbers(next.number, set) <= 0) return false
-    if (next.nodes.join() !== String(node)) return true
+    if (next.nodes.join() === String(node)) this.#keepOnly(node, service)
+    return true
+  }
+
+  #keepOnly(node: NodeId, service: ServiceName): void {
+    this.#givenUp.push(this.#acknowledged.get(service))
     const kept = common(this.#acknowledged.get(service), this.#dataOf(node, service))
     if (kept === undefined) this.#acknowledged.delete(service)
     else this.#acknowledged.set(service, kept)
-    return true
   }
 
   #lost(node: NodeId, service: ServiceName, what: string): void {
